@@ -20,27 +20,29 @@ from nornir_etcd.util.textfile import decoded
 from nornir_etcd.util.value_ranges import impossible
 
 DATABASE = "etcd.db"
-"""The name of the snapshot in the archive. Like `etcdctl snapshot save`, it ends with its SHA-256."""
+"""The name of the snapshot in the archive. The file ends with its SHA-256, as with `etcdctl snapshot save`."""
 CONTROLLER = "controller"
-"""The folder of the archive with the CAs from the controller's folder."""
+"""The folder inside the archive that holds the CAs from the controller."""
 FULL = "if its database fills the quota, restore it with a higher etcd_quota_backend_bytes, then defragment"
 """The remedy if a restored etcd refuses writes."""
 
 NEWEST = "newest"
-"""Names the newest backup of a cluster, wherever an ID can be passed."""
+"""The word that selects a cluster's newest backup wherever a backup ID can be passed."""
 
-_TIME = "%Y%m%dT%H%M%SZ"
-_ID = "[0-9]{8}T[0-9]{6}Z"
+_ID_FORMAT = "%Y%m%dT%H%M%SZ"
+_ID_PATTERN = "[0-9]{8}T[0-9]{6}Z"
 _REMEDIES = {"CORRUPT": ": its data may be damaged, so prefer an older backup", "NOSPACE": f": {FULL}"}
-_DAMAGED = "the file is damaged: use another backup"
+_DAMAGED_REMEDY = "the file is damaged: use another backup"
 
 
 class Backup(NamedTuple):
-    """A backup in a store. It is complete if its manifest is there. The names of a cluster's backups sort by time.
+    """A reference to a backup in a store, from which the names of its files follow.
+
+    A backup is complete once its manifest exists. The names of a cluster's backups sort by time.
 
     Attributes:
-        cluster: deploy_name of the cluster, and folder in the store.
-        time: when it was begun, in whole seconds and UTC.
+        cluster: the cluster's deploy_name, which is also its folder in the store.
+        time: when the backup was begun, in whole seconds and UTC.
     """
 
     cluster: str
@@ -48,8 +50,8 @@ class Backup(NamedTuple):
 
     @property
     def id(self) -> str:
-        """Its name on the command line and in reports, such as 20260102T030405Z."""
-        return self.time.astimezone(timezone.utc).strftime(_TIME)
+        """The backup's name on the command line and in reports, such as 20260102T030405Z."""
+        return self.time.astimezone(timezone.utc).strftime(_ID_FORMAT)
 
     @property
     def manifest(self) -> str:
@@ -58,7 +60,7 @@ class Backup(NamedTuple):
 
     @property
     def proof(self) -> str:
-        """The path of the result of its last rehearsal. It exists only if that succeeded."""
+        """The path of the result of the backup's last test restore. The file only exists if that succeeded."""
         return f"{self.cluster}/{self.id}.proof"
 
     def archive(self, *, encrypted: bool) -> str:
@@ -67,26 +69,26 @@ class Backup(NamedTuple):
 
     @classmethod
     def of(cls, cluster: str, name: str) -> Backup | None:
-        """Return the backup that a file of any kind belongs to, by its name; None if it belongs to none."""
-        begun = name.partition(".")[0]
+        """Return the backup that a file in a store belongs to, judging by the file's name; None if there is none."""
+        backup_id = name.partition(".")[0]
         with suppress(ValueError):
-            if re.fullmatch(_ID, begun):
-                return cls(cluster, datetime.strptime(begun, _TIME).replace(tzinfo=timezone.utc))
+            if re.fullmatch(_ID_PATTERN, backup_id):
+                return cls(cluster, datetime.strptime(backup_id, _ID_FORMAT).replace(tzinfo=timezone.utc))
         return None
 
 
-class _Part(BaseModel):
+class _StoredRecord(BaseModel):
     model_config = ConfigDict(extra="ignore", frozen=True)
 
     @field_validator("*")
     @classmethod
-    def _is_possible(cls, value: object) -> object:
+    def _reject_impossible(cls, value: object) -> object:
         if problem := impossible(value):
             raise ValueError(problem)
         return value
 
 
-class File(_Part):
+class File(_StoredRecord):
     """A file in the archive, or the archive itself."""
 
     name: str
@@ -95,7 +97,7 @@ class File(_Part):
     mode: int = 0o600
 
 
-class BackedUpMember(_Part):
+class BackedUpMember(_StoredRecord):
     """A member of the cluster when the backup was made."""
 
     name: str
@@ -105,46 +107,52 @@ class BackedUpMember(_Part):
     is_learner: bool = False
 
 
-class Break(_Part):
-    """A cluster does not continue the data of a backup, and no restore or recovery of this program explains that."""
+class Break(_StoredRecord):
+    """A break in the lineage of backups: the cluster's data does not descend from the previous backup.
 
-    # The pattern matters, because a remedy has this value in a command.
-    after: str = Field(pattern=f"^{_ID}$")  # ID of that backup, the last one of the former line
-    reason: str  # what shows it
+    A restore or recovery by nornir-etcd does not count as a break.
+    """
+
+    # The ID is validated because a remedy inserts it into a command.
+    after: str = Field(pattern=f"^{_ID_PATTERN}$")  # the ID of the last backup before the break
+    reason: str  # the evidence for the break, as text
 
 
 class KeyMark(NamedTuple):
-    """A key, without its name and its value."""
+    """The fingerprint of an etcd key. It reveals neither the key's name nor its value."""
 
-    name: str  # a digest
-    created: int  # revisions
+    name: str  # a digest of the key's name
+    created: int  # the key's create revision; `modified` is its mod revision
     modified: int
-    value: str = ""  # a digest, only of a value that cannot be guessed
+    value: str = ""  # a digest of the value, but only if the value cannot be guessed
 
 
-class KeySample(_Part):
-    """Some keys of a cluster, by which its data is recognised later."""
+class KeySample(_StoredRecord):
+    """The fingerprints of some keys in a cluster, by which the cluster's data can be recognised later."""
 
-    first: tuple[KeyMark, ...] = ()  # the first ones, in the order of their names
-    is_complete: bool = False  # whether there are no others
-    namespace: KeyMark | None = None  # kube-system, if Kubernetes uses the cluster
+    first: tuple[KeyMark, ...] = ()  # the cluster's first keys, in the order of their names
+    is_complete: bool = False  # whether the cluster has no further keys
+    namespace: KeyMark | None = None  # the key of the namespace kube-system, if Kubernetes uses the cluster
 
     @property
     def marks(self) -> tuple[KeyMark, ...]:
-        """All of them."""
+        """All fingerprints in the sample."""
         return (*self.first, self.namespace) if self.namespace else self.first
 
 
-class Line(_Part):
-    """How a backup follows the ones before, and what the next one is compared with: see `model.lineage`."""
+class Line(_StoredRecord):
+    """A backup's record of its lineage: the open breaks, and the values that the next backup is compared with.
 
-    breaks: tuple[Break, ...] = ()  # that nobody had accepted, the oldest first
+    `model.lineage` explains how it is used.
+    """
+
+    breaks: tuple[Break, ...] = ()  # the breaks that no operator had accepted yet, oldest first
     raft_index: int
-    sample: KeySample  # at the backup's revision
+    sample: KeySample  # the sample of keys at the backup's revision
 
 
-class BackupManifest(_Part):
-    """What a backup contains.
+class BackupManifest(_StoredRecord):
+    """The description of a backup: its cluster, its revisions, its checksums and its files.
 
     The database has every write up to `revision`, and none after `last_revision`. A restored cluster is the same if it
     has the same number of keys and the same HashKV at `revision`.
@@ -155,8 +163,8 @@ class BackupManifest(_Part):
     cluster_id: str  # hexadecimal
     created_at: datetime
     member: str  # the host whose member sent the database
-    etcd_version: str  # the release that it ran, such as 3.5.16
-    image: str  # the image that it ran, which also has the tools for a restore; empty if unknown
+    etcd_version: str  # the release that this member ran, such as 3.5.16
+    image: str  # this member's image, which also has the tools for a restore; empty if unknown
     revision: int
     last_revision: int
     compact_revision: int
@@ -164,82 +172,82 @@ class BackupManifest(_Part):
     hash_kv: int
     quota: int  # --quota-backend-bytes in bytes
     members: tuple[BackedUpMember, ...]
-    flags: dict[str, str] = Field(default_factory=dict)  # of that member
+    flags: dict[str, str] = Field(default_factory=dict)  # the etcd flags of the member that sent the database
     alarms: tuple[str, ...] = ()  # types of the alarms that were raised, such as NOSPACE
-    recipients: tuple[str, ...] = ()  # the public keys whose private keys decrypt it
-    files: tuple[File, ...] = ()  # in the archive, in this order
-    archive: File | None = None  # its name is without the folder; None in the copy inside the archive
-    line: Line | None = None  # None in backups of earlier releases, which ignore it
+    recipients: tuple[str, ...] = ()  # the public keys for which the archive is encrypted
+    files: tuple[File, ...] = ()  # the files in the archive, in their order
+    archive: File | None = None  # the archive, named without its folder; None in the copy inside the archive
+    line: Line | None = None  # the lineage; None if an earlier release of nornir-etcd saved the backup
 
     @property
     def peer_urls(self) -> frozenset[str]:
-        """Those of all members."""
+        """The peer URLs of all members at the time of the backup."""
         return frozenset(url for member in self.members for url in member.peer_urls)
 
     @property
     def identifiers(self) -> frozenset[str]:
-        """Backups that share one of these are of the same cluster, or of one that has replaced it."""
+        """The cluster ID and the peer URLs. Backups that share any of them are of one cluster, or its successor."""
         return self.peer_urls | {self.cluster_id}
 
     @property
     def backup(self) -> Backup:
-        """The backup that it describes."""
+        """The backup that this manifest describes."""
         return Backup(self.cluster, self.created_at.replace(microsecond=0))
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """What the alarms mean for a restore, one line each."""
+        """A warning for each alarm that was active during the backup, with its consequence for a restore."""
         return tuple(f"saved under the alarm {kind}{_REMEDIES.get(kind, '')}" for kind in self.alarms)
 
     def path_in(self, place: str) -> str:
-        """Return the path or URL of its archive in a store."""
+        """Return the path or URL of the backup's archive in the store at `place`."""
         return f"{place}/{self.cluster}/{self.archive.name}" if self.archive else place
 
     def to_bytes(self) -> bytes:
-        """Return its file: JSON that ends with the SHA-256 of everything before."""
+        """Serialise the manifest as JSON whose last field is the SHA-256 of everything before it."""
         text = json.dumps(self.model_dump(mode="json"), indent=1, sort_keys=True)
         return _with_sha256(text.removesuffix("\n}").encode())
 
     @classmethod
     def from_bytes(cls, content: bytes, path: str) -> BackupManifest:
-        """Return the manifest in a file.
+        """Parse a manifest file, and verify its SHA-256.
 
         Args:
-            content: of the file.
-            path: its path, for errors.
+            content: the content of the file.
+            path: the file's path, for error messages.
 
         Raises:
-            BackupDamaged: it is damaged, or of a later release of this program.
+            BackupDamaged: the file is damaged, or a later release of nornir-etcd has written it.
         """
         content = as_written(content)
         try:
             manifest = cls.model_validate(json.loads(content))
         except (ValueError, RecursionError) as error:
             is_later = b'"format": 1' not in content and b'"format"' in content
-            remedy = "update this program" if is_later else _DAMAGED
+            remedy = "update this program" if is_later else _DAMAGED_REMEDY
             raise BackupDamaged(path, found="it cannot be read as the manifest of a backup", remedy=remedy) from error
         if _with_sha256(content.partition(b',\n "~sha256": ')[0]) != content:
-            raise BackupDamaged(path, found="the manifest does not match its SHA-256", remedy=_DAMAGED)
+            raise BackupDamaged(path, found="the manifest does not match its SHA-256", remedy=_DAMAGED_REMEDY)
         return manifest
 
 
 def as_written(content: bytes) -> bytes:
-    """Return a text file of a store as this program wrote it, also if an editor on Windows has saved it since."""
+    """Return a store's text file with its original encoding and line endings, even if a Windows editor saved it."""
     try:
         return decoded(content, "").rstrip("\n").encode() + b"\n"
-    except InventoryError:  # the caller finds that it is damaged
+    except InventoryError:  # The caller will report the file as damaged.
         return content
 
 
 def _with_sha256(body: bytes) -> bytes:
-    """Return the file of a manifest, from everything before its SHA-256."""
+    """Complete the unclosed JSON of a manifest with a last field that holds its SHA-256."""
     return body + f',\n "~sha256": "{hashlib.sha256(body).hexdigest()}"\n}}\n'.encode()
 
 
-class Proof(_Part):
-    """The result of a successful rehearsal: the backup was restored, and had the revision, keys and hash expected."""
+class Proof(_StoredRecord):
+    """The result of a successful test restore: the restored backup had the expected revision, keys and hash."""
 
     at: datetime
-    seconds: float  # from the first byte read to the verified keys
-    host: str = ""  # where it was restored; empty: on the controller
-    encryption: tuple[EncryptionCount, ...] | None = None  # of the restored values; None if they were not counted
+    seconds: float  # the time from reading the first byte until the keys were verified
+    host: str = ""  # the host of the test restore; empty for the controller
+    encryption: tuple[EncryptionCount, ...] | None = None  # the restored values by encryption key; None if not counted

@@ -16,7 +16,9 @@ from nornir_etcd.settings.load import HostSettings, check_hosts, load_settings
 from nornir_etcd.settings.problems import VariableProblem, problem_lines, shortened, shown_name
 
 MAX_MEMBERS = 7
-"""More members make writes slower without benefit (https://etcd.io/docs/v3.5/faq/, "What is maximum cluster size")."""
+"""The maximum size of a cluster. More members make writes slower without benefit (https://etcd.io/docs/v3.5/faq/, "What
+is maximum cluster size").
+"""
 
 EQUAL = (
     "etcd_preset",
@@ -51,11 +53,12 @@ EQUAL = (
     "etcd_backup_keep_weekly",
     "etcd_backup_warning_hours",
 )
-"""Variables of the whole cluster: equal on all its members (heartbeat and election:
-https://etcd.io/docs/v3.5/tuning/)."""
+"""The variables that must be equal on all members of a cluster. For the heartbeat interval and the election timeout,
+see https://etcd.io/docs/v3.5/tuning/.
+"""
 
-_FOLLOWS = {"cfssl_dir": "generate_certs_dir"}
-"""Variables whose default depends on another one of these. If both differ, only the other one is reported."""
+_DEFAULT_SOURCES = {"cfssl_dir": "generate_certs_dir"}
+"""The variable from which another takes its default. If both differ between members, only the source is reported."""
 
 _Value = TypeVar("_Value", bound=Hashable)
 
@@ -77,15 +80,15 @@ class Member:
     sources: tuple[str, ...] = ()  # other addresses that its host uses to connect to its peers, as reported by the host
     set_variables: frozenset[str] = frozenset()  # the variables that the inventory sets, or --set
 
-    given = property(lambda self: self.set_variables)  # its name up to release 45a4f7b
+    given = property(lambda self: self.set_variables)  # This was the name up to release 45a4f7b.
 
     @property
     def etcd_name(self) -> str:
-        """Its name in the member list. `name` is that of its host."""
+        """The member's name in etcd's member list. In contrast, `name` is the name of its host in the inventory."""
         return self.settings.etcd_name or self.name
 
     def tls(self, port: Port) -> Tls:
-        """Return how a port is protected."""
+        """Return the kind of TLS that the inventory expects on the member's client or peer port."""
         return self.settings.etcd_client_tls if port == "client" else self.settings.etcd_peer_tls
 
     @property
@@ -95,7 +98,7 @@ class Member:
 
     @property
     def form(self) -> Form:
-        """How it is expected to be started."""
+        """The deploy mode that the inventory expects for the member, such as a static Pod or a service."""
         return form_of(self.settings)
 
     @property
@@ -135,12 +138,12 @@ class Cluster:
 
     @property
     def managed(self) -> bool:
-        """Whether this program manages its members' files. Files of another tool are read but never written."""
+        """Whether the members' files have nornir-etcd's own layout (etcd_preset cfssl), and not another tool's."""
         return self.declared and all(member.settings.etcd_preset == "cfssl" for member in self.members)
 
     @property
     def has_mutual_tls(self) -> bool:
-        """Whether all ports of all its hosts have TLS, and require a certificate."""
+        """Whether the client and peer ports of all hosts have TLS, and require a certificate."""
         return all(host.has_mutual_tls for host in self.hosts)
 
     @property
@@ -163,7 +166,7 @@ class Cluster:
         """Return the member or the leaving host with this name.
 
         Raises:
-            KeyError: the cluster does not have it.
+            KeyError: the cluster has no such host.
         """
         return {host.name: host for host in self.hosts}[name]
 
@@ -182,24 +185,26 @@ def load_clusters(
     """
     checked, problems = check_hosts(hosts, overrides or {})
     valid = {name: host.settings for name, host in checked.items() if "etcd_address" not in host.faulty}
-    problems += _shared({name: host.etcd_address for name, host in valid.items()}, "etcd_address", "an address")
+    problems += _duplicate_problems(
+        {name: host.etcd_address for name, host in valid.items()}, "etcd_address", "an address"
+    )
     warnings = [warning for host in checked.values() for warning in host.warnings]
     for alike in _hosts_by_value({name: str(name).lower() for name in checked}).values():
         if len(alike) > 1:
-            text = f"differs from {_listed(alike[:-1])} only in upper and lower case"
+            text = f"differs from {_join_names(alike[:-1])} only in upper and lower case"
             warnings.append(VariableProblem(alike[-1], "name", text))
     if not hosts:
         problems.append(VariableProblem("inventory", "", "the group etcd has no hosts"))
-    clusters = _clusters(checked)
+    clusters = _group_into_clusters(checked)
     # A host with an invalid deploy_name may belong to any cluster.
     relied_on = {"deploy_name", "etcd_initial_cluster", "etcd_address"}
     are_known = all(host.faulty.isdisjoint(relied_on) for host in checked.values())
     for cluster in clusters:
         faults, advice = _check_cluster(cluster, checked)
-        faults += _disagreements(cluster) if are_known else ()
+        faults += _initial_cluster_problems(cluster) if are_known else ()
         problems += faults
         warnings += advice
-    problems += _shared_folders(clusters, checked)
+    problems += _shared_folder_problems(clusters, checked)
     if problems:
         raise InventoryError(*problem_lines(problems))
     return clusters, problem_lines(warnings)
@@ -230,7 +235,7 @@ def endpoint_cluster(
     return Cluster(members[0].settings.deploy_name, tuple(members), declared=False, ca=ca), warnings
 
 
-def _clusters(checked: Mapping[str, HostSettings]) -> tuple[Cluster, ...]:
+def _group_into_clusters(checked: Mapping[str, HostSettings]) -> tuple[Cluster, ...]:
     clusters: dict[str, list[Member]] = defaultdict(list)
     for name, host in checked.items():
         if "deploy_name" not in host.faulty:
@@ -238,34 +243,34 @@ def _clusters(checked: Mapping[str, HostSettings]) -> tuple[Cluster, ...]:
             member = Member(name, host.settings.etcd_address, host.settings, set_variables=variables)
             clusters[host.settings.deploy_name].append(member)
 
-    def on(hosts: list[Member], presence: str) -> tuple[Member, ...]:
+    def select(hosts: list[Member], presence: str) -> tuple[Member, ...]:
         return tuple(host for host in hosts if host.settings.etcd_member == presence)
 
-    return tuple(Cluster(name, on(hosts, "present"), leaving=on(hosts, "absent")) for name, hosts in clusters.items())
+    return tuple(
+        Cluster(name, select(hosts, "present"), leaving=select(hosts, "absent")) for name, hosts in clusters.items()
+    )
 
 
 def _hosts_by_value(values: Mapping[str, _Value]) -> dict[_Value, list[str]]:
-    """Return the hosts that have each value.
-
-    Args:
-        values: by host name.
-    """
+    """Invert a mapping from host name to value: return the names of the hosts that have each value."""
     hosts: dict[_Value, list[str]] = defaultdict(list)
     for name, value in values.items():
         hosts[value].append(name)
     return hosts
 
 
-def _shared(values: Mapping[str, str], variable: str, noun: str) -> Iterable[VariableProblem]:
+def _duplicate_problems(values: Mapping[str, str], variable: str, noun: str) -> Iterable[VariableProblem]:
     """Yield a problem for each value that several hosts share."""
     for value, names in _hosts_by_value(values).items():
         if len(names) > 1:
-            text = f"{value!r} is also on {_listed(names[:-1])}; each host needs {noun} of its own"
+            text = f"{value!r} is also on {_join_names(names[:-1])}; each host needs {noun} of its own"
             yield VariableProblem(names[-1], variable, text)
 
 
-def _shared_folders(clusters: Sequence[Cluster], checked: Mapping[str, HostSettings]) -> Iterable[VariableProblem]:
-    """Refuse a folder on the controller that two clusters share."""
+def _shared_folder_problems(
+    clusters: Sequence[Cluster], checked: Mapping[str, HostSettings]
+) -> Iterable[VariableProblem]:
+    """Yield a problem if two clusters have the same folder for certificates on the controller."""
     owners: dict[str, str] = {}
     for cluster in clusters:
         for member in cluster.members:
@@ -285,18 +290,18 @@ def _check_cluster(
     if not count:
         text = "all hosts are absent; at least one member must stay, since whole clusters are not removed"
         return [VariableProblem(subject, "etcd_member", text)], []
-    problems = [*_unequal(cluster, checked)]
+    problems = [*_unequal_variable_problems(cluster, checked)]
     warnings = []
     if cluster.managed:
-        # --initial-cluster would have one member with two URLs. A cluster that others built runs, whatever its members
-        # are called.
+        # With a duplicate name, --initial-cluster would describe one member with two URLs. An adopted cluster already
+        # runs, so its names do not matter.
         members = (member for member in cluster.members if "etcd_name" not in checked[member.name].faulty)
-        problems += _shared({member.name: member.etcd_name for member in members}, "etcd_name", "a name")
+        problems += _duplicate_problems({member.name: member.etcd_name for member in members}, "etcd_name", "a name")
     if cluster.managed and not cluster.has_mutual_tls:
         text = "'cfssl' needs etcd_client_tls and etcd_peer_tls to be mutual, unlike the preset 'found'"
         remedy = "for a cluster that already runs, `nornir-etcd adopt` writes the inventory"
         problems.append(VariableProblem(subject, "etcd_preset", f"{text}; {remedy}"))
-    problems += _unreachable(cluster, checked)
+    problems += _loopback_problems(cluster, checked)
     if count > MAX_MEMBERS:
         problems.append(
             VariableProblem(subject, "", f"expected at most {MAX_MEMBERS} members, found {count}; use 3 or 5")
@@ -307,34 +312,34 @@ def _check_cluster(
     return problems, warnings
 
 
-def _unequal(cluster: Cluster, checked: Mapping[str, HostSettings]) -> Iterable[VariableProblem]:
+def _unequal_variable_problems(cluster: Cluster, checked: Mapping[str, HostSettings]) -> Iterable[VariableProblem]:
     unequal: set[str] = set()
     for key in EQUAL:
         members = (member for member in cluster.members if key not in checked[member.name].faulty)
         hosts = _hosts_by_value({member.name: getattr(member.settings, key) for member in members})
-        if len(hosts) > 1 and _FOLLOWS.get(key) not in unequal:
+        if len(hosts) > 1 and _DEFAULT_SOURCES.get(key) not in unequal:
             unequal.add(key)
-            values = ", ".join(f"{shortened(value)} on {_listed(names)}" for value, names in hosts.items())
+            values = ", ".join(f"{shortened(value)} on {_join_names(names)}" for value, names in hosts.items())
             text = f"expected the same on all members, found {values}; set it once, in their group"
             yield VariableProblem(f"cluster {cluster.name}", key, text)
 
 
-def _unreachable(cluster: Cluster, checked: Mapping[str, HostSettings]) -> Iterable[VariableProblem]:
-    """Refuse loopback addresses if there are other members to connect to."""
+def _loopback_problems(cluster: Cluster, checked: Mapping[str, HostSettings]) -> Iterable[VariableProblem]:
+    """Yield a problem for each member with a loopback address, unless it is the cluster's only member."""
     for member in cluster.members if len(cluster.members) > 1 else ():
         if is_loopback(member.address) and "etcd_address" not in checked[member.name].faulty:
             text = f"the other members cannot reach the loopback address {member.address!r}; set etcd_address"
             yield VariableProblem(member.name, "etcd_address", text, checked[member.name].sources["etcd_address"])
 
 
-def _disagreements(cluster: Cluster) -> Iterable[VariableProblem]:
-    """Compare a user-defined etcd_initial_cluster with the inventory, as sets of names and peer URLs."""
+def _initial_cluster_problems(cluster: Cluster) -> Iterable[VariableProblem]:
+    """Yield a problem if the user's etcd_initial_cluster has other names or peer URLs than the inventory."""
     expected = {(member.etcd_name, member.peer_url) for member in cluster.members}
     for value in dict.fromkeys(member.settings.etcd_initial_cluster for member in cluster.members):
         entries = expected if value is None else set(initial_cluster_entries(value))
         if entries != expected:
-            missing = _listed(map("=".join, sorted(expected - entries)))
-            unexpected = _listed(map("=".join, sorted(entries - expected)))
+            missing = _join_names(map("=".join, sorted(expected - entries)))
+            unexpected = _join_names(map("=".join, sorted(entries - expected)))
             fault = f"it lacks {missing}" if missing else f"the inventory has no member {unexpected}"
             if missing and unexpected:
                 fault = f"expected {missing}, found {unexpected}"
@@ -342,5 +347,5 @@ def _disagreements(cluster: Cluster) -> Iterable[VariableProblem]:
             yield VariableProblem(f"cluster {cluster.name}", "etcd_initial_cluster", text)
 
 
-def _listed(names: Iterable[str]) -> str:
+def _join_names(names: Iterable[str]) -> str:
     return ", ".join(shown_name(name) for name in names)

@@ -9,11 +9,14 @@ from nornir_etcd.model.paths import REMOVED
 from nornir_etcd.unknown import Unknown
 
 _NOW = "$(date -u +%Y%m%dT%H%M%SZ)"
-"""The time in the name of kept data. The host's shell inserts it, so a remedy is the same in each report."""
+"""The timestamp in the name of data that is set aside. The host's shell expands it, so a remedy's text never varies."""
 
 
 def quoted(word: str) -> str:
-    """Return a word for a shell. Hosts choose some words, and a backtick or a line break would end the command."""
+    """Quote a shell word for a command in a message.
+
+    Some words come from hosts. A backtick or a line break would end the displayed command, so it is written in octal.
+    """
     if "`" not in word and word.isprintable():
         return shlex.quote(word)
     octal = re.sub(rb"[^\w/.:=,]", lambda byte: b"\\%03o" % ord(byte[0]), word.encode(errors="replace"))
@@ -21,12 +24,12 @@ def quoted(word: str) -> str:
 
 
 def command_line(*words: str) -> str:
-    """Return a command with these words."""
+    """Join words into a shell command for a message, and quote each word."""
     return " ".join(map(quoted, words))
 
 
 def numbered(steps: Iterable[str]) -> str:
-    """Return steps in one line, without the empty ones."""
+    """Join an operator's steps into one line, numbered if there are several. Empty steps are skipped."""
     texts = list(filter(None, steps))
     if not texts[1:]:
         return "".join(texts)
@@ -34,12 +37,12 @@ def numbered(steps: Iterable[str]) -> str:
 
 
 def run_on(member: MemberState, *commands: str) -> str:
-    """Return the step that runs commands on a host, each only if the one before has succeeded."""
+    """Return the instruction to run commands on a member's host, joined by `&&`; empty without commands."""
     return f"on {member.name}, run `{' && '.join(commands)}`" if commands else ""
 
 
 def stop(member: MemberState) -> str:
-    """Return the step that stops a member until `start`; empty if nothing starts it."""
+    """Return the instruction to stop a member and keep it stopped; empty if it has no manifest or unit."""
     if member.lacks_definition:
         return ""
     if member.has_definition:
@@ -50,14 +53,14 @@ def stop(member: MemberState) -> str:
 
 
 def start(member: MemberState) -> str:
-    """Return the step that starts a member after `stop`."""
+    """Return the instruction to start a member again after `stop_instruction`."""
     if member.form.can_start and member.host.error is None:
         return run_on(member, member.form.start_command)
     return f"on {member.name}, start etcd as usual"
 
 
 def set_data_aside(member: MemberState) -> str:
-    """Return the step that renames a stopped member's data; empty if it has none.
+    """Return the instruction to rename a stopped member's data; empty if the member has no data.
 
     The data directory stays, because it may be a mount point, and etcd's user may not be able to create it.
     """
@@ -65,11 +68,11 @@ def set_data_aside(member: MemberState) -> str:
         return f"on {member.name}, rename the folder member in etcd's data directory, and its --wal-dir if it has one"
     commands = []
     if "member" in member.data.content:
-        commands.append(_rename(member.paths.guard))
+        commands.append(_rename_command(member.paths.guard))
     if log := member.written_flag("wal-dir"):
-        commands.append(f"{{ [ ! -e {quoted(log)} ] || {_rename(log.rstrip('/'))}; }}")
+        commands.append(f"{{ [ ! -e {quoted(log)} ] || {_rename_command(log.rstrip('/'))}; }}")
     return run_on(member, *commands)
 
 
-def _rename(path: str) -> str:
+def _rename_command(path: str) -> str:
     return f"mv -T {quoted(path)} {quoted(path + REMOVED)}{_NOW}"

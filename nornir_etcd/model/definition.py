@@ -1,6 +1,7 @@
-"""Reads and compares definitions, and has the variables of their templates.
+"""Parses and compares definitions, and provides the variables for their templates.
 
-A member's definition is the text that starts it, in any form: the manifest of a static Pod, or a service's unit.
+A member's definition is the text that says how it starts: the manifest of a static Pod, or a service's unit with the
+files that the unit refers to. The functions here accept both.
 """
 
 from __future__ import annotations
@@ -38,12 +39,12 @@ METRICS_URL = f"http://127.0.0.1:{METRICS_PORT}"
 """The URL for probes: plain HTTP on loopback, as in kubeadm, because a kubelet has no client certificate."""
 
 _SECRETS = r"(?i)\b(?=\w+=\S)(\w*(?:passphrase|password|secret)\w*=)\S+"
-_MOST_LINES = 2000
-"""A manifest has about a hundred lines. A diff of very many similar lines takes minutes."""
+_MAX_DIFF_LINES = 2000
+"""The longest file to diff. A manifest has about 100 lines, and a diff of very many similar lines takes minutes."""
 
 
 class FirstStart(NamedTuple):
-    """etcd's information about its cluster for its first start. Later starts ignore it.
+    """The --initial-cluster flags with which a member starts for the first time. Later starts ignore them.
 
     https://etcd.io/docs/v3.5/op-guide/clustering/: initial-cluster flags are ignored if there is data.
 
@@ -57,14 +58,14 @@ class FirstStart(NamedTuple):
 
 
 def template_filters(flag_word: Callable[[object, str], str]) -> dict[str, Callable[..., str]]:
-    """Return the filters for a template, with `Form.flag_word`. Every value passes one, so that it stays one value."""
+    """Return the Jinja filters `quote` and `flag`, with which a template escapes every value that it inserts."""
     return {"quote": yaml_writer.quoted, "flag": flag_word}
 
 
 def template_variables(
     member: Member, cluster: Cluster, *, trusted: bytes | None, first_start: FirstStart | None = None
 ) -> dict[str, Any]:
-    """Return the template's variables.
+    """Return the variables with which the template of a member's manifest or unit is rendered.
 
     Args:
         member: the member that the definition is for.
@@ -83,7 +84,7 @@ def template_variables(
         "paths": layout(settings),
         "listen_client_urls": client_urls,
         "listen_peer_urls": peer_urls,
-        # It may be a list. Workspaces have copies of the templates of earlier releases, which use this name.
+        # This may be several URLs. The name stays, because workspaces have copies of earlier templates that use it.
         "metrics_url": metrics_urls(metrics_address(settings) or LOOPBACK),
         "metrics_port": METRICS_PORT,
         "trusted_ca": fingerprint(trusted),
@@ -98,7 +99,7 @@ def template_variables(
 
 
 def fingerprint(trusted: bytes | None) -> str:
-    """Return the annotation's value for the CAs that a member trusts."""
+    """Return the SHA-256 of a member's trusted CAs for its definition, or a placeholder if there is no CA yet."""
     return hashlib.sha256(trusted).hexdigest() if trusted is not None else "of a CA that is to be made"
 
 
@@ -118,16 +119,16 @@ def _is_trusted_ca(line: str) -> bool:
 
 
 def command_flags(definition: str) -> dict[str, str]:
-    """Return the flags of etcd in the manifest of its static Pod or in the unit of its service, by name without dashes.
+    """Return etcd's flags in a manifest or unit, by name without dashes.
 
     Raises:
-        ValueError: it is neither, or does not show them (`deployment.files.arguments.Hidden`); the message has one line.
+        ValueError: the text cannot be parsed, or does not show the flags (HiddenFlagsError); the message has one line.
     """
     return reader_of(definition).flags(definition)
 
 
 def hidden_by(definition: str) -> str:
-    """Return why a valid text does not show the flags of etcd, such as a script in between; otherwise empty."""
+    """Return why a valid definition does not show etcd's flags, such as a wrapper script; otherwise empty."""
     try:
         command_flags(definition)
     except ValueError as error:
@@ -136,7 +137,7 @@ def hidden_by(definition: str) -> str:
 
 
 def advertised_address(definition: str, preferred: str = "") -> str:
-    """Return the address for clients in a member's definition: `preferred` if it has it; empty if there is none."""
+    """Return an address from a definition's --advertise-client-urls: `preferred`, else the first, else empty."""
     with suppress(ValueError):
         addresses = [host_in(url) for url in urls_in(command_flags(definition).get("advertise-client-urls", ""))]
         return preferred if preferred in addresses else next(iter(addresses), "")
@@ -165,17 +166,18 @@ def first_start_of(definition: str, member: Member) -> FirstStart | None:
 
 
 def image_of(definition: str) -> str:
-    """Return the image of a definition's etcd container; empty if it cannot be read.
+    """Return the etcd image in a definition; empty if it cannot be determined.
 
-    For a service that others have made, it only has the release as its tag.
+    A service that another tool has set up names no image, so the result is `etcd:RELEASE`.
     """
     return reader_of(definition).image(definition)
 
 
 def starts_alike(present: str, expected: str) -> bool:
-    """Whether two texts start the same etcd: a kubelet compares Pods, not files, and systemd ignores comments.
+    """Whether two definitions start etcd in the same way, and differ at most in details such as comments.
 
-    A member with such a text is not restarted. It gets the new text with the next change.
+    The kubelet compares Pods, not files, and systemd ignores comments. A member is not restarted for such a difference.
+    It gets the new definition with the next real change.
     """
     if present == expected:
         return True
@@ -185,7 +187,7 @@ def starts_alike(present: str, expected: str) -> bool:
 
 
 def restart_diff(old: str | None, new: str, path: str) -> str:
-    """Return `definition_diff`, but only if the new text restarts the member; otherwise empty."""
+    """Return the diff between two definitions if the change needs a restart of the member; otherwise empty."""
     return "" if old is not None and starts_alike(old, new) else definition_diff(old, new, path)
 
 
@@ -199,11 +201,11 @@ def definition_diff(old: str | None, new: str, path: str) -> str:
         new: the expected text.
         path: path on the host, for the header.
     """
-    form = reader_of(new)
-    if old is None or reader_of(old) is not form:
+    mode_class = reader_of(new)
+    if old is None or reader_of(old) is not mode_class:
         return _diff(old, new, path)
-    before = form.parts(old, path)
-    after = form.parts(new, path)
+    before = mode_class.parts(old, path)
+    after = mode_class.parts(new, path)
     return "".join(_diff(before.get(path), after.get(path, ""), path) for path in before | after)
 
 
@@ -211,8 +213,8 @@ def _diff(old: str | None, new: str, path: str) -> str:
     before = [] if old is None else _without_secrets(old).splitlines()
     after = _without_secrets(new).splitlines()
     name = "/dev/null" if old is None else path
-    if len(before) > _MOST_LINES:
-        return f"--- {path}\n+++ {path}\nmore than {_MOST_LINES} lines on the host\n"
+    if len(before) > _MAX_DIFF_LINES:
+        return f"--- {path}\n+++ {path}\nmore than {_MAX_DIFF_LINES} lines on the host\n"
     lines = list(difflib.unified_diff(before, after, name, path, lineterm=""))
     if not lines and old is not None and old != new:
         return f"--- {path}\n+++ {path}\nline endings differ\n"
@@ -220,7 +222,7 @@ def _diff(old: str | None, new: str, path: str) -> str:
 
 
 def _without_secrets(text: str) -> str:
-    """Return a text without the values of passwords. Some files with an environment have them for etcd's clients."""
+    """Mask the values of password variables, which some environment files contain for etcd's clients."""
     return re.sub(_SECRETS, r"\1***", text)
 
 
@@ -233,29 +235,30 @@ def _listen_urls(address: str) -> tuple[str, str]:
     if not ip(address):
         return f"https://0.0.0.0:{CLIENT_PORT}", f"https://0.0.0.0:{PEER_PORT}"
     host = url_host(address)
-    # The role's etcdctl commands connect to 127.0.0.1. If it were listed twice, etcd could not bind to it.
+    # The Ansible role's etcdctl commands connect to 127.0.0.1. If it were listed twice, etcd could not bind to it.
     clients = dict.fromkeys((f"https://127.0.0.1:{CLIENT_PORT}", f"https://{host}:{CLIENT_PORT}"))
     return ",".join(clients), f"https://{host}:{PEER_PORT}"
 
 
 def require_safeguards(definition: str, member: Member, trusted: bytes | None) -> None:
-    """Reject a text if the user's own template has removed a safeguard: see `Form.missing_safeguard`.
+    """Check that the user's own template has kept the safeguards: see `ChangeableMode.missing_safeguard`.
 
     Raises:
-        InventoryError: one is missing, or the text does not start etcd.
+        InventoryError: a safeguard is missing, or the rendered definition does not start etcd.
     """
+    mode = require_changeable(member.form)
     try:
-        missing = require_changeable(member.form).missing_safeguard(
-            definition, fingerprint(trusted)
-        ) or _ignored_address(definition, member)
+        missing = mode.missing_safeguard(definition, fingerprint(trusted))
+        if not missing:
+            missing = _metrics_address_problem(definition, member)
     except ValueError as error:
         missing = str(error)
     if missing:
-        raise InventoryError(f"{member.name}: template {require_changeable(member.form).template}: {missing}")
+        raise InventoryError(f"{member.name}: template {mode.template}: {missing}")
 
 
-def _ignored_address(definition: str, member: Member) -> str:
-    """Return that a text does not follow etcd_metrics_address; empty if it does."""
+def _metrics_address_problem(definition: str, member: Member) -> str:
+    """Return a message if a rendered definition ignores etcd_metrics_address; otherwise empty."""
     address = metrics_address(member.settings)
     urls = command_flags(definition).get(FLAG, "") if address else ""
     if not address or metrics_urls(address, urls) == urls:

@@ -1,6 +1,6 @@
-"""Why an etcd that runs does not serve the controller, and what helps.
+"""Why a running etcd rejects the controller's requests, and what the operator can do about it.
 
-A refusal is an answer: it never shows that a member is down.
+A denial is an answer from the member, so it never means that the member is down.
 """
 
 import shlex
@@ -9,21 +9,27 @@ from typing import Literal, NamedTuple
 from nornir_etcd.model.fault import Fault
 
 Cause = Literal["no user", "no role", "no name", "busy", "tls", "scheme"]
-"""no user: etcd's authentication is on, and it has no user with the client certificate's common name. no role: that
-user lacks the role root. no name: etcd got no user name. busy: it refuses further requests for now. tls: the handshake
-fails, because one side does not accept the other's certificate. scheme: only one side uses TLS."""
+"""The reason for which etcd rejects the controller.
+
+- no user: authentication is on, and etcd has no user with the client certificate's common name.
+- no role: that user lacks the role root.
+- no name: etcd received no user name.
+- busy: etcd accepts no further requests for now.
+- tls: the handshake fails, because one side does not accept the other's certificate.
+- scheme: only one side uses TLS.
+"""
 
 AUTHENTICATION = "etcd's authentication is on"
 
 
 class Denial(NamedTuple):
-    """A member's refusal.
+    """A member's rejection of the controller's requests, because of authentication, TLS or overload.
 
     Attributes:
-        cause: what it is about.
+        cause: the reason for the rejection.
         user: the common name of the client certificate that was used; empty if it has none, None without a certificate.
-        error: for `tls`, what has failed, with its remedy. For `scheme`, what has failed.
-        remedy: for `scheme`, what helps.
+        error: the error message, for the causes `tls` and `scheme`. For `tls`, it includes a remedy.
+        remedy: the remedy, for the cause `scheme`.
     """
 
     cause: Cause
@@ -38,12 +44,12 @@ class Denial(NamedTuple):
 
     @property
     def is_about_tls(self) -> bool:
-        """Whether the connection fails before etcd gets a call."""
+        """Whether TLS is the cause, so that the connection fails before etcd receives a request."""
         return self.cause in {"tls", "scheme"}
 
     @property
     def fault(self) -> Fault:
-        """The cause in words, and its remedy."""
+        """The denial as a message for the operator, with a remedy."""
         if self.cause == "tls":
             remedy = "if a certificate has expired or is refused, run `nornir-etcd certs renew`"
             return Fault(f"the controller cannot ask the members: {self.error}", remedy)
@@ -58,11 +64,12 @@ class Denial(NamedTuple):
             return Fault(fault, f"use mutual TLS and {named}, or etcdctl with --user")
         if not self.user:
             return Fault(f"{AUTHENTICATION}, and the client certificate has no name", f"use {named}")
-        return self._of_user(shlex.quote(self.user))
+        return self._user_fault(shlex.quote(self.user))
 
-    def _of_user(self, user: str) -> Fault:
+    def _user_fault(self, user: str) -> Fault:
         if self.cause == "no name":
-            # Only with this flag does etcd read a name from it (AuthInfoFromCtx in server/etcdserver/v3_server.go).
+            # etcd takes the user from a certificate only with this flag (AuthInfoFromCtx in
+            # server/etcdserver/v3_server.go).
             remedy = "start etcd with --client-cert-auth, one member at a time, each healthy before the next"
             return Fault(f"{AUTHENTICATION}, and it ignores the name in the client certificate ({user})", remedy)
         grant = f"`etcdctl user grant-role {user} root`"

@@ -1,4 +1,4 @@
-"""The keys of a cluster's API servers, and which values they open."""
+"""Kubernetes' encryption at rest: the keys that each API server has, and which values in etcd it can decrypt."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ if TYPE_CHECKING:
 
 
 class StoredValue(NamedTuple):
-    """How one object is stored.
+    """The etcd key of one Kubernetes object, and how its value is encrypted.
 
     Attributes:
-        prefix: the --etcd-prefix of its API servers.
-        resource: as kubectl names it.
-        name: its key in etcd.
-        encryption: its provider and key.
-        head: the beginning of its value if that is encrypted, and was read.
+        prefix: the --etcd-prefix under which the object is stored.
+        resource: the object's resource, as kubectl names it.
+        name: the object's key in etcd.
+        encryption: the provider and the key that have encrypted the value.
+        head: the first bytes of the value, if it is encrypted and was read.
     """
 
     prefix: str
@@ -35,21 +35,22 @@ class StoredValue(NamedTuple):
 
     @classmethod
     def of(cls, row: EncryptionCount) -> StoredValue:
-        """Return the example of a count."""
+        """Return the example object of a row in the encryption statistics."""
         return cls(row.prefix, row.resource, row.example, Encryption(row.provider, row.key))
 
 
 class ServerKeys(NamedTuple):
-    """The keys of an API server that stores objects in the cluster.
+    """The encryption keys of an API server that stores objects in the cluster.
 
     Attributes:
-        host: the member on whose host it runs.
-        prefix: its --etcd-prefix.
-        path: its EncryptionConfiguration on the host; empty if it has none.
+        host: the host on which the API server runs.
+        prefix: the API server's --etcd-prefix.
+        path: the host path of its EncryptionConfiguration; empty if it has none.
         config: the content of that file.
         is_outdated: whether the file has changed since the API server read it.
-        stored_here: whether this cluster has a resource of --etcd-servers-overrides; the empty name is for all others.
-        answers: whether it could read an object when it was asked, by the key in etcd.
+        stored_here: whether this etcd cluster stores each resource in --etcd-servers-overrides. The empty name stands
+            for all other resources.
+        answers: whether the API server could read an object when it was asked, by the object's key in etcd.
     """
 
     host: str
@@ -61,20 +62,20 @@ class ServerKeys(NamedTuple):
     answers: Mapping[str, bool] = MappingProxyType({})
 
     def stores(self, resource: str) -> bool:
-        """Whether it keeps a resource, given with its group, in this cluster."""
+        """Whether the API server stores a resource, given with its group, in this etcd cluster."""
         return self.stored_here.get(resource, self.stored_here[""])
 
     def serves(self, value: StoredValue) -> bool:
-        """Whether it is certain that it reads a value."""
+        """Whether the API server is certainly responsible for a stored value, judging by its prefix and resource."""
         resource = with_group(value.resource)
         return value.prefix == self.prefix and bool(resource) and self.stores(resource)
 
     def keys(self, resource: str) -> tuple[Key, ...]:
-        """Return the keys of its file for a resource with its group; none if they are unknown."""
+        """Return the API server's encryption keys for a resource, given with its group; empty if they are unknown."""
         return () if isinstance(self.config, Unknown) else keys_for(self.config, resource)
 
     def lacks(self, value: StoredValue) -> bool:
-        """Whether it is certain that it reads a value, and that its file has no key of that name."""
+        """Whether the API server has to read a stored value, but certainly has no encryption key with its name."""
         keys = self.keys(with_group(value.resource))
         if not keys or not self.serves(value) or value.encryption.provider == KMS:
             return False
@@ -83,7 +84,7 @@ class ServerKeys(NamedTuple):
 
 
 class EncryptionState(NamedTuple):
-    """What `verify` has read about encryption.
+    """The API servers' encryption keys and a sample of the stored objects, as `verify` has read them.
 
     Attributes:
         servers: the API servers on the hosts that store objects in the cluster.
@@ -95,7 +96,7 @@ class EncryptionState(NamedTuple):
 
 
 class Mismatch(NamedTuple):
-    """An API server writes a resource with a key that another one lacks."""
+    """Two API servers of which one encrypts a resource with a key that the other does not have."""
 
     writer: ServerKeys
     reader: ServerKeys
@@ -104,14 +105,14 @@ class Mismatch(NamedTuple):
 
     @property
     def has_namesake(self) -> bool:
-        """Whether the reader has another key of the same name."""
+        """Whether the reading API server has a different key with the same name."""
         return any(key.header == self.key.header for key in self.reader.keys(self.resource))
 
 
 def mismatches(servers: Iterable[ServerKeys]) -> Iterator[Mismatch]:
-    """Yield what one API server writes and another cannot read, according to their files."""
-    known = [(server, server.config) for server in servers if not isinstance(server.config, Unknown)]
-    for (writer, written), (reader, read) in permutations(known, 2):
+    """Yield each resource that one API server encrypts and another cannot decrypt, judging by their configuration."""
+    configured = [(server, server.config) for server in servers if not isinstance(server.config, Unknown)]
+    for (writer, written), (reader, read) in permutations(configured, 2):
         for resource in dict.fromkeys((*written, *read)):
             key = keys_for(written, resource)[0]
             is_shared = writer.prefix == reader.prefix and writer.stores(resource) and reader.stores(resource)
@@ -120,5 +121,5 @@ def mismatches(servers: Iterable[ServerKeys]) -> Iterator[Mismatch]:
 
 
 def hosts_lacking(servers: Sequence[ServerKeys], row: EncryptionCount) -> list[str]:
-    """Return the hosts whose API server has no key for some counted values. Only names of keys are compared."""
+    """Return the hosts whose API server lacks the encryption key of the values in `row`. Only names are compared."""
     return [server.host for server in servers if server.lacks(StoredValue.of(row))]

@@ -1,4 +1,4 @@
-"""An API server's EncryptionConfiguration, without its keys.
+"""Parses an API server's EncryptionConfiguration. Fingerprints stand in for the secret keys.
 
 The rules are those of getTransformerOverridesAndKMSProbes and transformerFromOverrides in k8s.io/apiserver
 (pkg/server/options/encryptionconfig/config.go).
@@ -16,31 +16,32 @@ from nornir_etcd.util.yaml_text import BROKEN, FewBrackets, OverLimit
 
 MAX_BYTES = 256 * 1024
 MOST_KEYS = 20_000
-"""Of all resources together. With aliases, a small file can name billions."""
-_MOST_MERGES = 20
-_WITH_KEYS = ("aescbc", "aesgcm", "secretbox")
-_FIELDS = ("resources", "providers", "keys", "name", "secret", IDENTITY, KMS, *_WITH_KEYS)
+"""The maximum number of keys for all resources together. With YAML aliases, a small file could name billions."""
+_MAX_MERGES = 20
+_PROVIDERS_WITH_KEYS = ("aescbc", "aesgcm", "secretbox")
+_FIELDS = ("resources", "providers", "keys", "name", "secret", IDENTITY, KMS, *_PROVIDERS_WITH_KEYS)
 
 
 class _Loader(FewBrackets, yaml.BaseLoader):
-    """Keeps a name such as 2024-01-01 as it is written."""
+    """A YAML loader that keeps every scalar as a string, so that a key named 2024-01-01 does not become a date."""
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
-        """Add what a mapping merges with `<<`. Only known fields are copied, so that merges cannot fill the memory."""
+        """Build a mapping with its `<<` merges. Only known fields are merged, so merges cannot exhaust the memory."""
         mapping = super().construct_mapping(node, deep)
         merged = mapping.pop("<<", [])
-        for source in merged[:_MOST_MERGES] if isinstance(merged, list) else [merged]:
+        for source in merged[:_MAX_MERGES] if isinstance(merged, list) else [merged]:
             mapping = {field: source[field] for field in _FIELDS if field in source.keys()} | mapping  # noqa: SIM118 - only a mapping has keys
         return mapping
 
 
 class Key(NamedTuple):
-    """A key of a provider.
+    """An encryption key in an EncryptionConfiguration, without its secret.
 
     Attributes:
-        provider: as in `Encryption`.
-        name: all of it; empty for plain text.
-        fingerprint: equal for equal keys within one reading of the hosts; empty for plain text and KMS.
+        provider: the provider, such as aescbc, as in `Encryption`.
+        name: the key's full name; empty for plain text.
+        fingerprint: a value that is equal for equal secrets within one reading of the hosts; empty for plain text and
+            KMS.
     """
 
     provider: str = IDENTITY
@@ -49,17 +50,17 @@ class Key(NamedTuple):
 
     @property
     def header(self) -> bytes:
-        """How the values begin that it has encrypted; not for plain text and KMS."""
+        """The prefix of the values that this key has encrypted. It does not apply to plain text and KMS."""
         return ENCRYPTED + f"{self.provider}:v1:{self.name}:".encode(errors="replace")
 
     @property
     def encryption(self) -> Encryption:
-        """What counts of values call it."""
+        """The provider and key name under which the encryption statistics count this key's values."""
         return Encryption() if self.provider == IDENTITY else encryption_of(self.header)
 
     @property
     def label(self) -> str:
-        """What messages call it."""
+        """The key's name in messages, such as "the aescbc key key1"."""
         return key_label(Encryption(self.provider, key_text(self.name.encode(errors="replace"))))
 
 
@@ -68,7 +69,7 @@ EncryptionConfig = Mapping[str, tuple[Key, ...]]
 
 
 def key_label(encryption: Encryption) -> str:
-    """Return what messages call a key."""
+    """Return the name of an encryption key in messages, such as "the aescbc key key1"."""
     if encryption.provider == IDENTITY:
         return "the provider identity"
     if encryption.provider == KMS:
@@ -77,20 +78,20 @@ def key_label(encryption: Encryption) -> str:
 
 
 def keys_for(config: EncryptionConfig, resource: str) -> tuple[Key, ...]:
-    """Return the keys with which a resource, given with its group, is read. The first one writes."""
+    """Return the keys that decrypt a resource, given with its group. The first key also encrypts new values."""
     group = resource.partition(".")[2]
     return config.get(resource) or config.get(f"*.{group}".rstrip(".")) or config.get("*.*") or (Key(),)
 
 
 def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
-    """Return the content of a file.
+    """Parse an EncryptionConfiguration into the keys of each resource.
 
     Args:
-        outline: its YAML or JSON, in which each secret is replaced by a position in `fingerprints`.
-        fingerprints: of the secrets.
+        outline: the file's YAML or JSON, in which each secret is replaced by an index into `fingerprints`.
+        fingerprints: the fingerprints of the secrets.
 
     Raises:
-        ValueError: it is not an EncryptionConfiguration, or has too many keys. The message quotes nothing of it.
+        ValueError: the text is no EncryptionConfiguration, or has too many keys. The message never quotes the file.
     """
     try:
         # JSON may have tabs.
@@ -109,20 +110,20 @@ def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
 
 
 def _resources_and_keys(document: Any, fingerprints: Sequence[str]) -> Iterator[tuple[str, Key]]:
-    for entry in _list(document["resources"]):
-        for resource in _list(entry["resources"]):
-            for provider in _list(entry["providers"]):
+    for entry in _require_list(document["resources"]):
+        for resource in _require_list(entry["resources"]):
+            for provider in _require_list(entry["providers"]):
                 yield from ((resource.rstrip("."), key) for key in _keys(provider, fingerprints))
 
 
-def _text(value: Any) -> str:
-    """Refuse a list or mapping: `str` would write out all that its aliases stand for."""
+def _require_string(value: Any) -> str:
+    """Return `value` if it is a string, or raise TypeError. `str()` of a collection would expand all its aliases."""
     if not isinstance(value, str):
         raise TypeError
     return value
 
 
-def _list(value: Any) -> list[Any]:
+def _require_list(value: Any) -> list[Any]:
     if not isinstance(value, list) or not value:
         raise TypeError
     return value
@@ -133,8 +134,11 @@ def _keys(provider: Any, fingerprints: Sequence[str]) -> Iterator[Key]:
     if kind == IDENTITY:
         yield Key()
     elif kind == KMS:
-        yield Key(KMS, _text(options["name"]))
-    elif kind in _WITH_KEYS:
-        yield from (Key(kind, _text(key["name"]), fingerprints[int(key["secret"])]) for key in _list(options["keys"]))
+        yield Key(KMS, _require_string(options["name"]))
+    elif kind in _PROVIDERS_WITH_KEYS:
+        yield from (
+            Key(kind, _require_string(key["name"]), fingerprints[int(key["secret"])])
+            for key in _require_list(options["keys"])
+        )
     else:
         raise LookupError

@@ -1,4 +1,4 @@
-"""What a member's expected text takes from the hosts instead of the template."""
+"""Decides how much of a member's expected definition comes from the files on the hosts instead of the template."""
 
 from collections.abc import Iterable
 
@@ -12,16 +12,18 @@ from nornir_etcd.model.new_texts import in_expected_form, joining
 def text_without_template(
     member: MemberState, members: Iterable[MemberState], first_start: FirstStart | None
 ) -> str | None:
-    """Return the expected text of a member that others have built; None if it is rendered from the template.
+    """Return a member's expected definition in an adopted cluster; None if the template has to be rendered.
+
+    A member in a read-only deploy mode has no definition, so the result is empty.
 
     Args:
         member: the member, with the known state of its host.
-        members: the other members, with the known state of their hosts. In a cluster that others built, the text of a
-            new member is made after theirs.
+        members: the other members, with the known state of their hosts. A new member's definition is copied from
+            theirs.
         first_start: values for a first start that is still to come.
 
     Raises:
-        Uneditable: the text cannot be edited.
+        Uneditable: the definition cannot be edited.
     """
     if not member.form.can_start:
         return ""
@@ -33,13 +35,13 @@ def text_without_template(
 
 
 def adapted_to_host(rendered: str, member: MemberState) -> str:
-    """Return a rendered text with what the host keeps: its drop-ins, or the flags of a member that changes its form.
+    """Return a rendered definition plus what must survive on the host: drop-ins, or the flags of a moving member.
 
     Raises:
-        Uneditable: the text cannot be edited.
+        Uneditable: the definition cannot be edited.
     """
     if member.paths.foreign and member.is_moving:
         return kept(in_expected_form(member, rendered))
-    return (
-        require_changeable(member.form).with_additions(rendered, member.definition) if member.definition else rendered
-    )
+    if not member.definition:
+        return rendered
+    return require_changeable(member.form).with_additions(rendered, member.definition)

@@ -1,4 +1,4 @@
-"""What a member has answered to reads without a certificate."""
+"""The results of trying to read from a member's ports without a client certificate."""
 
 from typing import Literal, NamedTuple
 
@@ -8,25 +8,31 @@ from nornir_etcd.settings.addresses import ip, is_loopback
 from nornir_etcd.unknown import Maybe
 
 Answer = Literal["open", "authenticates", "closed"]
-"""open: it serves the read. authenticates: etcd's own authentication refuses it. closed: it requires a certificate, or
-serves neither clients nor peers."""
+"""A port's response to a read without a client certificate.
+
+- open: the port serves the read.
+- authenticates: etcd's own authentication rejects the read.
+- closed: the port requires a certificate, or serves neither clients nor peers.
+"""
 Scheme = Literal["http", "https"]
 SCHEMES: tuple[Scheme, ...] = ("http", "https")
-"""In this order: a port with TLS ends a plain request at once, while a plain one may wait for the end of a line."""
+"""The schemes in the order in which they are tried. HTTP comes first, because a TLS port ends a plain request at once,
+while a plain port may wait for the end of a line in a TLS handshake.
+"""
 TLS_FIRST: tuple[Scheme, ...] = ("https", "http")
-"""For a port that should require a certificate: its alert then makes the second attempt unnecessary."""
+"""The order of schemes for a port that should require a certificate. Its TLS alert saves the second attempt."""
 
 
 class Target(NamedTuple):
-    """An address and port of a member.
+    """A socket of a member on which a read without a client certificate is tried.
 
     Attributes:
-        address: as etcd has bound it; if its host was not read, the member's.
+        address: the address that etcd has bound, or the member's address if its host was not read.
         number: the TCP port.
-        port: whom it serves; None if it is not configured for clients or peers.
-        schemes: those to try. There are none for a socket that only serves metrics.
-        expected: how it is protected according to its configuration; None if that is unknown.
-        answer: what its port has answered while the host was read; None if it has yet to be tried.
+        port: whether the socket is for clients or for peers; None if it is configured for neither.
+        schemes: the URL schemes to try; empty for a socket that only serves metrics.
+        expected: the kind of TLS that the socket has according to etcd's configuration; None if that is unknown.
+        answer: the response that was received while the host was read; None if the socket has yet to be tried.
     """
 
     address: str
@@ -38,42 +44,42 @@ class Target(NamedTuple):
 
     @property
     def is_everywhere(self) -> bool:
-        """Whether it is bound to all addresses of its host."""
+        """Whether the socket is bound to all addresses of its host."""
         return is_wildcard(self.address)
 
     def url(self, scheme: Scheme) -> str:
-        """Return it as a URL. Go binds 0.0.0.0 as ::, and most people write the former."""
+        """Return the socket's URL. A wildcard is shown as 0.0.0.0, as most people write it, although Go binds `::`."""
         return f"{scheme}://{'0.0.0.0' if self.is_everywhere else url_host(self.address)}:{self.number}"  # noqa: S104
 
 
 class Access(NamedTuple):
-    """The result of a read without a certificate."""
+    """The result of trying to read from one socket without a client certificate."""
 
     target: Target
-    port: Port | None  # whom it has turned out to serve
+    port: Port | None  # whether the socket turned out to serve clients or peers
     scheme: Scheme
     answer: Maybe[Answer]
-    release: str = ""  # as a port reports it that only etcd's authentication protects
+    release: str = ""  # the etcd release that the socket reports, if only etcd's authentication protects it
 
     @property
     def url(self) -> str:
-        """Where it was read."""
+        """The URL at which the read was tried."""
         return self.target.url(self.scheme)
 
     @property
     def is_local(self) -> bool:
-        """Whether only the host itself can connect."""
+        """Whether the socket is on loopback, so that only the host itself can connect."""
         return is_loopback(self.target.address)
 
 
 class Exposure(NamedTuple):
-    """What a member serves without a certificate."""
+    """The results of trying to read from each socket of a member without a client certificate."""
 
     accesses: tuple[Access, ...]
-    is_complete: Maybe[bool]  # whether these are all its sockets; unknown if they should have been read, and were not
+    is_complete: Maybe[bool]  # whether all sockets were tried; unknown if listing them has failed
 
     def opened(self, port: Port) -> list[Access]:
-        """Return the reads that a member has served to clients or peers."""
+        """Return the attempts in which a client or peer port has served a read without a certificate."""
         return [access for access in self.accesses if access.port == port and access.answer == "open"]
 
 

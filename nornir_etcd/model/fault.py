@@ -1,4 +1,4 @@
-"""What is wrong, before it is known whether that becomes a finding, a note or a refusal."""
+"""The description of a problem, before it is known whether it becomes a finding, a note or a refusal."""
 
 from dataclasses import dataclass, field, replace
 from typing import TypeVar
@@ -11,7 +11,7 @@ _Fault = TypeVar("_Fault", bound="Fault")
 
 @dataclass(frozen=True)
 class Fault:
-    """A `Refusal` without its code and its host."""
+    """A problem and its remedy. With a code and a host, it becomes a `Refusal`."""
 
     problem: str = ""
     remedy: str = ""
@@ -20,15 +20,15 @@ class Fault:
 
     @property
     def reason(self) -> str:
-        """Its text without the remedy."""
+        """The description of the problem, without the remedy."""
         return problem_line("", self.problem, self.expected, self.found, "")
 
     def within(self: _Fault, context: str) -> _Fault:  # noqa: PYI019 - Python 3.10 has no Self
-        """Return it with words before its problem, such as what is not done."""
+        """Return a copy whose problem is prefixed with `context`, such as a path or the action that is not taken."""
         return replace(self, problem=": ".join(filter(None, (context, self.problem))))
 
     def refusal(self, code: str, host: str) -> Refusal:
-        """Return it as the reason to refuse a change of this host or cluster."""
+        """Return this fault as a refusal with `code`, for a host or a cluster."""
         return Refusal(code, host, self.problem, self.expected, self.found, self.remedy)
 
     def __str__(self) -> str:

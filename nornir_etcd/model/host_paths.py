@@ -1,4 +1,4 @@
-"""Where etcd's files are on its host. A container may have them under other paths."""
+"""Translates the paths in etcd's flags to paths on the host. They differ if etcd runs in a container."""
 
 import posixpath
 from collections.abc import Mapping, Sequence
@@ -10,7 +10,7 @@ from nornir_etcd.model.definition import command_flags
 
 
 def host_flags(definition: str) -> dict[str, str]:
-    """Return the flags in a definition or unit, with the paths on the host: see `with_host_paths`.
+    """Return etcd's flags in a manifest or unit, with their paths translated to the host: see `with_host_paths`.
 
     Raises:
         ValueError: see `command_flags`.
@@ -18,24 +18,24 @@ def host_flags(definition: str) -> dict[str, str]:
     return with_host_paths(command_flags(definition), mounts_of(definition))
 
 
-def known_mounts(definition: str, of_process: tuple[Mount, ...]) -> tuple[Mount, ...]:
-    """Return what etcd sees of its host: as its definition or unit has it, or else as the kernel shows it.
+def known_mounts(definition: str, process_mounts: tuple[Mount, ...]) -> tuple[Mount, ...]:
+    """Return etcd's mounts according to its definition, or the running process's mounts if that cannot be parsed.
 
-    The kernel has followed links, and an inventory has the paths of the definition.
+    The definition is preferred because the inventory has the same paths, whereas the kernel has resolved symlinks.
     """
     try:
         return mounts_of(definition)
     except ValueError:
-        return of_process
+        return process_mounts
 
 
 def with_host_paths(flags: Mapping[str, str], mounts: Sequence[Mount]) -> dict[str, str]:
-    """Return the flags of etcd with its files' paths on the host: a container may have them under other paths.
+    """Return etcd's flags with each path in the container translated to the path on the host.
 
-    The data directory is empty if it does not come from the host: its data is lost with the container. There is only a
-    `wal-dir` if the log is not in the data directory.
+    `data-dir` is empty if it is not mounted from the host, so that the data is lost with the container. There is only a
+    `wal-dir` if the WAL is outside the data directory.
     """
-    on_its_host = {
+    translated = {
         **flags,
         **{name: on_host(mounts, flags[name]) or flags[name] for name in FILE_FLAGS if name in flags},
     }
@@ -43,14 +43,14 @@ def with_host_paths(flags: Mapping[str, str], mounts: Sequence[Mount]) -> dict[s
         member = on_host(mounts, f"{data}/member")
         log = flags.get("wal-dir") or f"{data}/member/wal"
         folder, name = posixpath.split(member)
-        on_its_host |= {"data-dir": folder if name == "member" else "", "wal-dir": on_host(mounts, log) or log}
-        if on_its_host["wal-dir"] == f"{member}/wal":
-            del on_its_host["wal-dir"]
-    return on_its_host
+        translated |= {"data-dir": folder if name == "member" else "", "wal-dir": on_host(mounts, log) or log}
+        if translated["wal-dir"] == f"{member}/wal":
+            del translated["wal-dir"]
+    return translated
 
 
 def mounts_of(definition: str) -> tuple[Mount, ...]:
-    """Return what etcd sees of its host. Without a container, that is everything.
+    """Return the mounts in a definition. An etcd outside a container has one mount, the host's whole file system.
 
     Raises:
         ValueError: see `command_flags`.

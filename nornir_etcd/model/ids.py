@@ -31,12 +31,12 @@ def bootstrap_ids(cluster: Cluster, token: str = "") -> tuple[int, dict[str, int
 
     Args:
         cluster: the cluster.
-        token: of a restored cluster; if empty, the one in the inventory.
+        token: the cluster token of a restored cluster; if empty, the token in the inventory.
     """
     ids = {member.name: member_id([member.peer_url], token or cluster.token) for member in cluster.members}
     return cluster_id(list(ids.values())), ids
 
 
 def hexadecimal(number: int) -> str:
-    """Return an ID in etcdctl's format."""
+    """Return a member or cluster ID in hexadecimal, as etcdctl shows it."""
     return f"{number:x}"

@@ -1,4 +1,4 @@
-"""Members of clusters that others built: what was found stays, except for what the inventory sets."""
+"""Edits the definitions of an adopted cluster in place. Only what the inventory sets explicitly is changed."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ FLAGS = {
     "etcd_snapshot_count": "snapshot-count",
     "etcd_tls_min_version": "tls-min-version",
 }
-"""The flag of each variable that the inventory may set. Others are in etcd_extra_args."""
+"""The etcd flag for each inventory variable that sets one. Any other flag is set through etcd_extra_args."""
 SOURCES = {"etcd_image", "registry", "registry_project"}
 """The variables that set an image's name."""
 
@@ -42,54 +42,52 @@ OWN_IMAGES = ("quay.io/coreos/etcd", "gcr.io/etcd-development/etcd")
 """The images that the etcd project publishes. Their tags begin with v."""
 
 
-class _Changes(NamedTuple):
+class _FlagChanges(NamedTuple):
     flags: dict[str, str | None]
-    reasons: list[str]  # for those that the inventory does not set
+    reasons: list[str]  # the explanations for the changes that the inventory has not asked for
 
 
 def kept(member: MemberState) -> str:
-    """Return the present text of a member with the flags and the release that the inventory sets.
+    """Return a member's current definition, edited to have the flags and the release that the inventory sets.
 
     Raises:
-        Uneditable: the text cannot be edited.
+        Uneditable: the definition cannot be edited.
     """
-    text = _at_present_address(member)
+    text = _readdressed_definition(member)
     differing: dict[str, str | None] = {}
     release = ""
     try:
         present = _present_flags(member, text)
-        if present is None:  # it starts as it did before
+        if present is None:  # The flags are unknown, so the member starts as it did before.
             return text
-        differing = _differing(member, text, present)
+        differing = _pending_changes(member, text, present)
         release = "" if _has_release(member, text) else member.settings.etcd_version
         if release and config_file.FLAG in present and not member.hidden_by:
             _require_known_command(member, text)
-        return (
-            require_changeable(member.form).edited(text, differing, member.settings.etcd_image)
-            if differing or release
-            else text
-        )
+        if not differing and not release:
+            return text
+        return require_changeable(member.form).edited(text, differing, member.settings.etcd_image)
     except ValueError as error:
         fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, differing, release))
         raise Uneditable(member.name, fault) from error
 
 
 def differing_flags(member: MemberState) -> dict[str, str | None]:
-    """Return the flags that a member must change for the inventory; none if its flags are unknown.
+    """Return the flags that must change for a member to match the inventory; empty if its flags are unknown.
 
     Raises:
-        Uneditable: its text cannot be read, or etcd would not start with these flags.
+        Uneditable: the definition cannot be parsed, or etcd would not start with these flags.
     """
     text = member.definition or ""
     try:
         present = None if member.lacks_definition else _present_flags(member, text)
-        return {} if present is None else _differing(member, text, present)
+        return {} if present is None else _pending_changes(member, text, present)
     except ValueError as error:
         raise Uneditable(member.name, Fault(str(error))) from error
 
 
-def _differing(member: MemberState, text: str, present: Mapping[str, str]) -> dict[str, str | None]:
-    changes = _changes(member, present).flags | metrics_flag(member, text, present)
+def _pending_changes(member: MemberState, text: str, present: Mapping[str, str]) -> dict[str, str | None]:
+    changes = _flag_changes(member, present).flags | metrics_flag(member, text, present)
     return {name: value for name, value in changes.items() if not _has_flag(present, name, value)}
 
 
@@ -103,13 +101,13 @@ def _has_flag(present: Mapping[str, str], name: str, value: str | None) -> bool:
 
 
 def _require_known_command(member: MemberState, text: str) -> None:
-    """Refuse a release that does not know a flag beside --config-file. etcd ignores them, but only those it knows."""
+    """Raise Uneditable if the new release does not know a flag that is on the command line beside --config-file.
+
+    etcd ignores such flags, but it still does not start with an unknown one.
+    """
     release = parse_version(member.settings.etcd_version)
-    if unknown := [
-        f"--{name}"
-        for name in sorted(require_changeable(member.form).strict_flags(text))
-        if knows_flag(release, name) is False
-    ]:
+    in_command = require_changeable(member.form).strict_flags(text)
+    if unknown := [f"--{name}" for name in sorted(in_command) if knows_flag(release, name) is False]:
         reason = f"{member.paths.definition}: etcd {release} does not start with {', '.join(unknown)}"
         raise Uneditable(
             member.name, Fault(reason, "remove that from the command: beside --config-file it has no effect")
@@ -117,14 +115,14 @@ def _require_known_command(member: MemberState, text: str) -> None:
 
 
 def _present_flags(member: MemberState, text: str) -> Mapping[str, str] | None:
-    """Return the flags in a text, or those of the process if the text hides them; None if that does not run."""
+    """Return the flags in a definition or, if it hides them, the flags of the process; None if those are unknown."""
     if not member.hidden_by:
         return command_flags(text)
     return None if isinstance(member.flags, Unknown) else member.flags
 
 
-def _at_present_address(member: MemberState) -> str:
-    """Return the present text of a member. The address that its host now has replaces those that it has lost."""
+def _readdressed_definition(member: MemberState) -> str:
+    """Return a member's definition, with its host's current address in place of addresses that the host has lost."""
     text = member.definition or ""
     if lost := lost_addresses(member):
         flags = {name: ",".join(urls_in(urls)) for name, urls in own_flags(member).items()}
@@ -133,10 +131,10 @@ def _at_present_address(member: MemberState) -> str:
 
 
 def with_urls(text: str, flags: Mapping[str, str], member: MemberState) -> str:
-    """Return a member's text with these lists of URLs.
+    """Return a member's definition with new values for flags that list URLs.
 
     Raises:
-        Uneditable: the text cannot be edited.
+        Uneditable: the definition cannot be edited.
     """
     present = url_flags(text)
     changes = {name: urls for name, urls in flags.items() if present.get(name) != urls}
@@ -148,18 +146,18 @@ def with_urls(text: str, flags: Mapping[str, str], member: MemberState) -> str:
 
 
 def reasons(members: Iterable[MemberState]) -> tuple[str, ...]:
-    """Return why flags of these members change that the inventory does not set, one line each."""
+    """Return a line that explains each flag change which the inventory has not asked for, with the affected hosts."""
     hosts = defaultdict[str, list[str]](list)
     for member in members:
-        with suppress(ValueError):  # `kept` reports it
+        with suppress(ValueError):  # `edited_in_place` reports the error.
             flags = _present_flags(member, member.definition) if member.definition else None
-            for reason in _changes(member, flags).reasons if flags else ():
+            for reason in _flag_changes(member, flags).reasons if flags else ():
                 hosts[reason].append(member.name)
     return tuple(f"{', '.join(names)}: {reason}" for reason, names in hosts.items())
 
 
 def replaced_by_packages(files: Mapping[str, Mapping[str, str]]) -> Iterator[str]:
-    """Yield what to do so that the upgrade of a package does not take a change back.
+    """Yield a warning with a remedy for each changed file that the next upgrade of an OS package would overwrite.
 
     Args:
         files: the package of each changed file, by host and path.
@@ -176,20 +174,22 @@ def replaced_by_packages(files: Mapping[str, Mapping[str, str]]) -> Iterator[str
 
 
 def as_found(member: Member, text: str | None, newest: str = "") -> Settings:
-    """Return a member's settings with the release and the image that it has, unless the inventory sets them.
+    """Return an adopted member's settings with the release and image found on its host, unless the inventory sets them.
 
     Args:
         member: the member as defined in the inventory.
-        text: the text with which it runs.
-        newest: the newest release that a member has: see `newest_tag`.
+        text: the member's current definition.
+        newest: the newest release that any member has: see `newest_tag`.
     """
     settings = member.settings
     present = image_of(text or "")
     name, _, tag = present.partition("@")[0].rpartition(":")
     if settings.etcd_preset == "cfssl" or version_or_none(tag) is None:
         return settings
-    version = settings.etcd_version if "etcd_version" in member.set_variables else max(tag, newest, key=_release)
-    # A service's programs are from the inventory's image.
+    version = (
+        settings.etcd_version if "etcd_version" in member.set_variables else max(tag, newest, key=_release_sort_key)
+    )
+    # A service's binaries are extracted from the inventory's image.
     is_named = reader_of(text or "").has_programs or not SOURCES.isdisjoint(member.set_variables)
     if is_named:
         name = settings.etcd_image.rpartition(":")[0]
@@ -203,34 +203,34 @@ def as_found(member: Member, text: str | None, newest: str = "") -> Settings:
 
 
 def newest_tag(members: Iterable[MemberState]) -> str:
-    """Return the tag of the newest release that a member has.
+    """Return the image tag of the newest release that any member has.
 
-    An interrupted upgrade may have left it ahead of the others. A service may run a newer one than is on its disk.
+    An interrupted upgrade may have left one member ahead. A service may also run a newer release than is on its disk.
     """
     tags = (tag for member in members for tag in (image_tag(image_of(member.present or "")), member.other_release))
-    return max(tags, key=_release, default="")
+    return max(tags, key=_release_sort_key, default="")
 
 
-def _release(tag: str) -> tuple[int, ...]:
+def _release_sort_key(tag: str) -> tuple[int, ...]:
     return version_or_none(tag) or ()
 
 
-def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
-    """Return the flags to change. Those that the next minor release does not know are translated."""
+def _flag_changes(member: MemberState, present: Mapping[str, str]) -> _FlagChanges:
+    """Return the flags that the inventory sets, and translations of flags that a new release series does not know."""
     settings = member.settings
     text = member.definition or ""
     inventory_flags = {
         flag: str(getattr(settings, name)) for name, flag in FLAGS.items() if name in member.set_variables
     }
     inventory_flags |= settings.etcd_extra_args
-    # Another tool may have replaced only the programs. The flags are then those of the release that still runs.
-    former = filter(None, map(version_or_none, (image_tag(image_of(text)), member.other_release)))
+    # Another tool may have replaced only the binaries. The flags then belong to the release that still runs.
+    current_releases = filter(None, map(version_or_none, (image_tag(image_of(text)), member.other_release)))
     expected = parse_version(settings.etcd_version)
     flags = {**present, **inventory_flags}
     changes = dict[str, str | None]()
     reasons = list[str]()
-    if any(release.line != expected.line for release in former):
-        effective = _spelled_out(member, flags)
+    if any(release.line != expected.line for release in current_releases):
+        effective = _effective_flags(member, flags)
         changes, reasons = translate_flags(effective, expected)
         changes |= {name: None for name in flags if name not in effective and knows_flag(expected, name) is False}
     for name in refused_with_tls_min(flags):
@@ -239,11 +239,11 @@ def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
             raise ValueError(f"etcd does not start with {conflict}")
         changes[name] = None
         reasons.append(f"--{name} is removed: etcd does not start with {conflict}")
-    return _Changes({**inventory_flags, **changes}, reasons)
+    return _FlagChanges({**inventory_flags, **changes}, reasons)
 
 
-def _spelled_out(member: MemberState, flags: Mapping[str, str]) -> dict[str, str]:
-    """Return the flags that have an effect. A switch without a value is true, and an empty variable is not set."""
+def _effective_flags(member: MemberState, flags: Mapping[str, str]) -> dict[str, str]:
+    """Return the flags that have an effect. A boolean flag without a value is true, and an empty variable is unset."""
     in_command = flags if member.hidden_by else require_changeable(member.form).strict_flags(member.definition or "")
     return {
         name: value or ("true" if value_form(name) is BOOLEAN else "")
@@ -253,7 +253,7 @@ def _spelled_out(member: MemberState, flags: Mapping[str, str]) -> dict[str, str
 
 
 def _has_release(member: MemberState, text: str) -> bool:
-    """Whether a text has the expected image. For programs, only their release counts; a script does not show it."""
+    """Whether a definition has the expected image or, for binaries, release. True if a script hides the release."""
     image = image_of(text)
     if member.hidden_by and not image:
         return True

@@ -1,4 +1,4 @@
-"""Changes etcd's image tag, endpoints and metrics in kubeadm's configuration, which is YAML in a ConfigMap. No I/O."""
+"""Edits etcd's image tag, endpoints and metrics address in kubeadm's configuration, which is YAML in a ConfigMap."""
 
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
@@ -36,7 +36,7 @@ def with_image_tag(text: str, image: str) -> str:
         image: etcd's image, with its tag.
 
     Raises:
-        ValueError: etcd is not local to kubeadm, kubeadm could not start it with this tag, or the text has a form that
+        ValueError: etcd is not local to kubeadm, kubeadm could not start it with this tag, or the YAML syntax
             cannot be edited; in one line.
     """
     name, _, tag = image.rpartition(":")
@@ -53,19 +53,19 @@ def with_image_tag(text: str, image: str) -> str:
         raise ValueError(f"kubeadm would pull {pulled}/etcd:{tag}, and the members run {image}")
     if flag := _unknown_flag(str(expected.get("kubernetesVersion")), tag):
         raise ValueError(f"kubeadm {expected['kubernetesVersion']} passes --{flag}, which etcd {tag} does not know")
-    return _edited(text, [_set_entry(text, local, "imageTag", tag)], expected)
+    return _apply_checked_edits(text, [_set_entry(text, local, "imageTag", tag)], expected)
 
 
 def etcd_servers(text: str) -> list[str]:
-    """Return the endpoints in `apiServer.extraArgs`; none if it has none, or cannot be read."""
-    return [server for value in _values(text, _SERVERS) for server in value.split(",") if server]
+    """Return the etcd endpoints in kubeadm's `apiServer.extraArgs`; empty if there are none or the text is invalid."""
+    return [server for value in _argument_values(text, _SERVERS) for server in value.split(",") if server]
 
 
 def with_etcd_servers(text: str, servers: Sequence[str]) -> str:
     """Return the configuration with these endpoints in `apiServer.extraArgs`. Every other byte stays the same.
 
     Raises:
-        ValueError: etcd is not local to kubeadm, or the text has a form that cannot be edited; in one line.
+        ValueError: etcd is not local to kubeadm, or the YAML syntax cannot be edited; in one line.
     """
     if yaml_text.mapping_entry(yaml_text.compose(text), "etcd", "external"):
         raise ValueError(f"{KEY} has etcd.external, so kubeadm takes the endpoints from there")
@@ -75,15 +75,15 @@ def with_etcd_servers(text: str, servers: Sequence[str]) -> str:
 
 
 def shared_metrics_address(members: Iterable[Settings]) -> str:
-    """Return the address of the metrics that kubeadm can give to every host.
+    """Return the metrics address that all members share, because kubeadm has one configuration for all hosts.
 
     Raises:
-        ValueError: there is none; in one line.
+        ValueError: the members share no such address; the message has one line.
     """
-    address, *others = {metrics_address(settings) for settings in members}
-    if not address and not others:
+    address, *other_addresses = {metrics_address(settings) for settings in members}
+    if not address and not other_addresses:
         raise ValueError("etcd_metrics_address is not set, so there is nothing to write")
-    if others or not (address == ALL or is_loopback(address)):
+    if other_addresses or not (address == ALL or is_loopback(address)):
         raise ValueError(f"{NAME} has one value for all hosts, so it cannot have an address of each host")
     return address
 
@@ -92,26 +92,26 @@ def with_metrics_address(text: str, address: str) -> str:
     """Return the configuration with an address for the metrics in `etcd.local.extraArgs`. Every other byte stays.
 
     Raises:
-        ValueError: etcd is not local to kubeadm, or the text has a form that cannot be edited; in one line.
+        ValueError: etcd is not local to kubeadm, or the YAML syntax cannot be edited; in one line.
     """
     local = yaml_text.mapping_entry(yaml_text.compose(text), *_METRICS.section)
     if local is None or not isinstance(local[1], yaml.MappingNode):
         raise ValueError(f"{KEY} has no etcd.local")
-    # Of a flag that is there several times, etcd takes the last. Without one, kubeadm sets loopback.
-    *_, present = metrics_urls(LOOPBACK), *_values(text, _METRICS)
+    # If the flag is repeated, etcd takes the last value. If it is missing, kubeadm sets loopback.
+    *_, present = metrics_urls(LOOPBACK), *_argument_values(text, _METRICS)
     urls = metrics_urls(address, present)
     return text if urls == present else _with_argument(text, _METRICS, urls)
 
 
-def _values(text: str, argument: _Argument) -> list[str]:
-    """Return the values of a flag; none if it is not there, or the text cannot be read."""
+def _argument_values(text: str, argument: _Argument) -> list[str]:
+    """Return all values of a flag in `extraArgs`; empty if the flag is missing or the text is invalid."""
     try:
         section = yaml_text.strings(yaml_text.compose(text))
         for key in argument.section:
             section = section[key]
         arguments = section["extraArgs"]
-        if isinstance(arguments, list):  # a flag may be there several times
-            values = [each.get("value") for each in arguments if each["name"] == argument.name]
+        if isinstance(arguments, list):  # A list may repeat a flag.
+            values = [entry.get("value") for entry in arguments if entry["name"] == argument.name]
         else:
             values = [arguments[argument.name]]
     except yaml_text.BROKEN:
@@ -120,35 +120,35 @@ def _values(text: str, argument: _Argument) -> list[str]:
 
 
 def _with_argument(text: str, argument: _Argument, value: str) -> str:
-    """Return the configuration with one value for a flag. Only a section at the top may be missing."""
+    """Return the configuration with a flag in `extraArgs` set to `value`. Only a top-level section may be missing."""
     document = yaml_text.compose(text)
     section = expected = yaml_text.strings(document)
     try:
         for key in argument.section:
             section[key] = section.get(key) or {}
             section = section[key]
-        # A mapping up to v1beta3 (Kubernetes 1.30), then a list.
+        # `extraArgs` is a mapping up to v1beta3 (Kubernetes 1.30), and a list in later versions.
         if str(expected.get("apiVersion")).endswith(("v1beta2", "v1beta3")):
             section["extraArgs"] = {**(section.get("extraArgs") or {}), argument.name: value}
         else:
-            section["extraArgs"] = _list_with(section.get("extraArgs") or [], argument.name, value)
+            section["extraArgs"] = _with_single_entry(section.get("extraArgs") or [], argument.name, value)
     except yaml_text.BROKEN as error:
         raise ValueError(f"{'.'.join(argument.section)}.extraArgs in {KEY} is not as kubeadm writes it") from error
-    return _edited(text, _argument_edits(text, document, argument, section["extraArgs"], value), expected)
+    return _apply_checked_edits(text, _argument_edits(text, document, argument, section["extraArgs"], value), expected)
 
 
-def _list_with(arguments: list[dict[str, str]], name: str, value: str) -> list[dict[str, str]]:
-    """Return the arguments with one entry for a flag: in the place of the first such entry, or at the end."""
+def _with_single_entry(arguments: list[dict[str, str]], name: str, value: str) -> list[dict[str, str]]:
+    """Return an `extraArgs` list with exactly one entry for a flag: where it first occurred, or else at the end."""
     names = [argument["name"] for argument in arguments]
-    others = [argument for argument in arguments if argument["name"] != name]
-    at = names.index(name) if name in names else len(names)
-    return [*others[:at], {"name": name, "value": value}, *others[at:]]
+    remaining = [argument for argument in arguments if argument["name"] != name]
+    index = names.index(name) if name in names else len(names)
+    return [*remaining[:index], {"name": name, "value": value}, *remaining[index:]]
 
 
 def _argument_edits(
     text: str, document: yaml.MappingNode, argument: _Argument, expected: object, value: str
 ) -> list[yaml_text.Edit]:
-    """Return the edits that set a flag. If there are no arguments yet, the expected ones are written."""
+    """Return the edits that set a flag in `extraArgs`. If `extraArgs` is missing or empty, it becomes `expected`."""
     name = argument.name
     section = yaml_text.mapping_entry(document, *argument.section)
     if section is None:
@@ -178,12 +178,12 @@ def _set_entry(text: str, mapping: tuple[yaml.Node, yaml.Node], key: str, value:
     return yaml_text.insert_entries(text, mapping, {key: value})
 
 
-def _edited(text: str, edits: Sequence[yaml_text.Edit], expected: object) -> str:
-    """Return the text with its edits, if it then has the expected content."""
+def _apply_checked_edits(text: str, edits: Sequence[yaml_text.Edit], expected: object) -> str:
+    """Apply edits to the configuration, and raise ValueError unless the result parses to `expected`."""
     result = yaml_text.apply_edits(text, edits)
     try:
         content = yaml_text.strings(yaml_text.compose(result))
-    except ValueError:  # the parser's message would be about a text that nobody has
+    except ValueError:  # The parser's message would describe a text that the user has never seen.
         content = None
     yaml_text.require_expected(content, expected, f"a {KEY}")
     return result

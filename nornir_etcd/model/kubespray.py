@@ -14,27 +14,31 @@ if TYPE_CHECKING:
 
 KINDS = ("admin", "member", "node")
 _NO_KEY = ("*[!y]", "*[!e]y", "*[!k]ey", "*[!-]key")
-"""Together, these patterns of a shell match the names that do not end in `-key`. So no private key is read."""
+"""Shell patterns that together match all names that do not end in `-key`, so that no private key is read."""
 
 
 def certificate_patterns(served: str) -> tuple[str, ...]:
-    """Return a shell's patterns for the certificates beside a member's own; none if that is not kubespray's."""
+    """Return shell patterns for kubespray's certificates beside `served`; empty if that is not kubespray's."""
     if not host_of(served, served):
         return ()
     return tuple(f"{posixpath.dirname(served)}/{kind}-{name}.pem" for kind in KINDS for name in _NO_KEY)
 
 
 def host_of(path: str, served: str) -> str:
-    """Return the host that a certificate beside a member's own is for; empty if they are not kubespray's."""
+    """Return the host name in the file name of a kubespray certificate; empty if `path` is no such certificate.
+
+    `served` is the path of the member's own certificate. It must be kubespray's too, and in the same folder.
+    """
     folder, file = posixpath.split(served)
     match = re.fullmatch(rf"{re.escape(folder)}/(?:{'|'.join(KINDS)})-([A-Za-z0-9._-]+)(?<!-key)\.pem", path)
     return match[1] if match and file.startswith("member-") else ""
 
 
 def left_behind(state: ClusterState) -> frozenset[str]:
-    """Return the paths of the certificates of hosts that have left the cluster, or are leaving it.
+    """Return the paths of kubespray's certificates for hosts that have left the cluster, or are leaving it.
 
-    Only etcd hosts get a `member-` certificate. While a live member is not in the inventory, any may be its own.
+    Only etcd hosts get a `member-` certificate, so one for an unknown host is left over. That does not hold while the
+    cluster has a member that is not in the inventory, because the certificate may belong to that member.
     """
     hosts = {
         path: host
@@ -42,9 +46,9 @@ def left_behind(state: ClusterState) -> frozenset[str]:
         for path in member.paths.client_certificates
         if (host := host_of(path, member.paths.certificate))
     }
-    former = {host.name for host in state.cluster.leaving}
+    departed = {host.name for host in state.cluster.leaving}
     peer_urls = {host.peer_url for host in state.cluster.hosts}
     if all(peer_urls.intersection(info.peer_urls) for info in state.listed):
-        former |= {host for path, host in hosts.items() if path.endswith(f"/member-{host}.pem")}
-    former -= {host_of(member.paths.certificate, member.paths.certificate) for member in state.members}
-    return frozenset(path for path, host in hosts.items() if host in former)
+        departed |= {host for path, host in hosts.items() if path.endswith(f"/member-{host}.pem")}
+    departed -= {host_of(member.paths.certificate, member.paths.certificate) for member in state.members}
+    return frozenset(path for path, host in hosts.items() if host in departed)

@@ -1,10 +1,25 @@
-"""The line of a cluster's backups: does a cluster continue the data of the backup before?
+"""The lineage of a cluster's backups: does the cluster's data descend from its previous backup?
 
-IDs alone do not show it. A cluster that is built again on the same hosts has the same IDs, and one that this program
-has restored has others. So a backup records how to recognise its data (`manifest.Line`), and the commands that start a
-cluster leave a `Start` in the store. Nothing is written to etcd.
+If a cluster is wiped or reset by accident, it is healthy, and its backups still succeed. But the newest backup no
+longer has the data that matters. Such a point is a *break*, and it begins a new lineage.
 
-A break is open as long as the newest backup has it. Each backup takes over the open breaks of the one before.
+Cluster IDs alone do not reveal a break. A cluster that is rebuilt on the same hosts has the same ID, and a cluster that
+nornir-etcd has restored has a new one. So each backup records how to recognise its data (`LineageRecord`), and each
+command that starts a cluster leaves a `ClusterStartRecord` in the store. Nothing is written to etcd.
+
+The invariant: each backup inherits the open breaks of the previous backup, so the newest backup knows them all. A break
+stays open until an operator accepts it, or restores a backup from before it.
+
+For example, the backup of 2 January has revision 9000, and a day later the cluster is at revision 12. A revision never
+goes back, so the backups from then on form a second lineage:
+
+>>> from nornir_etcd.model.backup_manifest import Break
+>>> from nornir_etcd.model.lineage import lines_of
+>>> gap = Break(after="20260102T030000Z", reason="the revision went back from 9000 to 12")
+>>> lines_of(["20260101T030000Z", "20260102T030000Z", "20260103T030000Z"], [gap])
+[['20260101T030000Z', '20260102T030000Z'], ['20260103T030000Z']]
+
+`break_reason` has the rules that detect a break, and `BackupHistory.breaks_for` applies them.
 """
 
 from __future__ import annotations
@@ -23,42 +38,43 @@ if TYPE_CHECKING:
     from nornir_etcd.model.state import ClusterState
 
 RAISED = 500_000_000
-"""A restore or recovery raises the revision by at least this much above the newest backup: half of `desired.BUMP`."""
+"""The minimum by which a restore or recovery raises the revision above the newest backup: half of its usual bump."""
 EMPTIED = "an empty cluster was deployed"
-"""The reason of the break that `deploy` makes."""
-_SMALLEST_MAJORITY_LOST = 2
-"""One member of two may be replaced, which leaves one for a while."""
+"""The reason that is recorded for the break when `deploy` starts an empty cluster in place of a backed-up one."""
+_MIN_DROPPED_MEMBERS = 2
+"""The number of vanished members that suggests --force-new-cluster. Replacing one of two members also leaves one."""
 
 
 class Start(BaseModel):
-    """A command of this program has started a cluster with other data than the newest backup.
+    """A note in the backup store that nornir-etcd has started a cluster with other data than the newest backup.
 
-    It is stored before the cluster starts, and only matters once a cluster with this ID runs.
+    The note is stored before the cluster starts, and only matters once a cluster with this ID runs.
     """
 
     model_config = ConfigDict(extra="ignore", frozen=True)
 
-    cluster_id: str  # of the new cluster, hexadecimal
-    after: str  # ID of the newest backup at that time
-    former_id: str  # ID of that backup's cluster, which may be backed up again until it is stopped
-    breaks: tuple[Break, ...] = ()  # that are open for the new cluster
+    cluster_id: str  # the ID of the new cluster, hexadecimal
+    after: str  # the ID of the newest backup at that time
+    former_id: str  # the ID of that backup's cluster, which may be backed up again until it is stopped
+    breaks: tuple[Break, ...] = ()  # the breaks that are open for the new cluster
 
     def follows(self, previous: BackupManifest) -> bool:
-        """Whether the new cluster has not been backed up yet, if this is the newest backup."""
+        """Whether this start comes after `previous`, the newest backup, so that the new cluster has no backup yet."""
         return previous.backup.id <= self.after or previous.cluster_id == self.former_id != self.cluster_id
 
 
 class Present(NamedTuple):
-    """What is known of the cluster to compare with the backups. What is None is not compared.
+    """The facts about a cluster's current data that are compared with its previous backup. None is not compared.
 
     Attributes:
-        cluster_id: hexadecimal.
-        peer_urls: of its members.
+        cluster_id: the cluster's ID, hexadecimal.
+        peer_urls: the peer URLs of its members.
         revision: its newest revision.
-        raft_index: its newest committed entry.
-        is_recorded: whether a restore of it would have left a `Start` beside these backups.
-        has_other_data: whether its keys contradict the backup before.
-        dropped: peer URLs that the inventory has and its only member does not list, unless they were removed in order.
+        raft_index: the index of its newest committed entry.
+        is_recorded: whether a restore of the cluster would have left a `ClusterStartRecord` beside these backups.
+        has_other_data: whether the cluster's keys contradict the previous backup.
+        dropped: the inventory's peer URLs that the only remaining member does not list, unless their members were
+            removed in the regular way.
     """
 
     cluster_id: str
@@ -71,7 +87,7 @@ class Present(NamedTuple):
 
 
 def present_of(state: ClusterState) -> Present | None:
-    """Return what an observation shows of a cluster; None without a quorum."""
+    """Return the facts about an observed cluster that are compared with its backups; None without a quorum."""
     statuses = [member.status for member in state.on(state.healthy) if member.status]
     if state.live is None or not statuses:
         return None
@@ -84,29 +100,35 @@ def present_of(state: ClusterState) -> Present | None:
 
 
 class History(NamedTuple):
-    """The newest backups of a cluster, back to one that has recorded its line.
+    """The newest backups of a cluster, back to a backup that has recorded its lineage.
 
     Attributes:
-        manifests: the oldest first.
-        starts: by the ID of the new cluster.
+        manifests: the manifests of these backups, oldest first.
+        starts: the start records in the store, by the ID of the new cluster.
     """
 
     manifests: tuple[BackupManifest, ...] = ()
     starts: Mapping[str, Start] = {}
 
     def previous(self, present: Present) -> BackupManifest | None:
-        """Return the backup that a cluster should continue. Clusters of the same name may share a store."""
-        names = {present.cluster_id, *present.peer_urls}
-        own = [manifest for manifest in self.manifests if manifest.identifiers & names]
-        return next(reversed(own or self.manifests), None)
+        """Return the backup from which a cluster's data should descend; None if there are no backups.
+
+        Clusters with the same name may share a store, so a backup with the same ID or a common peer URL is preferred.
+        """
+        identifiers = {present.cluster_id, *present.peer_urls}
+        matching = [manifest for manifest in self.manifests if manifest.identifiers & identifiers]
+        return next(reversed(matching or self.manifests), None)
 
     @property
     def breaks(self) -> tuple[Break, ...]:
-        """The open breaks, the oldest first."""
+        """The breaks in the lineage that are still open, oldest first."""
         return self.breaks_of(self.manifests[-1]) if self.manifests else ()
 
     def breaks_of(self, manifest: BackupManifest) -> tuple[Break, ...]:
-        """Return the breaks that were open when one of the backups was saved. Earlier releases did not record them."""
+        """Return the breaks that were open when a backup was saved.
+
+        Earlier releases of nornir-etcd did not record them, so for their backups they are derived from older backups.
+        """
         breaks: dict[str, tuple[Break, ...]] = {}
         for position, later in enumerate(self.manifests[: self.manifests.index(manifest) + 1]):
             if later.line is not None:
@@ -114,56 +136,58 @@ class History(NamedTuple):
                 continue
             present = Present(later.cluster_id, later.peer_urls, later.last_revision, is_recorded=False)
             previous = History(self.manifests[:position]).previous(present)
-            breaks[later.backup.id] = self._after(previous, breaks[previous.backup.id], present) if previous else ()
+            breaks[later.backup.id] = (
+                self._breaks_after(previous, breaks[previous.backup.id], present) if previous else ()
+            )
         return breaks[manifest.backup.id]
 
     @property
     def evidence(self) -> tuple[BackupManifest, ...]:
-        """The backups without which the open breaks would be others, because later ones have not recorded them."""
+        """The backups that are needed to derive the open breaks; empty if the newest backup has recorded them."""
         recorded = [manifest for manifest in self.manifests if manifest.line is not None][-1:]
         if not self.manifests or self.manifests[-1] in recorded:
             return ()
-        lines = lines_of((manifest.backup.id for manifest in self.manifests), self.breaks)
-        firsts = {line[0] for line in lines[1:]}
-        return (*recorded, *(manifest for manifest in self.manifests if manifest.backup.id in firsts))
+        lineages = lines_of((manifest.backup.id for manifest in self.manifests), self.breaks)
+        first_ids = {lineage[0] for lineage in lineages[1:]}
+        return (*recorded, *(manifest for manifest in self.manifests if manifest.backup.id in first_ids))
 
     def breaks_for(self, present: Present) -> tuple[Break, ...]:
-        """Return the breaks that a backup of a cluster would have now."""
+        """Return the open breaks that a backup of this cluster would record if it were saved now."""
         previous = self.previous(present)
-        return self._after(previous, self.breaks_of(previous), present) if previous else ()
+        return self._breaks_after(previous, self.breaks_of(previous), present) if previous else ()
 
     def is_backed_up(self, present: Present) -> bool:
-        """Whether the newest backup is of this very cluster, not of one that it has replaced."""
+        """Whether the newest backup is of this very cluster, and not of a cluster that it has replaced."""
         newest = self.manifests[-1]
-        is_same = newest.cluster_id == present.cluster_id and self._start(newest, present) is None
+        is_same = newest.cluster_id == present.cluster_id and self._pending_start(newest, present) is None
         return is_same and not break_reason(newest, present)
 
-    def _start(self, previous: BackupManifest, present: Present) -> Start | None:
+    def _pending_start(self, previous: BackupManifest, present: Present) -> Start | None:
         start = self.starts.get(present.cluster_id)
         return start if start and start.follows(previous) else None
 
-    def _after(self, previous: BackupManifest, breaks: tuple[Break, ...], present: Present) -> tuple[Break, ...]:
-        """Return the breaks of a cluster, from those of the backup before."""
-        if start := self._start(previous, present):
+    def _breaks_after(self, previous: BackupManifest, breaks: tuple[Break, ...], present: Present) -> tuple[Break, ...]:
+        """Return a cluster's open breaks: those in its start record, or else the previous backup's plus any new one."""
+        if start := self._pending_start(previous, present):
             return start.breaks
         reason = break_reason(previous, present)
         return (*breaks, Break(after=previous.backup.id, reason=reason)) if reason else breaks
 
     def start(self, cluster_id: str, breaks: Iterable[Break]) -> Start:
-        """Return the record of a cluster that starts now. There must be a backup."""
+        """Return the start record for a cluster that is about to start. The history must have a backup."""
         newest = self.manifests[-1]
         return Start(cluster_id=cluster_id, after=newest.backup.id, former_id=newest.cluster_id, breaks=tuple(breaks))
 
 
 class Newest(NamedTuple):
-    """The newest backups of a cluster.
+    """A summary of the newest backups of a cluster.
 
     Attributes:
-        begun: when the newest one was begun; None if there is none.
-        proof: of the newest one that was restored successfully; None if there is none.
-        path: path or URL of the newest one's archive; empty if its manifest cannot be read.
-        size: bytes of that archive.
-        history: their line.
+        begun: when the newest backup was begun; None if there is no backup.
+        proof: the test restore of the newest backup that has passed one; None if no backup has.
+        path: the path or URL of the newest backup's archive; empty if its manifest cannot be read.
+        size: the size of that archive in bytes.
+        history: the manifests and start records from which the lineage follows.
     """
 
     begun: datetime | None = None
@@ -174,7 +198,7 @@ class Newest(NamedTuple):
 
 
 def break_reason(previous: BackupManifest, present: Present) -> str:
-    """Return what shows that a cluster does not continue a backup; empty if nothing does."""
+    """Return the evidence that a cluster's data does not descend from the backup `previous`; empty if there is none."""
     if present.revision is not None and present.revision < previous.revision:
         return f"the revision went back from {previous.revision} to {present.revision}"
     if present.cluster_id != previous.cluster_id:
@@ -184,42 +208,44 @@ def break_reason(previous: BackupManifest, present: Present) -> str:
         return f"the raft index went back from {previous.line.raft_index} to {present.raft_index}"
     if present.has_other_data:
         return f"the cluster had other keys at revision {previous.revision}"
-    if len(present.dropped & previous.peer_urls) >= _SMALLEST_MAJORITY_LOST:
+    if len(present.dropped & previous.peer_urls) >= _MIN_DROPPED_MEMBERS:
         return "all members but one were dropped, as --force-new-cluster does"
     return ""
 
 
 def _may_be_restored(previous: BackupManifest, present: Present) -> bool:
-    """Whether a restore that has left no `Start` explains another cluster ID. Earlier releases left none."""
+    """Whether a restore without a start record, as earlier releases made them, can explain a changed cluster ID."""
     if previous.line is not None and present.is_recorded:
         return False
-    if present.revision is None or present.revision <= previous.last_revision:  # the very data of the backup
+    # The cluster has no newer data than the backup.
+    if present.revision is None or present.revision <= previous.last_revision:
         return True
     version = version_or_none(previous.etcd_version)
     is_raised = present.revision >= previous.last_revision + RAISED
     return is_raised or version is None or not has_feature(version, BUMP_REVISION)
 
 
-def contradicts(former: KeySample, revision: int, present: KeySample) -> bool:
-    """Whether keys show that a cluster has another past. Unlike a hash, they still do after a compaction.
+def contradicts(backed_up: KeySample, revision: int, present: KeySample) -> bool:
+    """Whether two key samples show that a cluster's data does not descend from a backup.
 
-    A key that was created up to the revision was there at that time, and is unchanged if it was last written before.
+    A key that was created by the backup's revision must be in the backup. If the key was also last written by then, it
+    must be unchanged. Unlike a hash, this comparison still works after a compaction.
 
     Args:
-        former: the keys of a backup.
+        backed_up: the backup's sample.
         revision: the backup's revision.
-        present: the keys of the cluster, at a later one.
+        present: the cluster's sample, taken at a later revision.
     """
-    marks = {mark.name: mark for mark in former.marks}
+    marks = {mark.name: mark for mark in backed_up.marks}
     for mark in present.marks:
         before = marks.get(mark.name)
         if before and mark.created <= revision and mark.created != before.created:
             return True
         if before and mark.modified <= revision and mark != before:
             return True
-    # The sample has every key up to its last one, so one that sorts before a key of the sample must be in it.
-    is_covered = former.is_complete
-    first = {mark.name for mark in former.first}
+    # The backup's sample has no gaps. So an old key that sorts before any key of that sample must be in the sample too.
+    is_covered = backed_up.is_complete
+    first = {mark.name for mark in backed_up.first}
     for mark in reversed(present.first):
         is_covered = is_covered or mark.name in first
         if is_covered and mark.created <= revision and mark.name not in first:
@@ -228,20 +254,23 @@ def contradicts(former: KeySample, revision: int, present: KeySample) -> bool:
 
 
 def lines_of(ids: Iterable[str], breaks: Collection[Break]) -> list[list[str]]:
-    """Return the IDs of backups by line, the oldest first. Lines without a backup are left out."""
-    lines: dict[int, list[str]] = {}
+    """Split backup IDs into lineages at the breaks, oldest first. A lineage without backups is skipped."""
+    lineages: dict[int, list[str]] = {}
     for backup_id in sorted(ids):
-        lines.setdefault(sum(gap.after < backup_id for gap in breaks), []).append(backup_id)
-    return list(lines.values())
+        lineages.setdefault(sum(gap.after < backup_id for gap in breaks), []).append(backup_id)
+    return list(lineages.values())
 
 
 def break_text(breaks: Collection[Break]) -> str:
-    """Return which backups are not continued, and what shows it."""
+    """Return a phrase that names the last backup before each break, with the evidence for the break."""
     return " and ".join(f"backup {gap.after} ({gap.reason})" for gap in breaks)
 
 
 def break_remedy(breaks: Iterable[Break], host: str = "") -> str:
-    """Return the two ways to close the breaks. `host` selects the cluster; empty if it is in no inventory."""
+    """Return the remedy for open breaks: restore the earlier data, or accept the new lineage.
+
+    `host` selects the cluster in the suggested commands. It is empty if the cluster is in no inventory.
+    """
     accept = "if the present data is right, run"
     if not host:
         return f"{accept} `nornir-etcd backup create --accept-new-line` with the same endpoints"

@@ -1,4 +1,4 @@
-"""What matters about a machine beside its member: what starts at boot, and which other etcds run."""
+"""The facts about a member's machine that matter for a reboot: what starts and mounts at boot, and other etcds."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -10,11 +10,11 @@ FSTAB = "/etc/fstab"
 
 
 class Starter(NamedTuple):
-    """A service of systemd that a member needs: its own, the kubelet, or the container runtime."""
+    """A systemd service that a member needs in order to start: etcd's own, the kubelet, or the container runtime."""
 
     unit: str
     state: str  # as `systemctl is-enabled` prints it; empty if there is no such unit
-    starts: bool  # at boot: it is enabled, or a unit that starts wants it
+    starts: bool  # whether the service starts at boot: it is enabled, or a unit that starts wants it
 
 
 class Mounted(NamedTuple):
@@ -33,80 +33,80 @@ class MountEntry(NamedTuple):
     source: str  # a tag such as UUID= is given as its link in /dev/disk
     path: str
     type: str
-    options: frozenset[str]  # only those that matter at boot: others may hold a password
-    origin: str = FSTAB  # or the unit's name
+    options: frozenset[str]  # only the options that matter at boot, because other options may hold a password
+    origin: str = FSTAB  # where the entry is defined: fstab, or the name of a mount unit
 
 
 class DiskUnit(NamedTuple):
-    """What systemd knows about a mount, an automount, swap or a target. It also lists what others have mounted."""
+    """A systemd mount, automount, swap or target unit. systemd also has units for what was mounted without it."""
 
     name: str
     entry: MountEntry
     state: str  # as `systemctl is-enabled` prints it; empty if it has no file
-    is_from_fstab: bool  # as fstab was when systemd last read it
-    wanted_by: tuple[str, ...]  # including the units that require it
+    is_from_fstab: bool  # whether the unit was generated from fstab when systemd last read that file
+    wanted_by: tuple[str, ...]  # the units that want or require this unit
     active_since: int  # microseconds since the kernel started; 0 if it has no such time
-    was_started: bool  # systemd has mounted it, and not only noticed it
+    was_started: bool  # whether systemd has mounted it, instead of only noticing the mount
 
 
 class Disks(NamedTuple):
-    """What a machine has mounted, and what it would mount at boot."""
+    """The file systems and swap that a machine uses now, and those that it would mount at boot."""
 
     mounted: tuple[Mounted, ...] = ()  # in the order of the kernel, without those of containers
     fstab: tuple[MountEntry, ...] = ()
     units: Mapping[str, DiskUnit] = {}  # by name; none without systemd
-    swaps: tuple[str, ...] = ()  # active, and the host's own: a container also sees those of its machine
-    real: Mapping[str, str] = {}  # paths after following links
+    swaps: tuple[str, ...] = ()  # the host's own active swap; a host in a container also sees its machine's
+    real: Mapping[str, str] = {}  # the real path of each path, with links resolved
     missing: frozenset[str] = frozenset()  # the paths in fstab and in units that do not exist
-    program: str = ""  # real path of the running etcd, unless it is in a container
-    wal: str = ""  # the same for the folder of its WAL
+    program: str = ""  # the real path of the running etcd's binary, unless it is in a container
+    wal: str = ""  # the real path of the running etcd's WAL folder, unless it is in a container
 
 
 class KubeletStart(NamedTuple):
-    """What the kubelet would start with."""
+    """The facts that decide whether the kubelet would start again, for example after a reboot."""
 
     config: str = ""  # path of its configuration file
-    problem: str = ""  # why it could not start
+    problem: str = ""  # why the kubelet would not start; empty if no reason is known
     accepts_swap: bool | None = None  # also true if something switches swap off at boot; None: unknown
-    last_error: str = ""  # in its log, about itself or etcd's Pod; only read if etcd does not run
-    has_failed: bool = False  # it does not run, although nobody has stopped it
+    last_error: str = ""  # the kubelet's last logged error about itself or etcd's Pod; only read if etcd is down
+    has_failed: bool = False  # whether the kubelet is down although nobody has stopped it
 
 
 class RuntimeStart(NamedTuple):
-    """What the container runtime would start with. Only containerd shows its configuration."""
+    """The facts that decide whether the container runtime would start. Only containerd shows its configuration."""
 
     config: str = ""  # path of its configuration file
-    problem: str = ""  # why it could not start, or would run no Pods
+    problem: str = ""  # why the runtime would not start, or would run no Pods
     root: str = ""  # the folder with its images
-    sandbox_image: str = ""  # after its next start
-    present_sandbox_images: tuple[str, ...] = ()  # the running one uses one of these
-    digests: frozenset[str] = frozenset()  # of all its images, including those without a tag
+    sandbox_image: str = ""  # the sandbox image that the runtime will use after its next start
+    present_sandbox_images: tuple[str, ...] = ()  # the candidates for the sandbox image that it uses now
+    digests: frozenset[str] = frozenset()  # the digests of all its images, including images without a tag
     is_running: bool = True
 
 
 class Boot(NamedTuple):
-    """What becomes of a member when its machine starts."""
+    """The facts that decide whether a member comes back after its machine reboots."""
 
     starters: tuple[Starter, ...] | None  # None: the machine has no systemd
     file_system: str  # type of the data directory's file system; empty if there is no such directory
     disks: Disks = Disks()
-    kubelet: KubeletStart | None = None  # None: the member needs none
+    kubelet: KubeletStart | None = None  # None if the member needs no kubelet
     runtime: RuntimeStart | None = None
     booted: float = 0.0  # when init was started, in seconds since the epoch, host's clock; 0 if unknown
 
 
 class OtherMember(NamedTuple):
-    """A member of a cluster that is not in the inventory, as one of its machines sees it."""
+    """A member of an etcd cluster that is not in the inventory, as seen from a machine that hosts both clusters."""
 
     info: MemberInfo
-    is_here: bool  # it runs on that machine
+    is_here: bool  # whether the member runs on that machine
     healthy: bool | None  # None: unknown
     connected: Maybe[frozenset[int]]  # the IDs of the peers that it is connected to
 
 
 class OtherEtcd(NamedTuple):
-    """An etcd on a member's machine that is not in the inventory."""
+    """An etcd that shares a member's machine, but is not in the inventory."""
 
-    label: str  # its service or its name, and its process
+    label: str  # the description for messages: its service or its name, and its process
     members: Maybe[tuple[OtherMember, ...]]
     starter: Starter | None = None  # None if no service runs it

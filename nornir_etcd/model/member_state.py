@@ -19,12 +19,14 @@ from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.unknown import Maybe, Unknown
 
 KUBELET_DELAY = 60.0
-"""Seconds after a manifest has changed during which the kubelet may still stop the member for it: over three times the
-7 to 17 s that a kubelet takes (observed with 1.36). If the file was only touched, there is no new Pod, so the wait must
-end."""
+"""The seconds after a manifest has changed during which the kubelet may still restart the member.
+
+This is over three times the 7 to 17 s that a kubelet takes (observed with 1.36). The wait needs a limit, because a
+manifest that was only touched never leads to a new Pod.
+"""
 
 KEPT_WITHIN = 60.0
-"""Maximum seconds between the two files of one push: the previous manifest, and the one that replaced it."""
+"""The maximum seconds between the mtimes of a definition and its saved predecessor if one push has written both."""
 STAYS = 10.0
 """A restarted container that has run for this many seconds no longer counts as crashing. The kubelet waits for the same
 time before the second restart."""
@@ -39,8 +41,9 @@ class MemberState(Member):
 
     host: HostObservation
     endpoint: EndpointObservation = NOT_QUERIED
-    entry: MemberInfo | None = None  # in the live list, by exact peer URL: see `_entry`
-    replaced_cluster: int = 0  # its ID, if it runs on the host again, or whose data is there
+    entry: MemberInfo | None = None  # the member's entry in etcd's member list, found by its exact peer URL
+    # the ID of a cluster that a restore has replaced, if this host still runs it or has its data
+    replaced_cluster: int = 0
 
     @classmethod
     def of(cls, member: Member, host: HostObservation) -> MemberState:
@@ -49,60 +52,63 @@ class MemberState(Member):
 
     @cached_property
     def paths(self) -> Layout:
-        """The paths of its files on the host."""
+        """The paths of the member's files on its host."""
         return layout(self.settings).with_certificates(self.host.certificates)
 
     @property
     def definition(self) -> str | None:
-        """Its manifest or unit on the host, as text; None if there is none, or it could not be read."""
+        """The text of the member's manifest or unit; None if there is none, or it could not be read."""
         return self.host.texts.get(self.paths.definition)
 
     @property
     def present(self) -> str | None:
-        """The text with which etcd is started now, also if the member is yet to be moved to its expected form.
+        """The definition that starts etcd now, even if the member has yet to be moved to its expected deploy mode.
 
-        While it is moved, neither form may have a file in its place. Then the text that was replaced counts.
+        In the middle of a move, neither mode may have its file in place. Then this is the definition that was replaced.
         """
         paths = self.paths
         host = self.host
-        begun = next((form.former for form in (paths.other, paths) if host.has(form.moving)), "")
+        replaced = next((mode_paths.former for mode_paths in (paths.other, paths) if host.has(mode_paths.moving)), "")
         return next(
-            (host.texts[path] for path in (paths.definition, paths.elsewhere, begun) if path in host.texts), None
+            (host.texts[path] for path in (paths.definition, paths.elsewhere, replaced) if path in host.texts), None
         )
 
     @property
     def key_owner(self) -> str:
-        """The user who must be able to read its keys. Root in a static Pod reads those of all users."""
+        """The user who must be able to read the member's private keys.
+
+        During a move, that is the service's user, because a static Pod runs as root and can read the keys anyway.
+        """
         return self.settings.etcd_user if self.is_moving else self.paths.user
 
     @property
     def starting_file(self) -> str:
-        """The path of the file with this text."""
+        """The path of the manifest or unit that starts etcd now. Before a move, it is that of the other deploy mode."""
         return self.paths.definition if self.has_definition else self.paths.elsewhere
 
     @property
     def is_moving(self) -> bool:
-        """Whether etcd is yet to be moved from the other form of deployment, or a move was interrupted."""
+        """Whether the member has yet to be moved from the other deploy mode, or such a move was interrupted."""
         paths = self.paths
         host = self.host
-        begun = host.has(paths.moving) or host.has(paths.other.moving)
-        return begun or (self.has_data and self.lacks_definition and self.present is not None)
+        has_begun = host.has(paths.moving) or host.has(paths.other.moving)
+        return has_begun or (self.has_data and self.lacks_definition and self.present is not None)
 
     @property
     def starts_twice(self) -> bool:
-        """Whether the other form of deployment also has a file that starts etcd on this data, outside a move."""
+        """Whether both a manifest and a unit start etcd on the member's data, although no move is in progress."""
         other = self.host.texts.get(self.paths.elsewhere, "")
         return self.has_definition and not self.is_moving and _data_directory(other) == self.paths.data
 
     def has_other_data(self, former: str) -> bool:
-        """Whether a former manifest starts etcd on other data, because the member's data was moved since then."""
+        """Whether the previous definition `former` names another data directory, because the data has since moved."""
         return _data_directory(former) not in {None, self.paths.data}
 
     @cached_property
     def flags(self) -> Maybe[dict[str, str]]:
-        """The flags that etcd has, by name without dashes, with the host's paths: see `host_flags`.
+        """The member's effective etcd flags, by name without dashes, with paths on the host: see `host_flags`.
 
-        If others have started it, they are those of its process, whatever lies between it and its files.
+        If another tool or a script has started etcd, the flags are read from the running process instead of its files.
         """
         process = self.host.process
         is_ours = not self.paths.foreign and not self.hidden_by
@@ -114,12 +120,12 @@ class MemberState(Member):
 
     @cached_property
     def mounts(self) -> tuple[Mount, ...]:
-        """What etcd sees of its host; nothing if that is unknown."""
+        """The mounts through which etcd sees the host's files; empty if they are unknown."""
         return known_mounts(self.present or "", self.host.process.mounts if self.host.process else ())
 
     @cached_property
     def written_flags(self) -> Maybe[dict[str, str]]:
-        """The flags that etcd gets at its next start, in the same way: those in its files."""
+        """The flags in the member's files, which etcd gets at its next start. They have the format of `flags`."""
         if self.host.error is not None:
             return self.host.error
         if not self.form.can_start:
@@ -133,26 +139,26 @@ class MemberState(Member):
 
     @cached_property
     def hidden_by(self) -> str:
-        """Why only its process shows its flags, such as a script that starts it; empty if its files do."""
+        """The reason why the member's files do not show its flags, such as a wrapper script; empty if they do."""
         if not self.form.can_start:
             return f"etcd is started by {self.form.starter}"
         return hidden_by(self.present or "")
 
     def flag(self, name: str) -> str:
-        """Return the value of one of `flags`; empty if it has none or is unknown."""
+        """Return the effective value of an etcd flag; empty if it is not set, or the flags are unknown."""
         return "" if isinstance(self.flags, Unknown) else self.flags.get(name, "")
 
     def has_switch(self, name: str) -> bool:
-        """Whether one of `flags` is a switch that is on."""
+        """Whether a boolean etcd flag is known to be on."""
         return not isinstance(self.flags, Unknown) and is_on(self.flags, name)
 
     def written_flag(self, name: str) -> str:
-        """Return the value of one of `written_flags`, or of `flags` if its files do not show them."""
+        """Return a flag's value in the member's files, or its effective value if the files do not show the flags."""
         return self.flag(name) if isinstance(self.written_flags, Unknown) else self.written_flags.get(name, "")
 
     @property
     def former_definition(self) -> str | None:
-        """The definition before the current one; None if none is kept, or it could not be read."""
+        """The member's previous definition, as saved on its host; None if there is none, or it could not be read."""
         return self.host.texts.get(self.paths.former)
 
     @property
@@ -167,13 +173,16 @@ class MemberState(Member):
 
     @property
     def is_taken_out(self) -> bool:
-        """Whether a restart has taken its manifest out, and not put it back. A restore or a move takes precedence."""
+        """Whether a restart has moved the manifest out of the kubelet's folder, and has not put it back.
+
+        This is false if a restore or a move explains the missing manifest.
+        """
         is_stopped = self.host.has(self.paths.stopped) or self.is_moving or not self.form.is_watched
         return self.lacks_definition and self.has_data and self.host.has(self.paths.taken_out) and not is_stopped
 
     @property
     def written(self) -> float:
-        """When the manifest was written, in seconds since the epoch; 0 if there is none."""
+        """The modification time of the manifest or unit, in seconds since the epoch; 0 if there is none."""
         return self.host.files[self.paths.definition].mtime if self.has_definition else 0.0
 
     @property
@@ -198,7 +207,7 @@ class MemberState(Member):
 
     @property
     def host_details(self) -> HostDetails:
-        """What was read about the host besides etcd's own files. Parts that were not read are unknown."""
+        """The facts about the host beyond etcd's own files. A fact that was not read is `Unknown`."""
         if not isinstance(self.host.host_details, Unknown):
             return self.host.host_details
         unread = self.host.error or self.host.host_details
@@ -206,7 +215,7 @@ class MemberState(Member):
 
     @property
     def kept_first_start(self) -> FirstStart | None:
-        """The manifest's values for a first start that has already happened. They stay unchanged.
+        """The --initial-cluster flags with which the member first started. A new definition keeps them.
 
         None if there is no data, so the first start is still to come, or if the manifest is not for this member.
         """
@@ -233,7 +242,7 @@ class MemberState(Member):
         """Whether the kubelet has only just restarted the newest container, so it may crash again."""
         container = self.host.container
         clock = self.host.clock
-        if container is None or not container.attempt or not clock:  # 0: the host's clock could not be read
+        if container is None or not container.attempt or not clock:  # The clock is 0 if it could not be read.
             return False
         return clock - container.created_ns / 1e9 < STAYS
 
@@ -255,10 +264,10 @@ class MemberState(Member):
 
     @property
     def was_replaced(self) -> bool:
-        """Whether the manifest has replaced the previous manifest that is kept.
+        """Whether the current definition was written together with the saved copy of the previous definition.
 
-        One push writes both, the previous one first. The previous one stays after the member has started. If the
-        manifest was touched later, its time differs.
+        One push writes both files, the copy first, and the copy stays after the member has started. If the definition
+        was touched later, their times differ.
         """
         former = self.paths.former
         if not self.host.has(former) or not self.has_definition:
@@ -267,9 +276,9 @@ class MemberState(Member):
 
     @property
     def is_overdue(self) -> bool:
-        """Whether the running container is from before the manifest was replaced, so it does not run the new one.
+        """Whether etcd still runs with the previous definition, because it has not restarted since that was replaced.
 
-        A file that was only touched since then, or that has only another text, starts no other container.
+        This is false if the file was only touched or reformatted, because that starts no new container.
         """
         container = self.host.container
         former = self.host.files.get(self.paths.former)
@@ -281,7 +290,7 @@ class MemberState(Member):
 
     @property
     def other_release(self) -> str:
-        """The release that its service still runs, if another one has replaced it on disk; otherwise empty."""
+        """The release that the member's service still runs, if its binary was replaced on disk; otherwise empty."""
         container = self.host.container
         on_disk = release_of(self.definition or "")
         is_running = container is not None and container.running and self.form.has_programs
@@ -290,9 +299,9 @@ class MemberState(Member):
 
     @property
     def awaits_start(self) -> bool:
-        """Whether its service has to be started: it is stopped, or its unit or program was changed since.
+        """Whether the member's service needs a start or restart: it is stopped, or its unit or binary has changed.
 
-        A kubelet does that by itself.
+        This is always false for a static Pod, which the kubelet starts by itself.
         """
         if self.form.is_watched or not self.has_definition or isinstance(self.host.containers, Unknown):
             return False
@@ -300,7 +309,7 @@ class MemberState(Member):
         has_ended = container is None or container.state == "CONTAINER_EXITED"
         return has_ended or self.is_overdue or bool(self.other_release)
 
-    # Earlier names, which users' checks may have.
+    # Users' checks may still use these earlier names.
     manifest = definition
     former_manifest = former_definition
     has_manifest = has_definition
@@ -312,7 +321,7 @@ _M = TypeVar("_M", bound=Member)
 
 
 def in_other_form(member: _M) -> _M:
-    """Return a member as if it was expected in the other form of deployment: a service, or a static Pod."""
+    """Return a copy of a member with the other deploy mode: a service instead of a static Pod, or the reverse."""
     return replace(member, settings=member.settings.model_copy(update={"etcd_deploy_mode": member.form.other_mode}))
 
 

@@ -1,6 +1,7 @@
-"""What etcd_metrics_address makes of etcd's --listen-metrics-urls.
+"""Derives etcd's --listen-metrics-urls from the variable etcd_metrics_address.
 
-The variable decides who listens on port 2381, and loopback always does. URLs with other ports stay.
+The variable decides at which addresses etcd listens on port 2381, always including loopback. URLs with other ports
+stay.
 """
 
 from collections.abc import Iterable
@@ -12,9 +13,11 @@ from nornir_etcd.settings.addresses import is_loopback
 FLAG = "listen-metrics-urls"
 LOOPBACK = "127.0.0.1"
 ALL = "0.0.0.0"  # noqa: S104 - only if the operator asks for it
-"""In Go, this means IPv4 and IPv6 (https://pkg.go.dev/net#Listen). Unlike `::`, it also names IPv4 for a probe."""
+"""The wildcard address. In Go, it covers IPv4 and IPv6 (https://pkg.go.dev/net#Listen). Unlike `::`, it also makes a
+probe use IPv4.
+"""
 
-_SAME = {"::": ALL, "localhost": LOOPBACK}
+_NORMALISED_HOSTS = {"::": ALL, "localhost": LOOPBACK}
 
 
 def metrics_address(settings: Settings) -> str:
@@ -29,17 +32,17 @@ def has_metrics_port(url: str) -> bool:
 
 
 def bound_address(host: str) -> str:
-    """Return the address of the socket for a host in a URL, in one spelling."""
-    return _SAME.get(host, host)
+    """Return the address that etcd binds for a URL's host, normalised: 0.0.0.0 for `::`, 127.0.0.1 for localhost."""
+    return _NORMALISED_HOSTS.get(host, host)
 
 
 def bound_addresses(urls: str) -> list[str]:
-    """Return the addresses at which the value of a flag binds port 2381, as often as it does."""
+    """Return the addresses at which a comma-separated list of URLs binds port 2381, including duplicates."""
     return [bound_address(host_in(url)) for url in map(str.strip, urls.split(",")) if has_metrics_port(url)]
 
 
 def metrics_urls(address: str, present: str = "", also: Iterable[str] = ()) -> str:
-    """Return the flag's value for an address. If the present one binds the same sockets, it stays as it is spelled.
+    """Return --listen-metrics-urls for an address. If `present` already binds the same sockets, it is kept as it is.
 
     Loopback comes first, because kubeadm probes the first URL (GetEtcdProbeEndpoint in util/staticpod/utils.go).
 
@@ -54,6 +57,6 @@ def metrics_urls(address: str, present: str = "", also: Iterable[str] = ()) -> s
     expected = list(dict.fromkeys(expected))
     if sorted(bound) == sorted(expected):
         return present
-    own = [f"http://{url_host(host)}:{METRICS_PORT}" for host in expected]
-    others = [url for url in urls_in(present) if not has_metrics_port(url)]
-    return ",".join(own + others if bound else others + own)
+    new_urls = [f"http://{url_host(host)}:{METRICS_PORT}" for host in expected]
+    kept_urls = [url for url in urls_in(present) if not has_metrics_port(url)]
+    return ",".join(new_urls + kept_urls if bound else kept_urls + new_urls)

@@ -1,4 +1,4 @@
-"""New texts in clusters that others built, for hosts that join and for those that change their form."""
+"""Builds new definitions in an adopted cluster: for a joining host, and for a member that changes its deploy mode."""
 
 from __future__ import annotations
 
@@ -32,26 +32,29 @@ from nornir_etcd.unknown import Unknown
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
 
-_STARTUP = r"(?m)^(( *)startupProbe:\n(?:\2 .*\n)*?\2 +path: )/readyz$"
-"""kubeadm's startup probe. It fails for learners, so the kubelet would restart one that takes minutes to catch up."""
+_READYZ_STARTUP_PROBE = r"(?m)^(( *)startupProbe:\n(?:\2 .*\n)*?\2 +path: )/readyz$"
+"""The pattern of kubeadm's startup probe on /readyz. That probe fails for learners, so the kubelet would restart a
+learner that takes minutes to catch up.
+"""
 JOIN = "add the member by hand, with `etcdctl member add` and the flags that it prints"
-_STAYS = "its etcd_deploy_mode cannot be changed"
+_CANNOT_MOVE = "its etcd_deploy_mode cannot be changed"
 _METRICS = "listen-metrics-urls"
 _ANSWER_ON_LOOPBACK = ("127.0.0.1", "localhost", "0.0.0.0", "::")  # noqa: S104 - compared, not bound
 
 
 def joining(member: MemberState, members: Iterable[MemberState], start: FirstStart | None) -> str | None:
-    """Return the text for a host that joins the cluster, made after that of another member; None if no other has one.
+    """Return the definition for a host that joins, adapted from another member's; None if no member has one.
 
-    If it was a member at this address before, with the image that the others have, it gets its own former text again.
+    A host gets its own previous definition back if it was a member at this address before, with the same image as the
+    other members.
 
     Args:
         member: the new member.
         members: all members, with the known state of their hosts.
-        start: the member list that it joins; None as long as it is only planned.
+        start: the member list that the host joins; None as long as the join is only planned.
 
     Raises:
-        Uneditable: the text cannot be edited.
+        Uneditable: the definition cannot be edited.
     """
     sibling = next((other for other in members if other.definition and other.name != member.name), None)
     text = member.former_definition
@@ -71,69 +74,69 @@ def joining(member: MemberState, members: Iterable[MemberState], start: FirstSta
             )
             raise Uneditable(member.name, fault)
         text = with_urls(sibling_text(sibling, member), joining_urls(url_flags(sibling.definition), member), member)
-        text = re.sub(_STARTUP, r"\g<1>/livez", text)
+        text = re.sub(_READYZ_STARTUP_PROBE, r"\g<1>/livez", text)
     text = with_urls(text, metrics_flag(member, text, url_flags(text)), member)
     return text if start is None else started_text(text, member, start)
 
 
 def started_text(text: str, member: MemberState, start: FirstStart) -> str:
-    """Return the text of a new member with the member list that it joins.
+    """Return a new member's definition with its name and the --initial-cluster flags for its first start.
 
     Raises:
-        Uneditable: the text cannot be edited.
+        Uneditable: the definition cannot be edited.
     """
     state = "existing" if start.joining else "new"
     flags = {"name": member.etcd_name, "initial-cluster": start.initial_cluster, "initial-cluster-state": state}
     try:
-        return require_changeable(member.form).edited(
-            text, flags, as_found(member, text, member.settings.etcd_version).etcd_image
-        )
+        image = as_found(member, text, member.settings.etcd_version).etcd_image
+        return require_changeable(member.form).edited(text, flags, image)
     except ValueError as error:
         raise Uneditable(member.name, Fault(f"{member.paths.definition}: {error}", JOIN)) from error
 
 
 def in_expected_form(member: MemberState, text: str) -> MemberState:
-    """Return a member as if it had its expected form already, with the flags and the release of its present one.
+    """Return a copy of a member as if it had been moved to its expected deploy mode, with the same flags and release.
 
     Args:
         member: a member that is to be moved, or whose move was interrupted.
-        text: the text of a new member in this form. If the host has kept a text of this form, that one is used instead.
+        text: the rendered definition for the expected mode. If the host has kept a previous definition for that mode,
+            the previous definition is used instead.
 
     Raises:
-        Uneditable: the text cannot be edited.
+        Uneditable: the definition cannot be edited.
     """
-    former = member.former_definition
+    previous = member.former_definition
     present = member.present or ""
     if isinstance(member.written_flags, Unknown):
-        raise Uneditable(member.name, Fault(member.written_flags.reason, _STAYS))
-    text = f"{without_ca_fingerprint(text)}\n"  # its note about the CAs is only for clusters that this program builds
-    if former is not None and isinstance(member.form, reader_of(former)) and not docker_options(former):
-        text = text if member.has_other_data(former) else former
-    if former != present:
+        raise Uneditable(member.name, Fault(member.written_flags.reason, _CANNOT_MOVE))
+    text = f"{without_ca_fingerprint(text)}\n"  # Only clusters that nornir-etcd has built note their CAs.
+    if previous is not None and isinstance(member.form, reader_of(previous)) and not docker_options(previous):
+        text = text if member.has_other_data(previous) else previous
+    if previous != present:
         flags = host_flags(text)
         expected = _known_flags(present, member)
         if member.form.is_watched:
-            expected[_METRICS] = _with_probes(expected.get(_METRICS, ""))
-        elif text == former and _METRICS not in flags and expected.get(_METRICS) == METRICS_URL:
-            del expected[_METRICS]  # it was only for the probes of the static Pod
+            expected[_METRICS] = _with_probe_url(expected.get(_METRICS, ""))
+        elif text == previous and _METRICS not in flags and expected.get(_METRICS) == METRICS_URL:
+            del expected[_METRICS]  # The flag only served the probes of the static Pod.
         changes: dict[str, str | None] = {name: None for name in flags if name not in expected}
         changes |= {name: value for name, value in expected.items() if flags.get(name) != value}
         try:
             text = require_changeable(member.form).edited(text, changes, member.settings.etcd_image)
         except ValueError as error:
-            raise Uneditable(member.name, Fault(f"{member.starting_file}: {error}", _STAYS)) from error
+            raise Uneditable(member.name, Fault(f"{member.starting_file}: {error}", _CANNOT_MOVE)) from error
         flags = host_flags(text)
         if wrong := [name for name in ("data-dir", *FILE_FLAGS) if flags.get(name, "") != expected.get(name, "")]:
             problem = f"none of its volumes has {expected.get(wrong[0])}, which --{wrong[0]} needs"
-            raise Uneditable(member.name, Fault(f"{member.paths.definition}: {problem}", _STAYS))
+            raise Uneditable(member.name, Fault(f"{member.paths.definition}: {problem}", _CANNOT_MOVE))
     host = replace(member.host, texts={**member.host.texts, member.paths.definition: text})
     return replace(member, host=host)
 
 
 def _known_flags(present: str, member: MemberState) -> dict[str, str]:
-    """Return the flags of a text that the member's release starts with.
+    """Return a definition's flags without the variables that the member's release does not know.
 
-    etcd ignores variables that it does not know, but not flags.
+    etcd ignores an unknown variable, but would not start if that variable became an argument.
     """
     release = parse_version(member.settings.etcd_version)
     flags = host_flags(present)
@@ -146,8 +149,8 @@ def _known_flags(present: str, member: MemberState) -> dict[str, str]:
     }
 
 
-def _with_probes(metrics_urls: str) -> str:
-    """Return the URLs for metrics, with the one that the kubelet probes."""
+def _with_probe_url(metrics_urls: str) -> str:
+    """Return the metrics URLs, extended by the loopback URL that the kubelet probes if none of them covers it."""
     urls = [urlsplit(url) for url in metrics_urls.split(",")]
     if any(url.port == METRICS_PORT and url.hostname in _ANSWER_ON_LOOPBACK for url in urls):
         return metrics_urls

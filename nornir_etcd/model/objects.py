@@ -1,4 +1,4 @@
-"""Objects of Kubernetes: their names in etcd, in the API and for kubectl."""
+"""Kubernetes objects, and how they are named in etcd, in the API and by kubectl."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -10,24 +10,27 @@ from nornir_etcd.etcd.keys import place_of
 from nornir_etcd.etcd.resources import RENAMED
 
 Body = dict[str, Any]
-"""An object, as JSON has it."""
+"""The content of a Kubernetes object, as parsed JSON."""
 NAMESPACES = "namespaces"
 DEFINITIONS = "customresourcedefinitions.apiextensions.k8s.io"
 _FOLDERS = {resource.decode(): folder.decode() for folder, resource in RENAMED.items()}
-_IN_OWN_FOLDER = ("apiextensions.k8s.io", "apiregistration.k8s.io")
-"""The built-in groups whose name is in their keys, as that of a custom resource is."""
-_BUILT_IN = frozenset(
+_GROUPS_IN_KEYS = ("apiextensions.k8s.io", "apiregistration.k8s.io")
+"""The built-in API groups whose name appears in their etcd keys, as the group of a custom resource does."""
+_BUILT_IN_GROUPS = frozenset(
     """admissionregistration.k8s.io certificates.k8s.io coordination.k8s.io discovery.k8s.io events.k8s.io
     flowcontrol.apiserver.k8s.io internal.apiserver.k8s.io networking.k8s.io node.k8s.io rbac.authorization.k8s.io
     resource.k8s.io scheduling.k8s.io storage.k8s.io storagemigration.k8s.io""".split()  # noqa: SIM905 - a long list
 )
-"""The other built-in groups that have a dot."""
+"""The remaining built-in API groups with a dot in their name. Their etcd keys do not contain the group."""
 ObjectState = Literal["deleted", "planned", "created", "written", "exists", "left-out", "unreadable", "refused"]
 """The status of a deleted object, in plans and reports."""
 
 
 class ObjectId(NamedTuple):
-    """The name of an object. Its resource has a group if its key has one: `secrets`, `widgets.example.com`."""
+    """The resource, namespace and name of a Kubernetes object.
+
+    The resource includes its API group only if the etcd key does: `secrets`, but `widgets.example.com`.
+    """
 
     resource: str
     namespace: str
@@ -38,22 +41,25 @@ class ObjectId(NamedTuple):
 
     @property
     def is_custom(self) -> bool:
-        """Whether a CustomResourceDefinition defines it."""
-        return self.resource.partition(".")[2] not in {"", *_IN_OWN_FOLDER}
+        """Whether the object is a custom resource."""
+        return self.resource.partition(".")[2] not in {"", *_GROUPS_IN_KEYS}
 
     @property
     def containers(self) -> tuple["ObjectId", ...]:
-        """Its definition and its namespace, if it has them. It cannot exist without them."""
+        """The objects that must exist before this one: its CustomResourceDefinition and its Namespace, if any."""
         definition = [ObjectId(DEFINITIONS, "", self.resource)] if self.is_custom else []
         namespace = [ObjectId(NAMESPACES, "", self.namespace)] if self.namespace else []
         return (*definition, *namespace)
 
     def key(self, prefix: bytes) -> bytes:
-        """Return its key in etcd. `prefix` is --etcd-prefix, between slashes."""
+        """Return the object's key in etcd. `prefix` is --etcd-prefix, with a slash at both ends."""
         return folder_of(prefix, self.resource, self.namespace) + self.name.encode()
 
     def is_name_of(self, body: Body) -> bool:
-        """Whether a stored value is this object. A plan shows the key, but the value decides what the API creates."""
+        """Whether `body` really describes the object with this ID.
+
+        A plan shows the etcd key, but the body decides what the API server creates, so the two must agree.
+        """
         fields = body.get("metadata")
         if not self.name or not isinstance(fields, dict) or fields.get("name") != self.name:
             return False
@@ -62,7 +68,7 @@ class ObjectId(NamedTuple):
         return has_group and bool(re.fullmatch("[a-z][a-z0-9-]*", version))
 
     def url(self, api_version: str) -> str:
-        """Return its path in the API; that of its collection if it has no name."""
+        """Return the object's path in the Kubernetes API, or the path of its collection if the name is empty."""
         group, _, version = api_version.rpartition("/")
         root = "/apis" if group else "/api"
         within = [NAMESPACES, self.namespace] if self.namespace else []
@@ -71,30 +77,30 @@ class ObjectId(NamedTuple):
 
 
 def folder_of(prefix: bytes, resource: str, namespace: str = "") -> bytes:
-    """Return how the keys of a resource begin: in one namespace, or in all."""
+    """Return the prefix of the etcd keys of a resource, in one namespace or in all."""
     plural, _, group = resource.partition(".")
     folder = f"{group}/{plural}" if group else _FOLDERS.get(plural, plural)
     return prefix + "".join(f"{part}/" for part in (folder, namespace) if part).encode()
 
 
 def id_of(prefix: bytes, key: bytes) -> ObjectId:
-    """Return the object that has a key."""
+    """Return the ID of the Kubernetes object that is stored under an etcd key."""
     place = place_of(key, prefix)
     return ObjectId(place.resource, place.namespace, key.rpartition(b"/")[2].decode(errors="replace"))
 
 
 @dataclass(frozen=True)
 class Stored:
-    """An object as it was stored.
+    """A Kubernetes object as it was found in etcd's history or in a backup.
 
     Attributes:
-        id: its name.
-        source: the history or the backup that has it.
-        body: its content; empty if it was not read, or is unreadable.
-        problem: why it is unreadable.
-        exists: whether the cluster has an object of this name: one that was made again, or is still being deleted.
-        is_named: whether the operator has named it, or its resource.
-        skipped: why it is not part of what the operator has asked for; empty if it is.
+        id: the object's resource, namespace and name.
+        source: the history or the backup in which the object was found.
+        body: the object's content; empty if it was not read, or is unreadable.
+        problem: why the content is unreadable.
+        exists: whether the cluster has an object with this ID, which was created again or is still being deleted.
+        is_named: whether the operator has named the object, or its resource.
+        skipped: why the object is not part of the operator's request; empty if it is.
     """
 
     id: ObjectId
@@ -107,7 +113,7 @@ class Stored:
 
     @property
     def is_terminating(self) -> bool:
-        """Whether its deletion had begun."""
+        """Whether the object already had a deletionTimestamp when it was stored."""
         return bool(metadata(self.body).get("deletionTimestamp"))
 
 
@@ -122,7 +128,7 @@ def owner_references(body: Mapping[str, Any]) -> list[Body]:
 
 
 class Resource(NamedTuple):
-    """A resource that an API server stores."""
+    """A type of Kubernetes object that an API server stores, such as `deployments` in the group `apps`."""
 
     group: str
     version: str
@@ -133,37 +139,37 @@ class Resource(NamedTuple):
 
     @property
     def name(self) -> str:
-        """Its name in an `ObjectId`."""
-        is_built_in = "." not in self.group or self.group in _BUILT_IN
+        """The resource's name as an `ObjectId` has it: the plural, with the group if the etcd keys contain that."""
+        is_built_in = "." not in self.group or self.group in _BUILT_IN_GROUPS
         return self.plural if is_built_in else f"{self.plural}.{self.group}"
 
     @property
     def api_version(self) -> str:
-        """Its group and version, as an object has them."""
+        """The `apiVersion` of the resource's objects, such as `apps/v1`."""
         return f"{self.group}/{self.version}".lstrip("/")
 
     def is_called(self, word: str) -> bool:
-        """Whether kubectl takes a word for it, such as `deploy` or `Deployment.apps`."""
+        """Whether kubectl accepts `word` as a name for this resource, such as `deploy` or `Deployment.apps`."""
         name, _, group = word.lower().partition(".")
         is_its_group = group in {"", self.group, f"{self.version}.{self.group}"}
         return is_its_group and name in {self.plural, self.kind.lower(), *self.aliases}
 
 
 class Catalogue(NamedTuple):
-    """Resources, in the order in which kubectl prefers them."""
+    """The known Kubernetes resources, in the order in which kubectl prefers them."""
 
     resources: tuple[Resource, ...] = ()
 
     def called(self, word: str) -> Resource | None:
-        """Return the resource for a name that kubectl takes."""
+        """Return the resource that kubectl would choose for a name such as `deploy`; None if there is none."""
         return next((resource for resource in self.resources if resource.is_called(word)), None)
 
     def named(self, name: str) -> Resource | None:
-        """Return the resource of an `ObjectId`."""
+        """Return the resource with this exact name, as in `ObjectId.resource`; None if there is none."""
         return next((resource for resource in self.resources if resource.name == name), None)
 
     def owner(self, reference: Mapping[str, Any], namespace: str) -> ObjectId | None:
-        """Return the owner of an object in a namespace; None if its kind is unknown."""
+        """Return the ID that an ownerReference of an object in `namespace` points to; None if its kind is unknown."""
         group = str(reference.get("apiVersion")).rpartition("/")[0]
         for resource in self.resources:
             if (resource.group, resource.kind) == (group, reference.get("kind")):
@@ -171,7 +177,7 @@ class Catalogue(NamedTuple):
         return None
 
     def with_definitions(self, definitions: Iterable[Body]) -> "Catalogue":
-        """Return it with the resources of these CustomResourceDefinitions."""
+        """Return a copy that also has the resources of these CustomResourceDefinitions."""
         return Catalogue((*self.resources, *map(defined_by, definitions)))
 
 

@@ -35,9 +35,9 @@ is not yet valid on a host whose clock is behind the issuer's."""
 
 
 class EndpointObservation(NamedTuple):
-    """A member's answers to the controller."""
+    """The answers of one member's etcd to the controller's queries."""
 
-    client_port: Maybe[bool] = NOT_READ  # a TCP connection to the client port succeeds
+    client_port: Maybe[bool] = NOT_READ  # whether a TCP connection to the client port succeeds
     peer_port: Maybe[bool] = NOT_READ
     served_client: Maybe[bytes] = NOT_READ  # PEM of the certificate served on the client port
     served_peer: Maybe[bytes] = NOT_READ
@@ -49,40 +49,40 @@ class EndpointObservation(NamedTuple):
     hash: Maybe[HashKv] = NOT_READ
     metrics: Maybe[Metrics] = NOT_READ
     probes: Maybe[Probes] = NOT_READ
-    cluster_version: Maybe[str] = NOT_READ  # etcdcluster of /version
-    auth: Maybe[bool] = NOT_READ  # authentication by user and role is on
+    cluster_version: Maybe[str] = NOT_READ  # the field `etcdcluster` of /version
+    auth: Maybe[bool] = NOT_READ  # whether authentication by user and role is on
     blind: Unknown | None = None  # why the controller cannot connect; the member may still serve others
-    is_other_server: bool = False  # the server on the client port is certainly not etcd
-    replaced_cluster: int = 0  # its ID, if it runs there again; its answers are left out
+    is_other_server: bool = False  # whether the server on the client port is certainly not etcd
+    replaced_cluster: int = 0  # the ID of a replaced cluster that runs here again; its answers are discarded
     via: Literal["direct", "ssh"] = "direct"  # ssh: through the host's own SSH session
-    refusal: Denial | None = None  # why it refuses the controller; unless that is blind, only some calls
+    refusal: Denial | None = None  # why etcd rejects the controller; only some calls, unless `blind` is set
 
 
 class FileState(NamedTuple):
-    """One path on a host."""
+    """The type, permissions and checksum of one path on a host."""
 
     kind: Literal["absent", "file", "directory", "link", "other"]
     mode: int = 0
     owner: str = ""  # uid:gid
     size: int = 0
-    sha256: str = ""  # of a file's content, after following links
-    target: str = ""  # of a link
+    sha256: str = ""  # the checksum of a file's content, after following links
+    target: str = ""  # the target of a link
     mtime: float = 0.0  # seconds since the epoch, host's clock
-    closed: int = 0  # the bits of its mode that let nobody in, because of its group or a folder above it
+    closed: int = 0  # the permission bits that give nobody access, because of the file's group or a parent folder
 
     @property
     def open_bits(self) -> int:
-        """The bits of its mode that let anybody in besides root, its owner and etcd's user."""
+        """The permission bits that give access to anybody besides root, the file's owner and etcd's user."""
         return self.mode & 0o077 & ~self.closed
 
     @property
     def is_open(self) -> bool:
-        """Whether every user on the host can read it."""
+        """Whether every user on the host can read the file."""
         return bool(self.open_bits & 0o004)
 
 
 class ApiServerState(NamedTuple):
-    """A kube-apiserver on the host."""
+    """The manifest and the containers of a kube-apiserver on a member's host."""
 
     manifest: Maybe[ApiServer | None]  # None: it runs, but has no manifest in the expected folder
     containers: Maybe[tuple[Container, ...]]  # newest first
@@ -99,18 +99,18 @@ class DataDirectory(NamedTuple):
     state: Literal["absent", "empty", "guard", "member", "other"]  # guard: only an empty `member` directory
     node_id: int = 0
     cluster_id: int = 0
-    content: tuple[str, ...] = ()  # names found in it, for the report
+    content: tuple[str, ...] = ()  # the names of the directory's entries, for the report
     restored: tuple[str, ...] = ()  # the tokens of new clusters for which there is restored data not in use
     replaced: tuple[str, ...] = ()  # the tokens of restores that have replaced the data and are not complete
     former: tuple[tuple[int, int], ...] = ()  # member and cluster ID of all data that was set aside on the host
 
 
 class Disk(NamedTuple):
-    """A disk with a member's data, when the cluster has no quorum."""
+    """The raft log and the member list in a member's data, read from its disk when the cluster has no quorum."""
 
     log: RaftLog
     written_at: float  # when etcd last wrote to the log, in seconds since the epoch, host's clock
-    members: tuple[MemberInfo, ...]  # of its cluster, as its database has them
+    members: tuple[MemberInfo, ...]  # the member list that is stored in the database
 
 
 class ClockOffset(NamedTuple):
@@ -130,7 +130,7 @@ class ClockOffset(NamedTuple):
         return max(-self.low, self.high)
 
     def narrowed(self, later: ClockOffset) -> ClockOffset:
-        """Return the range that both readings allow; only the later one if the clock was changed in between."""
+        """Return the intersection of two measured ranges, or the later range if the clock was changed in between."""
         low = max(self.low, later.low)
         high = min(self.high, later.high)
         return ClockOffset(low, high) if low <= high else later
@@ -140,14 +140,14 @@ class Kubelet(NamedTuple):
     """A kubelet on the host, and its folder for static Pods."""
 
     pid: int
-    verdict: Literal["same", "other", "unset", "unreadable"]  # same: it uses the manifest's folder
+    verdict: Literal["same", "other", "unset", "unreadable"]  # same: the kubelet watches the manifest's folder
     source: str  # source of the path: a configuration file or a flag
     path: str  # path of the folder; empty if unknown
-    runtime: str = ""  # its endpoint, such as unix:///run/containerd/containerd.sock; empty if not configured
+    runtime: str = ""  # the CRI endpoint, such as unix:///run/containerd/containerd.sock; empty if not configured
 
 
 class Manifests(NamedTuple):
-    """The other files in the folder for static Pods. The kubelet treats every file there as a Pod."""
+    """The files beside etcd's manifest in the folder for static Pods. The kubelet treats every file there as a Pod."""
 
     files: tuple[str, ...]
     etcd: tuple[str, ...]  # files with a Pod or container named etcd
@@ -160,22 +160,22 @@ class Listener(NamedTuple):
     address: str
     pid: int = 0  # 0: unknown owner
     process: str = ""
-    cgroup: str = ""  # of the process: names its container or systemd unit
-    uid: int = -1  # of the process
+    cgroup: str = ""  # the cgroup of the process, which names its container or systemd unit
+    uid: int = -1  # the user ID of the process
 
 
 class Process(NamedTuple):
-    """The member's etcd, as deployment/runtimes/identity.sh has found it."""
+    """The member's running etcd process, as deployment/runtimes/identity.sh has identified it."""
 
     pid: int
-    flags: Maybe[Mapping[str, str]]  # from its arguments, its environment or its configuration file; its own paths
-    mounts: tuple[Mount, ...]  # what it sees of its host
+    flags: Maybe[Mapping[str, str]]  # the effective flags, with paths as the process sees them
+    mounts: tuple[Mount, ...]  # the mounts through which the process sees the host's files
 
 
 class Volume(NamedTuple):
     """The file system of a folder, or of its nearest existing parent."""
 
-    folder: str  # that folder
+    folder: str  # the folder that was examined
     free: int  # bytes
     writable: bool
     mount: str  # its mount point
@@ -183,27 +183,27 @@ class Volume(NamedTuple):
 
 
 class SpareFile(NamedTuple):
-    """A file in a member's data directory that etcd needs only for a while."""
+    """A temporary file of etcd in a member's data directory."""
 
     path: str
     size: int  # bytes on the disk
     mtime: float  # seconds since the epoch, host's clock
-    is_open: bool | None  # None: no process is seen to have the database open either
+    is_open: bool | None  # None if unknown, because not even the database appears to be open
 
 
 class HostDetails(NamedTuple):
-    """A host's properties that matter to etcd. They are read before a change, in the same round trip as the rest."""
+    """A host's properties that matter to etcd. They are read before a change, in the observation's round trip."""
 
     offset: Maybe[ClockOffset] = NOT_READ
     missing_tools: Maybe[tuple[str, ...]] = NOT_READ
-    runtime: Maybe[str | None] = NOT_READ  # reported name; None: not queried, because an etcd runs
-    sockets: Maybe[tuple[str, ...]] = NOT_READ  # of container runtimes
+    runtime: Maybe[str | None] = NOT_READ  # the runtime's own name; None if not queried because etcd runs
+    sockets: Maybe[tuple[str, ...]] = NOT_READ  # the sockets of container runtimes
     digests: Maybe[dict[str, frozenset[str]]] = NOT_READ  # tag -> image ID and digests from registries
     kubelets: Maybe[tuple[Kubelet, ...]] = NOT_READ
     manifests: Maybe[Manifests] = NOT_READ
     volumes: Maybe[dict[str, Volume]] = NOT_READ  # by folder
-    leftovers: Maybe[dict[str, int]] = NOT_READ  # bytes by path of what kubeadm has kept of its upgrades
-    peers: Mapping[str, Maybe[Literal["open", "refused", "silent"]]] = {}  # by address
+    leftovers: Maybe[dict[str, int]] = NOT_READ  # the bytes that kubeadm's upgrades have left behind, by path
+    peers: Mapping[str, Maybe[Literal["open", "refused", "silent"]]] = {}  # the result of connecting, by address
     pullable: Maybe[bool] = NOT_READ  # whether the registry has the image; asked if the host must pull it
     spare_files: Maybe[tuple[SpareFile, ...]] = NOT_READ
 
@@ -217,38 +217,39 @@ class HostObservation:
     refusal: RemoteError | None = None  # the error, if the host refuses the user, or its key is unknown
     uid: int = -1
     hostname: str = ""
-    etcd_uid: str = "0"  # user ID of who runs etcd; empty if the host has no such user
+    etcd_uid: str = "0"  # the ID of the user who runs etcd; empty if the host has no such user
     clock: float = 0.0  # seconds since the epoch, host's clock
     sudo_seconds: float = 0.0  # how long sudo takes to start a command
     files: dict[str, FileState] = field(default_factory=dict, repr=False)
     texts: dict[str, str] = field(default_factory=dict, repr=False)  # content of files without secrets, by path
     containers: Maybe[tuple[Container, ...]] = NOT_READ  # newest first
-    certificates: tuple[str, ...] = ()  # the paths of kubespray's, which no setting has to list
+    certificates: tuple[str, ...] = ()  # the paths of the kubespray certificates found, so no setting has to list them
     images: Maybe[dict[str, str]] = NOT_READ  # tag -> image id
     data: Maybe[DataDirectory] = NOT_READ
     data_owners: Maybe[frozenset[int]] = NOT_READ  # user IDs that own the data directory and its content
-    beside: Mapping[str, str] = field(default_factory=dict)  # release of each other service with the unit's program
-    packages: Mapping[str, str] = field(default_factory=dict)  # package of the unit and its program, by path
-    listeners: Maybe[tuple[Listener, ...]] = NOT_READ  # on etcd's ports
+    # The other services that share etcd's binary, each with the release that it runs.
+    beside: Mapping[str, str] = field(default_factory=dict)
+    packages: Mapping[str, str] = field(default_factory=dict)  # the OS package of the unit and the binary, by path
+    listeners: Maybe[tuple[Listener, ...]] = NOT_READ  # the sockets on etcd's ports
     sources: Maybe[tuple[str, ...]] = NOT_READ  # addresses that the host uses to connect to the other members
     has_address: Maybe[bool] = NOT_READ  # whether the member's address is one of the host's
-    addresses: Maybe[frozenset[str]] = NOT_READ  # of the host's interfaces
+    addresses: Maybe[frozenset[str]] = NOT_READ  # the addresses of the host's interfaces
     apiserver: Maybe[ApiServerState | None] = NOT_READ  # None: the host runs none
     host_details: Maybe[HostDetails] = NOT_READ  # read if something may be changed on the host
-    handshakes: dict[str, str] = field(default_factory=dict)  # by peer's address: why it rejects the member; deep only
+    # The reason why each peer rejects the member's TLS handshake, by address. Only a deep observation reads this.
+    handshakes: dict[str, str] = field(default_factory=dict)
     refuses_ssh: bool = False  # whether nothing listens on its SSH port
     boot: Maybe[Boot] = NOT_READ  # read with the host details
     other_etcds: Maybe[tuple[OtherEtcd, ...]] = NOT_READ  # not in the inventory; only read before the machine stops
     process: Process | None = field(default=None, repr=False)  # None: no etcd on its ports is known to be the member
-    failure: Refusal | None = field(default=None, compare=False)  # the parts of `error`, if the attempt has failed
-    targets: tuple[
-        Target, ...
-    ] = ()  # all sockets of the member's process; none if it is unclear, or they were not read
+    failure: Refusal | None = field(default=None, compare=False)  # `error` as a refusal, if reading has failed
+    # All sockets of the member's process; empty if the process is unclear, or its sockets were not read.
+    targets: tuple[Target, ...] = ()
     last_start: Maybe[LastStart] | None = field(default=None, repr=False)  # None: host details were not asked for
 
     @property
     def unreadable(self) -> Refusal:
-        """The refusal to change a host that has an `error`."""
+        """The refusal to change this host because it could not be read."""
         return self.failure or Refusal("host.unreadable", "", self.error.reason if self.error else "")
 
     @property
@@ -258,7 +259,7 @@ class HostObservation:
 
     @property
     def has_crashed(self) -> bool:
-        """Whether etcd does not run on a host, but has run there, and its data is or may be there."""
+        """Whether etcd has run on the host and has exited, while its data is or may be there."""
         if self.error is not None or self.container is None or self.container.running:
             return False
         return isinstance(self.data, Unknown) or self.data.state in {"member", "other"}
@@ -291,7 +292,7 @@ class HostObservation:
 
 @dataclass(frozen=True)
 class ClusterObservation:
-    """One cluster at one moment."""
+    """Everything that was read from the hosts and members of one cluster at one moment."""
 
     taken_at: float  # seconds since the epoch, controller's clock
     hosts: dict[str, HostObservation]
@@ -320,9 +321,14 @@ class ClusterObservation:
 
     @property
     def witnesses(self) -> dict[str, str]:
-        """The IDs of the running containers by host name, if a member does not answer or there is an alarm."""
-        ends = self.endpoints.values()
-        is_silent = any(isinstance(endpoint.status, Unknown) or endpoint.peer_port is not True for endpoint in ends)
-        has_alarm = any(not isinstance(endpoint.alarms, Unknown) and endpoint.alarms for endpoint in ends)
+        """The running etcd containers whose logs may explain a problem, as IDs by host name.
+
+        This is empty unless a member does not answer or there is an alarm.
+        """
+        endpoints = self.endpoints.values()
+        is_silent = any(
+            isinstance(endpoint.status, Unknown) or endpoint.peer_port is not True for endpoint in endpoints
+        )
+        has_alarm = any(not isinstance(endpoint.alarms, Unknown) and endpoint.alarms for endpoint in endpoints)
         containers = {name: host.container for name, host in self.hosts.items() if is_silent or has_alarm}
         return {name: container.id for name, container in containers.items() if container and container.running}

@@ -1,7 +1,7 @@
-"""The URLs of a member.
+"""Finds all the URLs that a member listens on and advertises.
 
 The inventory has one address for each member, which identifies it. A member may have more: IPv4 and IPv6, two networks,
-or a DNS name. Those are in its own files, and stay.
+or a DNS name. These addresses are only in the member's own files, and every change has to keep them.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ ANY = ("0.0.0.0", "::")  # noqa: S104 - not bound to, but compared
 
 
 def url_flags(text: str | None) -> dict[str, str]:
-    """Return the flags with URLs in a member's text; none if it cannot be read."""
+    """Return the flags in a definition that list the member's own URLs; empty if the definition cannot be parsed."""
     try:
         flags = command_flags(text) if text else {}
     except ValueError:
@@ -37,30 +37,30 @@ def url_flags(text: str | None) -> dict[str, str]:
 
 
 def addresses_in(flags: Mapping[str, str], names: Iterable[str] = URLS) -> tuple[str, ...]:
-    """Return the addresses in the URLs of some flags, except those that all hosts have."""
+    """Return the addresses in the URLs of the flags `names`, except for loopback and wildcard addresses."""
     hosts = (host_in(url) for name in names for url in urls_in(flags.get(name, "")))
     return tuple(dict.fromkeys(host for host in hosts if host and host not in ANY and not is_loopback(host)))
 
 
 def starting_flags(member: MemberState) -> Mapping[str, str]:
-    """Return the flags that a member is started with, from its process if its files hide them; none if unknown."""
+    """Return the flags in a member's files or, if the files hide them, of its process; empty if both are unknown."""
     return next((flags for flags in (member.written_flags, member.flags) if not isinstance(flags, Unknown)), {})
 
 
 def advertises(member: MemberState) -> bool:
-    """Whether a member's flags have its peer URL in the inventory."""
+    """Whether a member is configured to advertise the peer URL that the inventory expects."""
     return has_url(urls_in(member.written_flag(PEER_URLS)), member.peer_url)
 
 
 def runs_elsewhere(member: MemberState) -> bool:
-    """Whether a member's flags have peer URLs, and not the one in the inventory."""
+    """Whether a member is configured to advertise only other peer URLs than the one that the inventory expects."""
     return bool(member.written_flag(PEER_URLS)) and not advertises(member)
 
 
 def own_flags(member: MemberState) -> dict[str, str]:
-    """Return the flags with a member's URLs; none if its host has no text with its peer URL in the inventory.
+    """Return the URL flags in a member's own files; empty unless they include the inventory's peer URL.
 
-    While a repair or a restore has taken its files away, the former text has them: see `apply.members.keep_urls`.
+    While a repair or a restore has removed the files, the previous definition is used: see `apply.members.keep_urls`.
     """
     flags = url_flags(member.present or member.former_definition)
     if PEER_URLS not in flags:
@@ -76,13 +76,13 @@ def peer_urls(member: MemberState) -> tuple[str, ...]:
 
 
 def peer_urls_in(text: str | None, member: Member) -> tuple[str, ...]:
-    """Return the peer URLs with which a text starts a member. If it lacks the one in the inventory, only that one."""
+    """Return the peer URLs in a definition if they include the inventory's peer URL; otherwise only that URL."""
     urls = urls_in(url_flags(text).get(PEER_URLS, ""))
     return urls if has_url(urls, member.peer_url) else (member.peer_url,)
 
 
 def listed_flags(member: MemberState) -> dict[str, str]:
-    """Return the URLs of a member in the live list, as flags. They are all that is left if its host was wiped."""
+    """Return a member's URLs from etcd's member list, as flags. They are all that is left if its host was wiped."""
     entry = member.entry
     if entry is None:
         return {}
@@ -91,47 +91,47 @@ def listed_flags(member: MemberState) -> dict[str, str]:
 
 
 def further_peer_addresses(member: MemberState) -> list[str]:
-    """Return the addresses of a member's other peer URLs in the live list, if they have the usual port."""
+    """Return the addresses of a member's additional peer URLs in etcd's member list, if they have the usual port."""
     urls = member.entry.peer_urls if member.entry and member.peer_port else ()
     addresses = [host_in(url) for url in urls if url != member.peer_url and url.endswith(f":{member.peer_port}")]
-    # Hosts get them in a script. Nothing else in the list is an address that they could connect to.
+    # These addresses are inserted into a script for the hosts, so only valid IP addresses and DNS names pass.
     return [address for address in addresses if (ip(address) or is_dns_name(address)) and not is_loopback(address)]
 
 
 def has_only_listed_urls(member: MemberState) -> bool:
-    """Whether a member that others built has further addresses, which only the live list still shows."""
+    """Whether an adopted member has lost its files, and has additional addresses that only the member list shows."""
     further = set(addresses_in(listed_flags(member))) - {member.address}
     return member.paths.foreign and member.lacks_definition and bool(further) and not own_flags(member)
 
 
 def lost_addresses(member: MemberState) -> dict[str, str]:
-    """Return the addresses at which etcd is to listen and that its host has lost, each with the one that it now has.
+    """Map each listen address that a member's host no longer has to the host's new address from the inventory.
 
-    Empty if the host does not have the address in the inventory either, or if that is one of those for peers. An
-    address that is only advertised to clients may belong to a load balancer or a router, and never to the host.
+    The result is empty if the host lacks the inventory's address too, or if etcd already uses that address for peers.
+    An address that is only advertised to clients does not count, because it may belong to a load balancer or a router.
     """
-    held = member.host.addresses
-    if isinstance(held, Unknown) or member.address not in held:
+    host_addresses = member.host.addresses
+    if isinstance(host_addresses, Unknown) or member.address not in host_addresses:
         return {}
     peers = _peer_addresses(member)
     if member.address in peers or not absent_addresses(peers, member):
         return {}
-    listens = (*peers, *addresses_in(starting_flags(member), [LISTEN_CLIENT_URLS]))
-    return dict.fromkeys(absent_addresses(listens, member), member.address)
+    listen_addresses = (*peers, *addresses_in(starting_flags(member), [LISTEN_CLIENT_URLS]))
+    return dict.fromkeys(absent_addresses(listen_addresses, member), member.address)
 
 
 def is_cut_off(member: MemberState) -> bool:
-    """Whether its host has lost all addresses at which its peers reach it."""
+    """Whether a member's host has lost all the addresses at which its peers reach it."""
     lost = lost_addresses(member)
     return bool(lost) and lost.keys() >= set(_peer_addresses(member))
 
 
 def absent_addresses(addresses: Iterable[str], member: MemberState) -> list[str]:
-    """Return those IP addresses that a member's host is known not to have."""
-    held = member.host.addresses
-    return (
-        [] if isinstance(held, Unknown) else [address for address in addresses if ip(address) and address not in held]
-    )
+    """Return the IP addresses among `addresses` that a member's host is known not to have."""
+    host_addresses = member.host.addresses
+    if isinstance(host_addresses, Unknown):
+        return []
+    return [address for address in addresses if ip(address) and address not in host_addresses]
 
 
 def _peer_addresses(member: MemberState) -> tuple[str, ...]:

@@ -2,7 +2,7 @@
 
 etcd's own files are in `{ca_dir}/etcd` behind a `..data` link. One rename switches this link, so certificate, key and
 CA change together and a running container sees the change. (A bind mount of a single file would keep the old inode.)
-The role's paths are links to these files.
+The Ansible role's paths are links to these files.
 
 Files of another tool (etcd_preset) stay in that tool's paths, with their names, modes and owners.
 """
@@ -31,46 +31,48 @@ MANIFEST_MODE = 0o600
 UNIT_MODE = 0o644
 
 REMOVED = ".removed-"
-"""The text between the directory's name and a time (20260102T030405Z), for the kept data of a member that has left."""
+"""The infix in the name of a removed member's data that was set aside, as in `etcd.removed-20260102T030405Z`."""
 PURGED = ".purged-"
-"""The same for data that is about to be deleted."""
+"""The infix in the name of data that is about to be deleted. A timestamp follows it."""
 
 RESTORED = ".restored-"
-"""The text between the name of the folder `member` and the new cluster's token, for restored data not in use."""
+"""The infix in `member.restored-TOKEN`, the folder with restored data that is not in use yet."""
 
 REPLACED = ".replaced-"
-"""The same, for the data that a restore has replaced. It gets the name of removed data when the restore is complete."""
+"""The infix in `member.replaced-TOKEN`, the data that a restore has replaced. A complete restore renames it again, with
+the infix for removed data.
+"""
 
 REHEARSAL = ".rehearsal-"
-"""The beginning of the name of a temporary copy in the data directory, on which a release is tried."""
+"""The prefix of the temporary copy in the data directory on which an upgrade is rehearsed."""
 
 
 class Layout(NamedTuple):
-    """The paths of one host."""
+    """The paths of etcd's certificates, data and manifest or unit on one host."""
 
     ca_dir: str
     kube_base_dir: str
     data: str
-    etcd: str  # folder with etcd's own files: the only one that the container sees
-    certificate: str  # for the client port
+    etcd: str  # the folder with etcd's certificate files; the container sees no other certificates
+    certificate: str  # the certificate for the client port
     key: str
-    peer_certificate: str  # for the peer port; our members use the same one for both
+    peer_certificate: str  # the certificate for the peer port; the same file if nornir-etcd built the cluster
     peer_key: str
     trusted_ca: str  # CA that verifies etcd's clients
     peer_trusted_ca: str
-    ca: str  # of the Kubernetes cluster, at the role's path
+    ca: str  # the CA of the Kubernetes cluster, at the Ansible role's path
     pod: str  # manifest of the static Pod
-    unit: str  # of the service
+    unit: str  # the unit file of the service
     apiserver_certificate: str  # the API server's client certificate for etcd, whichever tool made it
     apiserver_key: str
-    apiserver_manifest: str  # its static Pod
+    apiserver_manifest: str  # the manifest of the API server's static Pod
     form: Form  # how etcd is started
     client_certificates: tuple[str, ...] = ()  # more certificates of etcd's CA, if another tool built the cluster
-    foreign: bool = False  # another tool built the cluster, and its files keep their paths
+    foreign: bool = False  # whether the cluster is adopted: another tool built it, and its files keep their paths
 
     @property
     def user(self) -> str:
-        """Who runs etcd, and owns its keys and data."""
+        """The user who runs etcd, and owns its keys and data."""
         return self.form.user
 
     @property
@@ -80,27 +82,27 @@ class Layout(NamedTuple):
 
     @property
     def definition_mode(self) -> int:
-        """The expected mode of that file."""
+        """The expected permissions of the manifest or unit."""
         return self.form.file_mode
 
     @property
     def elsewhere(self) -> str:
-        """The file that starts etcd if it was deployed in the other way."""
+        """The file that would start etcd in the other deploy mode: the unit for a static Pod, and the reverse."""
         return self.other.definition
 
     @property
     def other(self) -> Layout:
-        """The paths if etcd was deployed in the other way."""
+        """The layout that the host would have in the other deploy mode, to or from which a member can be moved."""
         return self._replace(form=other_form(self.form))
 
     @property
     def keys(self) -> tuple[str, ...]:
-        """The private keys that etcd uses."""
+        """The paths of the private keys that etcd uses."""
         return tuple(dict.fromkeys((self.key, self.peer_key)))
 
     @property
     def pairs(self) -> dict[str, str]:
-        """The private key of each certificate that etcd's CA has signed, by the certificate's path."""
+        """The path of the private key for each certificate that etcd's CA has signed, by the certificate's path."""
         return {
             **{path: key_beside(path) for path in self.client_certificates},
             self.apiserver_certificate: self.apiserver_key,
@@ -109,24 +111,24 @@ class Layout(NamedTuple):
         }
 
     def with_certificates(self, paths: Iterable[str]) -> Layout:
-        """Return a copy with these further certificates of etcd's CA."""
+        """Return a copy with these paths added to `client_certificates`."""
         return self._replace(client_certificates=tuple(dict.fromkeys((*self.client_certificates, *paths))))
 
     @property
     def ca_keys(self) -> dict[str, str]:
-        """The private key of each of etcd's CAs, by the path of its certificate. Other tools keep it on each host."""
+        """The path of each CA's private key, by its certificate's path. Only other tools keep these keys on hosts."""
         return {path: key_beside(path) for path in (self.trusted_ca, self.peer_trusted_ca) if self.foreign}
 
     @property
     def links(self) -> dict[str, str]:
-        """The role's paths for certificate and key, each with the expected target of its link."""
+        """The symlinks at the Ansible role's paths for certificate and key, each with its expected target."""
         if self.foreign:
             return {}
         return {f"{self.ca_dir}/{name}": f"etcd/{name}" for name in (CERTIFICATE, KEY)}
 
     @property
     def modes(self) -> dict[str, int]:
-        """The expected modes of etcd's own files and folder. For another tool's files, only those of the keys."""
+        """The expected permissions of etcd's certificate files and folder; in an adopted cluster, only of the keys."""
         if self.foreign:
             return dict.fromkeys(self.keys, KEY_MODE)
         files = {self.certificate: CERTIFICATE_MODE, self.key: KEY_MODE, self.trusted_ca: CERTIFICATE_MODE}
@@ -144,7 +146,7 @@ class Layout(NamedTuple):
 
     @property
     def former(self) -> str:
-        """The path for the previous manifest after an upgrade: outside the folder that the kubelet watches."""
+        """The path at which the previous definition is saved for a rollback, outside the kubelet's folder."""
         return self.form.kept("former")
 
     @property
@@ -154,22 +156,22 @@ class Layout(NamedTuple):
 
     @property
     def cleared(self) -> str:
-        """The path for another tool's manifest as it was, with its owner or as a link, after its host was cleared."""
+        """The path that keeps an adopted member's original manifest or unit, with its owner, after its removal."""
         return self.form.kept("cleared")
 
     @property
     def taken_out(self) -> str:
-        """The path for the manifest of a static Pod during the seconds in which it is taken out for a restart."""
+        """The path to which a restart briefly moves a static Pod's manifest, so that the kubelet stops the Pod."""
         return f"{self.kube_base_dir}/etcd.yaml.out"
 
     @property
     def moving(self) -> str:
-        """The path for the file that starts etcd while a member is moved to the other form of deployment."""
+        """The path that keeps this mode's manifest or unit while the member is moved to the other deploy mode."""
         return self.form.kept("moving")
 
     @property
     def condition(self) -> str:
-        """The unit's drop-in during a move: the service starts only if the static Pod has no manifest."""
+        """The path of the drop-in that, during a move, lets the service start only if the Pod has no manifest."""
         return f"{self.unit}.d/moving.conf"
 
     @property
@@ -179,27 +181,30 @@ class Layout(NamedTuple):
 
     @property
     def kept(self) -> tuple[str, ...]:
-        """The manifests of what a restore has stopped."""
+        """The paths that hold the definitions of etcd and of the API server while a restore has stopped them."""
         return (self.stopped, self.apiserver_stopped)
 
     @property
     def roles_manifest(self) -> str:
-        """The path for the Ansible role's manifest after ours has replaced it."""
+        """The path that keeps the Ansible role's manifest after nornir-etcd has replaced it."""
         return f"{self.staging}/etcd.yaml.role"
 
     @property
     def guard(self) -> str:
-        """The folder that the Pod requires. Without it, a member that has lost its data cannot start empty."""
+        """The folder `member` in the data directory.
+
+        The manifest or unit requires it to exist, so that a member that has lost its data cannot start empty.
+        """
         return f"{self.data}/member"
 
     @property
     def database(self) -> str:
-        """The file with the member's keys."""
+        """The path of the member's bbolt database."""
         return f"{self.guard}/snap/db"
 
     @property
     def find_member(self) -> str:
-        """The command that prints the ID of the member's process, or fails. It needs deployment/runtimes/identity.sh."""
+        """The command that prints the member's process ID, or fails. It needs deployment/runtimes/identity.sh."""
         return shlex.join(["member_etcd", self.database, *self.form.find_process])
 
     @property
@@ -209,7 +214,7 @@ class Layout(NamedTuple):
 
     @property
     def volumes(self) -> tuple[str, ...]:
-        """The folders that are written to. Each may be on its own file system."""
+        """The folders that a change writes to. Each may be on its own file system."""
         starts = (self.staging, posixpath.dirname(self.definition)) if self.form.can_start else ()
         return (self.data, self.ca_dir, *starts)
 
@@ -221,7 +226,7 @@ class Layout(NamedTuple):
         etcd = (*self.links, *self.modes, f"{self.etcd}/..data")
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())
-        # In this order, a manifest that is put back meanwhile is seen in one of its places.
+        # This order ensures that a manifest which is put back during the observation is seen at one of its paths.
         starts = (self.taken_out, self.pod, self.unit, *self.form.masks)
         paths = (self.ca, *etcd, self.manifests, *starts, self.data, self.guard, *apiserver, *replaced)
         return tuple(dict.fromkeys(paths))

@@ -1,4 +1,4 @@
-"""Why a run does not do something."""
+"""A refusal: the reason why a run does not make a change."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from nornir_etcd.exceptions import InventoryError, LocksRefused, NornirEtcdError
 
 @dataclass(frozen=True)
 class Refusal:
-    """One reason to refuse. Code decides by its fields; its line is only for people.
+    """One reason why a run refuses a change. Code should use the fields; `str()` is only for people.
 
     Attributes:
         code: stable, such as `quorum.lost`. docs/reference/refusals.md lists all.
@@ -29,7 +29,7 @@ class Refusal:
 
     @classmethod
     def of(cls, code: str, error: NornirEtcdError, host: str = "") -> Refusal:
-        """Return the refusal for an error. `host` applies if the error names none, also not in its lines."""
+        """Convert an error to a refusal. `host` is used for a single error that names no host itself."""
         if isinstance(error, (InventoryError, LocksRefused)):
             refusals = cls.all_of(code, error)
             return refusals[0] if len(refusals) == 1 else cls(code, "", error.thing)
@@ -37,7 +37,7 @@ class Refusal:
 
     @classmethod
     def all_of(cls, code: str, error: InventoryError | LocksRefused) -> tuple[Refusal, ...]:
-        """Return a refusal for each problem of an error. `code` applies to those that have none."""
+        """Return a refusal for each problem in an error. `code` is used for the problems that have no code."""
         refusals: list[Refusal] = []
         for cause in error.causes:
             if isinstance(cause, Refusal):
@@ -50,17 +50,17 @@ class Refusal:
 
     @property
     def reason(self) -> str:
-        """Its text without the host and the remedy."""
+        """The refusal's message without the host and the remedy."""
         return problem_line("", self.problem, self.expected, self.found, "")
 
     def under(self, host: str, context: str = "") -> Refusal:
-        """Return it as a refusal for this host or cluster. `context` and its former host begin its problem."""
+        """Return a copy for another host or cluster. `context` and the original host are prefixed to the problem."""
         return replace(self, host=host, problem=": ".join(filter(None, (context, self.host, self.problem))))
 
     def with_remedy(self, remedy: str) -> Refusal:
-        """Return it with a further remedy."""
+        """Return a copy with `remedy` appended to the existing remedy."""
         return replace(self, remedy="; ".join(filter(None, (self.remedy, remedy))))
 
     def __str__(self) -> str:
         line = problem_line(self.host, self.problem, self.expected, self.found, self.remedy)
-        return " ".join(line.splitlines())  # it may quote a host
+        return " ".join(line.splitlines())  # The text may quote a host's output, with line breaks.

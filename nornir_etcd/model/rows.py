@@ -1,4 +1,4 @@
-"""The output of a script in which each line has a kind, a space and a value."""
+"""Parses script output in which each line has the format `KIND VALUE`."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from typing import NamedTuple
 
 
 class Rows(NamedTuple):
-    """The values of the lines by their kind. The script describes the kinds."""
+    """The `KIND VALUE` lines of a script's output, grouped by kind. Each script documents its kinds."""
 
     values: Mapping[str, Sequence[str]]
 
     @classmethod
     def parse(cls, text: str) -> Rows:
-        """Return the lines of a text."""
+        """Group the lines of a script's output by their first word."""
         values: dict[str, list[str]] = {}
         for line in text.split("\n"):
             kind, _, value = line.partition(" ")
@@ -21,9 +21,9 @@ class Rows(NamedTuple):
         return cls(values)
 
     def all(self, kind: str) -> Sequence[str]:
-        """Return the values of a kind."""
+        """Return the values of all lines that begin with `kind`."""
         return self.values.get(kind, ())
 
     def first(self, kind: str) -> str:
-        """Return the first value of a kind; empty if there is none."""
+        """Return the value of the first line that begins with `kind`; empty if there is none."""
         return next(iter(self.all(kind)), "")

@@ -1,6 +1,6 @@
-"""Makes the files of a new member after those of another one, its sibling, in clusters that others built.
+"""Derives the files of a new member in an adopted cluster from those of an existing member, its sibling.
 
-Names, addresses and paths are exchanged. All else, such as tuning, stays the same on all members.
+Names, addresses and paths are replaced. Everything else, such as tuning, stays the same on all members.
 """
 
 from __future__ import annotations
@@ -34,10 +34,10 @@ if TYPE_CHECKING:
 
 
 def exchange(text: str, words: Mapping[str, str]) -> str:
-    """Return a text in which each of these words is replaced by another one.
+    """Replace each key of `words` in a text by its value, but only where the key is a whole word.
 
-    A dash ends a word, and a dot does not: `node1` is in `member-node1`, but not in `node11` or `node1.example.com`.
-    Nor is an IPv6 address in a longer one.
+    A dash ends a word, and a dot does not: `node1` matches in `member-node1`, but not in `node11` or
+    `node1.example.com`. An IPv6 address does not match inside a longer address.
     """
     if not words:
         return text
@@ -47,17 +47,17 @@ def exchange(text: str, words: Mapping[str, str]) -> str:
 
 
 def own_path(path: str, words: Mapping[str, str]) -> str:
-    """Return a path with other words in the name of its file, except for its extension."""
+    """Return a path with `words` replaced in its file name. The folder and the extension stay the same."""
     stem, extension = posixpath.splitext(path)
     folder, slash, name = stem.rpartition("/")
     return f"{folder}{slash}{exchange(name, words)}{extension}"
 
 
 def sibling_names(sibling: MemberState, member: MemberState) -> dict[str, str]:
-    """Return the names and the address of a sibling, each with that of the new member."""
+    """Map the names and the address of an existing member to those of the new member, wherever they differ."""
     pairs = (
         (sibling.name, member.name),
-        (sibling.name.partition(".")[0], member.name.partition(".")[0]),  # as in kubespray's common names
+        (sibling.name.partition(".")[0], member.name.partition(".")[0]),  # kubespray's common names are short.
         (sibling.etcd_name, member.etcd_name),
         (sibling.address, member.address),
     )
@@ -65,14 +65,14 @@ def sibling_names(sibling: MemberState, member: MemberState) -> dict[str, str]:
 
 
 def sibling_addresses(sibling: MemberState, members: Iterable[MemberState]) -> tuple[str, ...]:
-    """Return the addresses of a sibling. One that another member has too, such as a load balancer's, is not its own."""
-    others = [member for member in members if member.name != sibling.name]
-    shared = {address for member in others for address in addresses_in(starting_flags(member))}
+    """Return the addresses that only `sibling` has. Shared addresses, such as a load balancer's, are skipped."""
+    other_members = [member for member in members if member.name != sibling.name]
+    shared = {address for member in other_members for address in addresses_in(starting_flags(member))}
     return tuple(address for address in addresses_in(starting_flags(sibling)) if address not in shared)
 
 
 def sibling_text(sibling: MemberState, member: MemberState) -> str:
-    """Return the text of a sibling with the address and the paths of the new member. All its addresses are replaced.
+    """Return an existing member's definition with all its addresses and its paths replaced by the new member's.
 
     A container may have a certificate under another path than the host. Paths and IP addresses have only one meaning in
     a manifest or in a unit. A name may have others, such as `etcd`, so further names are only replaced in URLs.
@@ -80,9 +80,8 @@ def sibling_text(sibling: MemberState, member: MemberState) -> str:
     text = sibling.definition or ""
     words = sibling_names(sibling, member)
     flags = command_flags(text)
-    paths = {path for pair in sibling.paths.pairs.items() for path in pair} | {
-        flags.get(name, "") for name in FILE_FLAGS
-    }
+    paths = {path for pair in sibling.paths.pairs.items() for path in pair}
+    paths |= {flags.get(name, "") for name in FILE_FLAGS}
     pairs = {path: own_path(path, words) for path in paths} | {sibling.paths.data: member.paths.data}
     addresses = dict.fromkeys((sibling.address, *addresses_in(flags)), member.address)
     spelled = [host.strip("[]") for name in URLS for host in re.findall(HOST, flags.get(name, ""))]
@@ -92,12 +91,12 @@ def sibling_text(sibling: MemberState, member: MemberState) -> str:
 
 
 def joining_urls(model: Mapping[str, str], member: MemberState) -> dict[str, str]:
-    """Return the flags with the URLs of a member whose text is made after a sibling's.
+    """Return the URL flags for a joining member whose definition is copied from an existing member.
 
-    If it is or was a member, it keeps its URLs. A new host has only its address in the inventory.
+    A host that is or was a member keeps its URLs. A new host only gets its address from the inventory.
 
     Args:
-        model: the sibling's flags with URLs.
+        model: the existing member's URL flags.
         member: the member that joins.
     """
     addresses = dict.fromkeys(addresses_in(model), member.address)
@@ -106,22 +105,24 @@ def joining_urls(model: Mapping[str, str], member: MemberState) -> dict[str, str
         listed = listed_flags(member)
         flags |= listed
         for listen, advertised in ((LISTEN_PEER_URLS, PEER_URLS), (LISTEN_CLIENT_URLS, CLIENT_URLS)):
-            flags[listen] = _also_listening(flags.get(listen, ""), listed.get(advertised, ""), member)
+            flags[listen] = _with_advertised_urls(flags.get(listen, ""), listed.get(advertised, ""), member)
     flags |= own_flags(member)
-    flags = {name: _bindable(urls) if name.startswith("listen-") else urls for name, urls in flags.items()}
+    flags = {name: _bindable_urls(urls) if name.startswith("listen-") else urls for name, urls in flags.items()}
     return {name: ",".join(urls_in(urls)) for name, urls in flags.items() if urls}
 
 
-def _also_listening(listening: str, advertised: str, member: MemberState) -> str:
-    """Return URLs to listen on, with the advertised ones whose address the host has."""
+def _with_advertised_urls(listening: str, advertised: str, member: MemberState) -> str:
+    """Return the listen URLs plus each advertised URL whose IP address the host has."""
     if any(host_in(url) in ANY for url in urls_in(listening)):
         return listening
-    held = [url for url in urls_in(advertised) if ip(host_in(url)) and not absent_addresses([host_in(url)], member)]
-    return ",".join([listening, *held])
+    local_urls = [
+        url for url in urls_in(advertised) if ip(host_in(url)) and not absent_addresses([host_in(url)], member)
+    ]
+    return ",".join([listening, *local_urls])
 
 
-def _bindable(listening: str) -> str:
-    """Return URLs to listen on, with all addresses instead of a name: etcd binds only to IP addresses.
+def _bindable_urls(listening: str) -> str:
+    """Return the listen URLs with each DNS name replaced by 0.0.0.0, because etcd binds only to IP addresses.
 
     A port that is bound on all addresses cannot be bound on one of them again.
     """

@@ -14,17 +14,21 @@ if TYPE_CHECKING:
 
 
 def beside_majority(members: Sequence[MemberState], cluster_id: int) -> list[MemberState]:
-    """Return the hosts that run another cluster than a healthy majority does; none if that may be the right one.
+    """Return the members that run another cluster than the majority's `cluster_id`; empty if theirs may be right.
 
-    A majority alone proves nothing: after a recovery on one host, the two that were given up may come back. So the
-    other cluster must have begun empty, on the hosts of former members or without a write since.
+    A majority alone proves nothing: after a recovery on one host, the two abandoned hosts may come back. So the other
+    cluster must have begun empty, and must either run on the hosts of previous members or have had no write since.
     """
-    others = [member for member in members if member.status and member.status.cluster_id != cluster_id]
-    return others if all(map(_was_set_up_again, others)) else []
+    outsiders = [member for member in members if member.status and member.status.cluster_id != cluster_id]
+    return outsiders if all(map(_was_set_up_again, outsiders)) else []
 
 
 def _was_set_up_again(member: MemberState) -> bool:
-    """A new cluster is at revision 1, and each write takes an entry of its log. A restore begins a new log."""
+    """Whether a member's etcd was bootstrapped empty, and either has no writes or runs on a started member's host.
+
+    A new cluster begins at revision 1, and each write takes a raft entry. A restore begins a new raft log, so a
+    revision above the raft index means restored data.
+    """
     status = member.status
     if status is None or status.revision > status.raft_index:
         return False
@@ -32,19 +36,22 @@ def _was_set_up_again(member: MemberState) -> bool:
 
 
 def _may_have_writes(member: MemberState) -> bool:
-    """Writes through the API v2, which Patroni may use, raise no revision."""
+    """Whether clients may have written to a member. Writes through the v2 API, as by Patroni, raise no revision."""
     return member.status is None or member.status.revision > 1 or member.has_switch("enable-v2")
 
 
-def two_clusters(members: Sequence[MemberState], healthy: Container[str], others: Sequence[MemberState]) -> Fault:
-    """Return how to give up the cluster on `others`; without these, how to give up either one."""
-    if others:
-        names = ", ".join(member.name for member in others)
+def two_clusters(members: Sequence[MemberState], healthy: Container[str], outsiders: Sequence[MemberState]) -> Fault:
+    """Return the fault for hosts that run two clusters, with the steps to give up the cluster on `outsiders`.
+
+    If `outsiders` is empty, it is unclear which cluster is right, so the remedy offers the steps for each.
+    """
+    if outsiders:
+        names = ", ".join(member.name for member in outsiders)
         majority = ", ".join(member.name for member in members if member.name in healthy)
         problem = f"two clusters run: {majority} are the majority; the one on {names} began empty"
-        if any(map(_may_have_writes, others)):
+        if any(map(_may_have_writes, outsiders)):
             problem += ", and the majority lacks what clients have written to it"
-        return Fault(problem, giving_up(others))
+        return Fault(problem, giving_up(outsiders))
     problem = "two clusters run, and it is unclear which one has replaced the other"
     if unread := [member.name for member in members if member.host.error is not None]:
         return Fault(problem, f"run this again with access to {', '.join(unread)} over SSH: the data there may show it")
@@ -58,6 +65,6 @@ def two_clusters(members: Sequence[MemberState], healthy: Container[str], others
 
 
 def giving_up(members: Sequence[MemberState]) -> str:
-    """Return the steps with which hosts leave another cluster, keep its data aside, and join this one."""
+    """Return the operator's steps to stop the wrong cluster on these hosts, set its data aside, and rejoin them."""
     join = "run `nornir-etcd members apply --accept-no-margin --yes`"
     return numbered([*map(stop, members), *map(set_data_aside, members), join])

@@ -1,4 +1,4 @@
-"""What a running member was started from, as its host shows it."""
+"""The command and the files with which a running member was started, as its host shows them."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -8,7 +8,7 @@ from nornir_etcd.model.rows import Rows
 
 
 class Stamp(NamedTuple):
-    """What shows whether a file has changed, without reading it.
+    """The metadata that shows whether a file has changed, without reading the file.
 
     Attributes:
         inode: its device and inode; empty for a link that leads nowhere.
@@ -23,14 +23,15 @@ class Stamp(NamedTuple):
 
 
 class LastStart(NamedTuple):
-    """The start of the process that is the member now.
+    """How and when the member's running process was started.
 
     Attributes:
         pid: the ID of the process.
-        started_at: when it started, in seconds since the epoch by the host's clock.
+        started_at: when the process started, in seconds since the epoch by the host's clock.
         invocation: its command and environment, with the content that its configuration file has now.
-        stamps: the files that it or its definition name, by path. A path that certainly does not exist has None.
-        rows: all else that observe/scripts/start.sh prints.
+        stamps: the metadata of each file that the process or its definition refers to, by path; None for a path that
+            certainly does not exist.
+        rows: the remaining output of observe/scripts/start.sh.
     """
 
     pid: int

@@ -1,4 +1,26 @@
-"""Derives the state of a cluster and its members from an observation."""
+"""Derives the state of a cluster and its members from an observation.
+
+The answers in an observation may contradict each other. A member that is cut off reports an old member list. Another
+etcd may answer at a member's address. A host that was down during a recovery may start the replaced cluster again. This
+module decides once which answers count, so that all planners and checks see the same `ClusterState`.
+
+The invariant: the member list only comes from an endpoint that has answered a linearizable read, which needs a quorum.
+A member is healthy if it has answered such a read and knows a leader. If the list is known, the member must also have
+answered with the cluster ID and the member ID that the list has for its peer URL.
+
+For example, node-3 was wiped, and now runs a cluster of its own:
+
+    host     linearizable read   cluster ID   member list
+    node-1   succeeds            a1           node-1, node-2, node-3
+    node-2   succeeds            a1           node-1, node-2, node-3
+    node-3   succeeds            b2           node-3
+
+`member_list` is the list of cluster a1, because most endpoints report that cluster. `healthy` has only node-1 and
+node-2, although etcdctl would call node-3 healthy too. `list_disagreement` describes the conflict, and `outsiders`
+returns node-3, because its cluster began empty.
+
+Begin with `cluster_state`.
+"""
 
 from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass
@@ -20,8 +42,13 @@ from nornir_etcd.model.split import beside_majority, two_clusters
 from nornir_etcd.unknown import Unknown
 
 Life = Literal["new", "starting", "live", "down"]
-"""new: no member has data or a manifest. starting: a bootstrap has begun, but not every member has written data.
-live: etcd answers with a quorum. down: every member has data, but no quorum answers."""
+"""The phase that a cluster is in.
+
+- new: no member has data or a definition.
+- starting: a bootstrap has begun, but not every member has written data.
+- live: etcd answers with a quorum.
+- down: every member has data, but no quorum answers.
+"""
 
 
 @dataclass(frozen=True)
@@ -33,7 +60,7 @@ class ClusterState:
     members: tuple[MemberState, ...]
     leaving: tuple[MemberState, ...]  # the observed hosts that must no longer be members
     live: MemberList | None  # the member list, if a quorum answers
-    healthy: frozenset[str]  # hosts whose endpoint answered a linearizable read, as their own member in the live list
+    healthy: frozenset[str]  # the hosts that answered a linearizable read with the IDs in the member list
     restarting: frozenset[str]  # hosts whose kubelet may be about to replace a running container
 
     @property
@@ -48,12 +75,12 @@ class ClusterState:
 
     @property
     def listed(self) -> tuple[MemberInfo, ...]:
-        """The members in the live list; none without a quorum."""
+        """The entries of etcd's member list; empty without a quorum."""
         return self.live.members if self.live is not None else ()
 
     @property
     def voters(self) -> list[MemberInfo]:
-        """The members in the live list that vote."""
+        """The entries of etcd's member list that are not learners."""
         return [info for info in self.listed if not info.is_learner]
 
     def on(self, hosts: Container[str]) -> list[MemberState]:
@@ -65,7 +92,7 @@ class ClusterState:
         return next(host for host in self.hosts if host.name == name)
 
     def owner_of_data(self, member: MemberState) -> MemberInfo | None:
-        """Return the live member whose data is on a member's host.
+        """Return the entry in etcd's member list to which the data on a host belongs; None if there is none.
 
         It is identified by the IDs in the data, because a peer URL may change and a name proves nothing.
         """
@@ -76,7 +103,7 @@ class ClusterState:
 
     @cached_property
     def life(self) -> Life:
-        """The phase of its life."""
+        """The cluster's phase: new, starting, live or down."""
         if self.live is not None:
             return "live"
         if all(member.has_data for member in self.members):
@@ -92,7 +119,7 @@ class ClusterState:
 
     @property
     def user_refusal(self) -> Denial | None:
-        """Why etcd's authentication refuses the controller some calls, or all; None if no member has done that."""
+        """The denial if etcd's authentication has rejected any of the controller's calls; otherwise None."""
         refusals = filter(None, (member.endpoint.refusal for member in self.members))
         return next((refusal for refusal in refusals if refusal.is_about_user), None)
 
@@ -103,58 +130,64 @@ class ClusterState:
 
     @cached_property
     def by_id(self) -> dict[int, MemberState]:
-        """The members in the live list, by ID."""
+        """The inventory's members that are in etcd's member list, by member ID."""
         return {member.entry.id: member for member in self.members if member.entry is not None}
 
 
 def cluster_state(cluster: Cluster, observation: ClusterObservation) -> ClusterState:
-    """Return the cluster's state."""
-    live = live_list(observation)
+    """Combine the inventory's cluster with an observation into the state that planners and checks use."""
+    member_list = live_list(observation)
     replaced = replaced_clusters(observation.hosts)
 
     def member_state(member: Member) -> MemberState:
         endpoint = observation.endpoints.get(member.name, NOT_QUERIED)
         host = observation.hosts[member.name]
-        entry = _entry(cluster, member, endpoint, live) if live else None
-        former = endpoint.replaced_cluster or (_on_disk(host, replaced) if host.is_idle else 0)
-        return MemberState(**vars(member), host=host, endpoint=endpoint, entry=entry, replaced_cluster=former)
+        entry = _find_entry(cluster, member, endpoint, member_list) if member_list else None
+        replaced_id = endpoint.replaced_cluster or (_replaced_id_on_disk(host, replaced) if host.is_idle else 0)
+        return MemberState(**vars(member), host=host, endpoint=endpoint, entry=entry, replaced_cluster=replaced_id)
 
     members = tuple(map(member_state, cluster.members))
-    healthy = [member for member in members if is_healthy(member.endpoint) and (not live or is_itself(member, live))]
+    healthy = [
+        member
+        for member in members
+        if is_healthy(member.endpoint) and (not member_list or is_itself(member, member_list))
+    ]
     return ClusterState(
         cluster,
         observation,
         members,
         leaving=tuple(member_state(member) for member in cluster.leaving if member.name in observation.hosts),
-        live=live,
+        live=member_list,
         healthy=frozenset(member.name for member in healthy),
         restarting=frozenset(member.name for member in members if member.is_restarting),
     )
 
 
 def replaced_clusters(hosts: Mapping[str, HostObservation]) -> dict[int, set[int]]:
-    """Return the IDs of clusters that a recovery or restore has replaced, each with its members whose data is kept.
+    """Map the ID of each cluster that a restore or recovery has replaced to the IDs of its members with kept data.
 
-    Their data is kept on hosts on which another cluster's data has taken its place. So every controller knows them, for
-    as long as one such folder exists. If two clusters have replaced each other, it is unclear which one is right.
+    The replaced data stays on the hosts, beside the new cluster's data. So every controller can recognise a replaced
+    cluster for as long as one such folder exists. If two clusters have replaced each other, neither is returned,
+    because it is unclear which one is right.
     """
     directories = [host.data for host in hosts.values() if not isinstance(host.data, Unknown) and host.data.cluster_id]
-    pairs = {(former, data.cluster_id) for data in directories for _, former in data.former}
+    pairs = {(old_cluster_id, data.cluster_id) for data in directories for _, old_cluster_id in data.former}
     replaced: dict[int, set[int]] = {}
     for data in directories:
-        for number, former in data.former:
-            if former != data.cluster_id and (data.cluster_id, former) not in pairs:
-                replaced.setdefault(former, set()).add(number)
+        for old_member_id, old_cluster_id in data.former:
+            if old_cluster_id != data.cluster_id and (data.cluster_id, old_cluster_id) not in pairs:
+                replaced.setdefault(old_cluster_id, set()).add(old_member_id)
     return replaced
 
 
 def without_replaced(
     hosts: Mapping[str, HostObservation], endpoints: Mapping[str, EndpointObservation]
 ) -> dict[str, EndpointObservation]:
-    """Return the members' answers, without those of replaced clusters that run again: they must not count.
+    """Return the endpoints' answers, but discard those from a replaced cluster that has started again.
 
-    A host may also have left a cluster that still runs. So a replaced cluster must list a member whose data is kept, or
-    serve nobody: until there is a leader, a started etcd accepts connections, but not their TLS handshake.
+    Data that was set aside is not enough evidence, because a host may just have left a cluster that still runs. So the
+    replaced cluster must also list a member whose data was set aside, or serve nobody. Until it has a leader, a started
+    etcd accepts connections, but does not complete their TLS handshake.
     """
     replaced = replaced_clusters(hosts)
     current = dict(endpoints)
@@ -163,7 +196,7 @@ def without_replaced(
         listed = () if isinstance(endpoint.members, Unknown) else endpoint.members.members
         if status is None:
             if endpoint.client_port is True and isinstance(endpoint.served_client, Unknown):
-                current[name] = endpoint._replace(replaced_cluster=_on_disk(hosts[name], replaced))
+                current[name] = endpoint._replace(replaced_cluster=_replaced_id_on_disk(hosts[name], replaced))
         elif replaced.get(status.cluster_id, set()) & {info.id for info in listed}:
             reason = Unknown(f"it runs cluster {hexadecimal(status.cluster_id)}, which was replaced")
             current[name] = endpoint._replace(
@@ -172,24 +205,26 @@ def without_replaced(
     return current
 
 
-def _on_disk(host: HostObservation, replaced: Container[int]) -> int:
+def _replaced_id_on_disk(host: HostObservation, replaced: Container[int]) -> int:
     """Return the ID of the replaced cluster whose data is in use on a host; 0 if there is none."""
     return 0 if isinstance(host.data, Unknown) or host.data.cluster_id not in replaced else host.data.cluster_id
 
 
-def _entry(cluster: Cluster, member: Member, endpoint: EndpointObservation, live: MemberList) -> MemberInfo | None:
-    """Return the member's entry in the live list, found by its exact peer URL.
+def _find_entry(
+    cluster: Cluster, member: Member, endpoint: EndpointObservation, member_list: MemberList
+) -> MemberInfo | None:
+    """Return a member's entry in etcd's member list, found by its exact peer URL.
 
     If only endpoints are known, there is no peer URL. The entry is then found by the member ID that answers, or by the
     client URL.
     """
     if cluster.declared:
-        return next((info for info in live.members if member.peer_url in info.peer_urls), None)
+        return next((info for info in member_list.members if member.peer_url in info.peer_urls), None)
     status = known_status(endpoint)
     if status is not None:
         ids = status.cluster_id, status.member_id
-        return next((info for info in live.members if (live.cluster_id, info.id) == ids), None)
-    return next((info for info in live.members if has_url(info.client_urls, member.client_url)), None)
+        return next((info for info in member_list.members if (member_list.cluster_id, info.id) == ids), None)
+    return next((info for info in member_list.members if has_url(info.client_urls, member.client_url)), None)
 
 
 def is_healthy(endpoint: EndpointObservation) -> bool:
@@ -204,37 +239,38 @@ def is_healthy(endpoint: EndpointObservation) -> bool:
 
 
 def named_leaders(endpoints: Collection[EndpointObservation]) -> set[int]:
-    """Return the IDs of the leaders that members name in the newest term; none if they know no leader.
+    """Return the IDs of the leaders that the members report for the newest raft term; empty if they know no leader.
 
-    If some are healthy, only they count: a member that is cut off knows no leader, and may raise its term for ever.
+    If any members are healthy, only they count. A member that is cut off knows no leader, and may keep raising its
+    term.
     """
     statuses = list(filter(None, map(known_status, list(filter(is_healthy, endpoints)) or endpoints)))
     newest = max((status.raft_term for status in statuses), default=0)
     return {status.leader for status in statuses if status.raft_term == newest} - {0}
 
 
-def is_itself(member: MemberState, live: MemberList | None) -> bool:
-    """Whether its endpoint belongs to the same member as in the live list. Another member's etcd may answer there."""
-    if live is None or member.status is None or member.entry is None:
+def is_itself(member: MemberState, member_list: MemberList | None) -> bool:
+    """Whether the etcd at a member's address answers with the IDs that the member list has for this member."""
+    if member_list is None or member.status is None or member.entry is None:
         return False
-    return (member.status.cluster_id, member.status.member_id) == (live.cluster_id, member.entry.id)
+    return (member.status.cluster_id, member.status.member_id) == (member_list.cluster_id, member.entry.id)
 
 
 def is_blind(endpoint: EndpointObservation) -> bool:
-    """Whether only the controller's connection failed. The member may still be healthy."""
+    """Whether the controller cannot query an endpoint although its member may be healthy, as after a TLS error."""
     return endpoint.blind is not None and (endpoint.client_port is True or endpoint.via == "ssh")
 
 
 def outsiders(state: ClusterState) -> list[MemberState]:
-    """Return the members whose hosts run another cluster, if that of a healthy majority is known to be right."""
+    """Return the members whose hosts run a different cluster, if the healthy majority's is known to be right."""
     has_majority = state.cluster.declared and state.live is not None and len(state.healthy) >= state.cluster.quorum
     return beside_majority(state.members, state.cluster_id) if has_majority else []
 
 
 def list_disagreement(state: ClusterState) -> Fault | None:
-    """Return which healthy members report different member lists; None if all lists agree.
+    """Return a fault if healthy members report different member lists; None if all lists agree.
 
-    One of them belongs to another cluster, or has outdated data. So neither list can be trusted.
+    One of these members then belongs to another cluster, or has outdated data. So neither list can be trusted.
     """
     reports: dict[object, tuple[MemberList, list[str]]] = {}  # each list, and who reports it
     for name, endpoint in state.observation.endpoints.items():
@@ -274,10 +310,10 @@ def quorum_answers(state: ClusterState) -> bool:
 
 
 def hiding_refusal(state: ClusterState) -> Denial | None:
-    """Return the refusal because of which no quorum is seen, if there may be one; otherwise None.
+    """Return the denial that keeps the controller from seeing a quorum that may exist; otherwise None.
 
-    There is one if a read was answered, even with a denial. There may be one if enough members listen, and they
-    refuse before they ask the quorum: a user is only checked after it has answered.
+    A quorum exists if a linearizable read was answered, even with a denial: etcd checks the user only after the quorum
+    has answered. A quorum may exist if enough members listen, but reject the controller before they ask the quorum.
     """
     endpoints = [member.endpoint for member in state.members]
     refusals = [endpoint.refusal for endpoint in endpoints if endpoint.refusal and endpoint.blind]
@@ -291,7 +327,7 @@ def hiding_refusal(state: ClusterState) -> Denial | None:
 
 
 def no_quorum(state: ClusterState, remedy: str) -> Refusal:
-    """Return why no quorum answers. The cluster may be healthy if the controller just cannot connect.
+    """Return the refusal for a cluster without a visible quorum. The cause may be only the controller's connection.
 
     Args:
         state: the state of a cluster whose live member list is not known.
@@ -312,8 +348,8 @@ def no_quorum(state: ClusterState, remedy: str) -> Refusal:
     return Refusal("etcd.unreachable", state.name, f"the controller cannot ask the members: {blind[0].reason}")
 
 
-def joining_start(member: Member, live: MemberList) -> FirstStart | None:
-    """Return a learner's values for its first start, from the live list. None if the list does not contain it.
+def joining_start(member: Member, member_list: MemberList) -> FirstStart | None:
+    """Return the --initial-cluster flags for a learner from etcd's member list; None if the learner is not listed.
 
     etcd compares all peer URLs with those of the cluster that it joins (ValidateClusterAndAssignIDs in
     server/etcdserver/api/membership/cluster.go). The learner's own entry has no name yet. etcd does not compare the
@@ -321,10 +357,10 @@ def joining_start(member: Member, live: MemberList) -> FirstStart | None:
     """
     entries = [
         f"{member.etcd_name if member.peer_url in info.peer_urls else _name_in_flag(info)}={url}"
-        for info in live.members
+        for info in member_list.members
         for url in info.spelled_peer_urls
     ]
-    is_listed = any(member.peer_url in info.peer_urls for info in live.members)
+    is_listed = any(member.peer_url in info.peer_urls for info in member_list.members)
     return FirstStart(",".join(entries), joining=True) if is_listed else None
 
 

@@ -1,4 +1,4 @@
-"""Decides where a member is read without a certificate."""
+"""Chooses the sockets of a member on which a read without a client certificate is tried."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
@@ -14,29 +14,29 @@ PORTS: tuple[Port, ...] = ("client", "peer")
 
 
 def listening_targets(listeners: Iterable[Listener], flags: Mapping[str, str] | None) -> list[Target]:
-    """Return a target for each socket of an etcd process.
+    """Return a target for a read without a certificate for each socket on which an etcd process listens.
 
     Args:
         listeners: the sockets.
-        flags: of the process; None if they are unknown. Arguments and environment are those of its start. A
-            configuration file may have changed since then, so it proves nothing.
+        flags: the flags of the process; None if they are unknown. Flags from a configuration file are not relied on,
+            because the file may have changed since etcd started.
     """
-    sockets = dict.fromkeys((_unmapped(listener.address), listener.port) for listener in listeners)
+    sockets = dict.fromkeys((_without_ipv4_mapping(listener.address), listener.port) for listener in listeners)
     return [_target(address, number, flags) for address, number in sockets]
 
 
 def _target(address: str, number: int, flags: Mapping[str, str] | None) -> Target:
     if flags is None:
         return Target(address, number, None, SCHEMES)
-    is_proof = not flags.get("config-file")
+    is_reliable = not flags.get("config-file")
     for port in PORTS:
         if urls := [url for url in _urls(flags, port) if _is_bound(url, address, number)]:
             # etcd serves both schemes on one socket if two URLs differ only in that (configureClientListeners).
             expected = "none" if any(map(is_plain, urls)) else https_in(flags, port)
             schemes = {"none": SCHEMES[:1], "mutual": TLS_FIRST}.get(expected, SCHEMES[1:])
-            return Target(address, number, port, schemes if is_proof else SCHEMES, expected)
+            return Target(address, number, port, schemes if is_reliable else SCHEMES, expected)
     if any(_is_bound(url, address, number) for url in flags.get("listen-metrics-urls", "").split(",")):
-        return Target(address, number, None, () if is_proof else SCHEMES, "mutual")
+        return Target(address, number, None, () if is_reliable else SCHEMES, "mutual")
     return Target(address, number, None, SCHEMES)
 
 
@@ -46,10 +46,10 @@ def _urls(flags: Mapping[str, str], port: Port) -> list[str]:
 
 
 def _is_bound(url: str, address: str, number: int) -> bool:
-    """Whether a listen URL may be that of a socket. etcd accepts only IP addresses and localhost in it."""
+    """Whether a listen URL may have created the socket at this address and port. etcd only binds IPs and localhost."""
     if port_in(url) != number:
         return False
-    host = _unmapped(host_in(url))
+    host = _without_ipv4_mapping(host_in(url))
     if host == "localhost":
         return is_loopback(address)
     return host == address or ((not host or is_wildcard(host)) and is_wildcard(address))
@@ -58,15 +58,16 @@ def _is_bound(url: str, address: str, number: int) -> bool:
 def with_answers(
     targets: Sequence[Target], address: str, answers: Mapping[int, Maybe[Answer] | None]
 ) -> tuple[Target, ...]:
-    """Return the targets with the answers that were given before the sockets were known.
+    """Return the targets with the results of the attempts that were made before the sockets were known.
 
     etcd has one TLS configuration for all https:// URLs of clients, and one for those of peers (ClientTLSInfo and
-    PeerTLSInfo in server/embed/config.go). So one socket answers for the others, but only if the flags agree with it.
+    PeerTLSInfo in server/embed/config.go). So the result for one socket also holds for the other sockets of its kind,
+    but only if the flags say that they require a certificate.
 
     Args:
         targets: all sockets of a member.
-        address: where it was tried.
-        answers: by TCP port; None if the attempt has shown nothing.
+        address: the address at which the attempts were made.
+        answers: the results by TCP port; None if an attempt was inconclusive.
     """
     protected = [target for target in targets if target.schemes == TLS_FIRST]
     tried = [target for target in protected if target.number in answers and _serves(target, address)]
@@ -76,15 +77,15 @@ def with_answers(
 
 
 def _serves(target: Target, address: str) -> bool:
-    """Whether a socket accepts the connections to a member's address. Only the host knows what a name stands for."""
+    """Whether a socket accepts connections to `address`. A DNS name is assumed to match: only the host resolves it."""
     return target.is_everywhere or ip(address) in {None, ip(target.address)}
 
 
 def known_targets(member: MemberState) -> Iterator[Target]:
-    """Yield the ports that are known without a look at the host: those of the inventory and of the member list.
+    """Yield the sockets that are known without reading the host, from the inventory and from etcd's member list.
 
-    A listed URL with another address may lead to any machine from here. Without an inventory, a firewall often drops
-    what goes to a peer port, so only one without TLS is worth the wait.
+    A listed URL with another address is skipped, because from the controller it may lead to any machine. Without an
+    inventory, only a peer port without TLS is worth the wait, because firewalls often drop packets to peer ports.
     """
     entry = member.entry
     urls: dict[Port, list[str]] = {"client": [member.client_url], "peer": []}
@@ -94,13 +95,13 @@ def known_targets(member: MemberState) -> Iterator[Target]:
         urls["client"] += filter(is_plain, entry.client_urls)
         urls["peer"] += filter(is_plain, entry.peer_urls)
     for port in PORTS:
-        own = [url for url in urls[port] if host_in(url) == normal_host(member.address) and port_in(url)]
-        for number, has_no_tls in dict.fromkeys((port_in(url), is_plain(url)) for url in own):
+        member_urls = [url for url in urls[port] if host_in(url) == normal_host(member.address) and port_in(url)]
+        for number, has_no_tls in dict.fromkeys((port_in(url), is_plain(url)) for url in member_urls):
             if has_no_tls:
                 yield Target(member.address, number, port, SCHEMES[:1], "none")
             else:
                 yield Target(member.address, number, port, SCHEMES[1:], member.tls(port))
 
 
-def _unmapped(address: str) -> str:
+def _without_ipv4_mapping(address: str) -> str:
     return str(getattr(ip(address), "ipv4_mapped", None) or address)

@@ -1,4 +1,4 @@
-"""What to change by hand in a text that this program cannot edit."""
+"""Tells the operator what to change by hand in a definition that nornir-etcd cannot edit."""
 
 import re
 from collections.abc import Mapping
@@ -14,7 +14,7 @@ from nornir_etcd.model.member_state import MemberState
 
 
 class Uneditable(InventoryError):
-    """A member's text cannot be given what it needs. That only stops the steps that would write it."""
+    """A member's manifest or unit cannot be edited as required. This only stops the steps that would write it."""
 
     def __init__(self, host: str, fault: Fault) -> None:
         super().__init__(fault.refusal("file.uneditable", host))
@@ -22,21 +22,21 @@ class Uneditable(InventoryError):
 
 
 def by_hand(member: MemberState, flags: Mapping[str, str | None], release: str = "") -> str:
-    """Return what an operator changes instead.
+    """Return the remedy that tells an operator how to change a member's flags and release by hand.
 
     Args:
         member: the member.
         flags: the flags that differ, by name; None for one to remove.
         release: the release to install; empty if it stays.
     """
-    changes = [_change(member, name, value) for name, value in flags.items()]
+    changes = [_flag_instruction(member, name, value) for name, value in flags.items()]
     if release:
         changes.append(f"install etcd {release}")
     return f"by hand, {', '.join(changes) or 'correct that file'}; {in_turn(member)}"
 
 
 def in_turn(member: MemberState) -> str:
-    """Return how an operator applies a change to a member without risk to the quorum."""
+    """Return the advice on how to restart a member after a manual change without risk to the quorum."""
     allowed = f"`nornir-etcd safe-to-stop {member.name}` allows it, one member at a time"
     if command := member.form.restart_command:
         return f"when {allowed}, run `{command}` there"
@@ -44,34 +44,35 @@ def in_turn(member: MemberState) -> str:
 
 
 def flag_changes(member: MemberState, flags: Mapping[str, str | None]) -> str:
-    """Return the lines to change for these flags, each with its file. None removes a flag."""
-    return ", ".join(_change(member, name, value) for name, value in flags.items())
+    """Return the instructions to change these flags by hand, each with its file and line. None removes a flag."""
+    return ", ".join(_flag_instruction(member, name, value) for name, value in flags.items())
 
 
-def _change(member: MemberState, flag: str, value: str | None) -> str:
-    """Return the change of one flag, in the words of the place that has it now."""
+def _flag_instruction(member: MemberState, flag: str, value: str | None) -> str:
+    """Return the instruction to change one flag by hand, as the argument, variable or key that sets it now."""
     if path := member.written_flag(config_file.FLAG):
-        return _change_in_config(path, flag, value)
+        return _config_instruction(path, flag, value)
     variable = variable_name(flag)
     option = rf"(?<![\w-])--?{re.escape(flag)}(?![\w-])"
-    where = _line_with(member, rf"(?<![\w${{]){variable}(?:=|\s*$)")
+    where = _find_line(member, rf"(?<![\w${{]){variable}(?:=|\s*$)")
     name = variable if where else f"--{flag}"
-    where = where or _line_with(member, option)
+    where = where or _find_line(member, option)
     if value is None:
         return f"remove {name}{where and f' from {where}'}"
-    if re.search(r"[^\w@%+=:,./\[\]-]", value):  # a shell may read the file, and other members choose their names
+    # A shell may read the file, and the value may contain names that other members have chosen.
+    if re.search(r"[^\w@%+=:,./\[\]-]", value):
         value = quoted(value)
     if where:
         return f"set `{name}={value}` in {where}"
-    if member.definition is None:  # etcd does not start if it gets both the flag and its variable
+    if member.definition is None:  # etcd does not start if it gets both the flag and its variable.
         return f"give etcd `{name}={value}` (in place of any {variable}, or as a key if it has a configuration file)"
-    if where := _line_with(member, r"^ETCD_\w+="):
+    if where := _find_line(member, r"^ETCD_\w+="):
         return f"add `{variable}={value}` to {where.rpartition(' line ')[0]}"
-    where = _line_with(member, r"(?<![\w-])--?(?:name|data-dir|listen-client-urls)(?![\w-])")
+    where = _find_line(member, r"(?<![\w-])--?(?:name|data-dir|listen-client-urls)(?![\w-])")
     return f"give etcd `{name}={value}`{where and f' beside its flags in {where}'}"
 
 
-def _change_in_config(path: str, flag: str, value: str | None) -> str:
+def _config_instruction(path: str, flag: str, value: str | None) -> str:
     *section, key = place(flag)
     where = f"{section[0]} in {path}" if section else path
     if value is None:
@@ -84,8 +85,8 @@ def _change_in_config(path: str, flag: str, value: str | None) -> str:
         return f"correct {flag} in the inventory"
 
 
-def _line_with(member: MemberState, pattern: str) -> str:
-    """Return the file and the number of the last line of a member's text that matches and is no comment."""
+def _find_line(member: MemberState, pattern: str) -> str:
+    """Return "PATH line N" for the last match in a member's definition outside comments; empty if there is none."""
     places = [
         f"{path} line {number}"
         for path, content in member.form.parts(member.definition or "", member.paths.definition).items()

@@ -1,4 +1,4 @@
-"""Reads etcd's --config-file, in YAML or JSON. With it, etcd ignores all flags and variables."""
+"""Parses etcd's --config-file, in YAML or JSON. If etcd has such a file, it ignores all flags and variables."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -12,17 +12,19 @@ from nornir_etcd.util import yaml_text
 FLAG = "config-file"
 
 MOST_VALUES = 5000
-"""etcd has some 150 settings. PyYAML takes seconds for a file that is full of values, and each plan reads it often."""
-_MOST_MERGES = 100
+"""The maximum number of YAML values in a configuration file. etcd has about 150 settings. PyYAML takes seconds for a
+file that is full of values, and each plan parses the file many times.
+"""
+_MAX_MERGES = 100
 
 
 class Loader(yaml_text.FewBrackets, yaml.SafeLoader):
-    """Ends at `MOST_VALUES`, and at too many open brackets."""
+    """A YAML loader that gives up after `MAX_VALUES` values, or if too many brackets are open."""
 
     _events = 0
 
     def get_event(self) -> Any:
-        """Return the next value, or the beginning or end of a list or mapping."""
+        """Return the parser's next event, and raise ValueError if there have been too many."""
         self._events += 1
         if self._events > MOST_VALUES:
             raise ValueError(f"more than the limit of {MOST_VALUES:,} values")
@@ -30,10 +32,10 @@ class Loader(yaml_text.FewBrackets, yaml.SafeLoader):
 
 
 def config_flags(content: str) -> dict[str, str]:
-    """Return the settings in the file as flags, by name without dashes. An empty one is not set.
+    """Return the settings in a configuration file as flags, by name without dashes. Empty values are skipped.
 
     Raises:
-        ValueError: it cannot be read; the message has one line.
+        ValueError: the file cannot be parsed; the message has one line.
     """
     settings = _entries(composed(content))
     nodes = {key: node for key, node in settings.items() if has_key(key) and key not in PLACES}
@@ -47,45 +49,45 @@ def config_flags(content: str) -> dict[str, str]:
 
 
 def composed(content: str, loader: type[Loader] = Loader) -> yaml.MappingNode:
-    """Return the nodes of the first document, which is the only one that etcd reads.
+    """Return the YAML node tree of the file's first document. etcd reads no further documents.
 
     Raises:
-        ValueError: it cannot be read; the message has one line.
+        ValueError: the file cannot be parsed; the message has one line.
     """
     try:
         # Go accepts tabs between words and in JSON, and PyYAML does not.
         document = next(yaml.compose_all(content.replace("\t", " "), Loader=loader), None)
     except yaml_text.BROKEN as error:
-        raise ValueError(f"etcd's configuration is not valid YAML or JSON: {_problem(error)}") from None
+        raise ValueError(f"etcd's configuration is not valid YAML or JSON: {_describe_error(error)}") from None
     if not isinstance(document, yaml.MappingNode):
         raise ValueError("etcd's configuration has no settings in YAML or JSON")  # noqa: TRY004 - the text is wrong
     return document
 
 
 def key_name(key: yaml.Node) -> str:
-    """Return the name of a key. Go's decoder for JSON, through which etcd also reads YAML, ignores its case."""
+    """Return a YAML key in lower case. etcd reads YAML through Go's JSON decoder, which ignores the case of keys."""
     return key.value.lower() if isinstance(key.value, str) else ""
 
 
-def _problem(error: Exception) -> str:
-    """PyYAML's own message quotes the line, which may have a password."""
+def _describe_error(error: Exception) -> str:
+    """Describe a YAML error without quoting the file. PyYAML's own message quotes a line, which may hold a password."""
     if isinstance(error, yaml.MarkedYAMLError) and error.problem_mark:
         return f"an error in line {error.problem_mark.line + 1}: {error.problem}"
     return "too many levels" if isinstance(error, RecursionError) else one_line(error)
 
 
 def _entries(node: yaml.Node | None) -> dict[str, yaml.Node]:
-    """Return the values of a mapping by key, with those that it merges from others; none for other nodes."""
+    """Return a mapping's values by key, including keys merged with `<<`; empty if the node is not a mapping."""
     entries: dict[str, yaml.Node] = {}
-    for mapping in _with_merged(node):
+    for mapping in _merged_mappings(node):
         entries = {key_name(key): value for key, value in mapping.value} | entries
     return {name: value for name, value in entries.items() if name not in {"", "<<"}}
 
 
-def _with_merged(node: yaml.Node | None) -> Iterator[yaml.MappingNode]:
-    """Yield a mapping and those that it merges with `<<`, in the order of their precedence. One may merge itself."""
+def _merged_mappings(node: yaml.Node | None) -> Iterator[yaml.MappingNode]:
+    """Yield a mapping and the mappings that it merges with `<<`, by precedence. A limit ends circular merges."""
     waiting = [node]
-    for _ in range(_MOST_MERGES):
+    for _ in range(_MAX_MERGES):
         if waiting and isinstance(mapping := waiting.pop(0), yaml.MappingNode):
             yield mapping
             for merged in (value for key, value in mapping.value if key.value == "<<"):

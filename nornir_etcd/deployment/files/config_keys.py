@@ -23,118 +23,128 @@ _TLS = (
     "client-key-file",
     "auto-tls",
 )
-_OF_LATER_RELEASES = {
+_KEYS_OF_LATER_RELEASES = {
     "client-cert-allowed-hostname": (_CLIENTS, "allowed-hostname"),
     "peer-cert-allowed-cn": (_PEERS, "allowed-cn"),
     "peer-cert-allowed-hostname": (_PEERS, "allowed-hostname"),
 }
-"""3.4.23 and 3.5.1 know these flags but not their keys, and so would accept any certificate of their CA."""
+"""The flags whose keys only later releases read. 3.4.23 and 3.5.1 know the flags but ignore the keys, and so would
+accept any certificate of their CA.
+"""
 PLACES: dict[str, tuple[str, ...]] = {
     **{key: (_CLIENTS, key) for key in _TLS},
     **{f"peer-{key}": (_PEERS, key) for key in (*_TLS, "skip-client-san-verification")},
-    **_OF_LATER_RELEASES,
+    **_KEYS_OF_LATER_RELEASES,
     "socket-reuse-port": ("socket-options", "reuse-port"),
     "socket-reuse-address": ("socket-options", "reuse-address"),
     "experimental-snapshot-catchup-entries": ("experimental-snapshot-catch-up-entries",),
 }
-"""The section, if any, and the key of the flags that are not at the top of the file under their own names."""
-_WITHOUT_KEY = r"(?:client|peer)-crl-file|raft-.*|discovery-(?!srv|proxy|fallback).*|config-file"
+"""The key path, (section, key) or (key,), of each flag that is not a top-level key with the flag's own name."""
+_FLAGS_WITHOUT_KEY = r"(?:client|peer)-crl-file|raft-.*|discovery-(?!srv|proxy|fallback).*|config-file"
 
-_LISTS = ("cipher-suites", "log-outputs", *_OF_LATER_RELEASES)
-_FORMS = {
+_LIST_FLAGS = ("cipher-suites", "log-outputs", *_KEYS_OF_LATER_RELEASES)
+_VALUE_TYPES = {
     **dict.fromkeys(("client-cert-auth", "peer-client-cert-auth", "force-new-cluster", "unsafe-no-fsync"), BOOLEAN),
     **dict.fromkeys(("election-timeout", "heartbeat-interval", "quota-backend-bytes", "snapshot-count"), WHOLE_NUMBER),
     **dict.fromkeys(("discovery", "discovery-srv", "discovery-srv-name", "wal-dir"), TEXT),
     "watch-progress-notify-interval": DURATION,
 }
-"""The types that `value_form` lacks, because etcd_extra_args cannot have these flags."""
+"""The types of the flags that `etcd.flags` has no type for, because etcd_extra_args may not set them."""
 _NANOSECONDS = {"s": 10**9, "ms": 10**6, "ns": 1}
-"""The file has durations as Go stores them: as a number of nanoseconds."""
+"""The nanoseconds in each unit. A configuration file stores durations as Go does, as a number of nanoseconds."""
 _TRUE = ("true", "yes", "on", "y")
 _FALSE = ("false", "no", "off", "n")
-"""etcd reads YAML 1.1."""
-_LONGEST_NUMBER = 40
+"""The spellings of booleans in YAML 1.1, which is the version that etcd reads."""
+_MAX_NUMBER_CHARS = 40
 
 
 def place(flag: str) -> tuple[str, ...]:
-    """Return the section of a flag, if it has one, and its key."""
+    """Return where a configuration file stores a flag: (section, key), or (key,) at the top level."""
     return PLACES.get(flag, (flag,))
 
 
 def has_key(flag: str) -> bool:
-    """Whether any release reads a flag from the file."""
-    return not re.fullmatch(_WITHOUT_KEY, flag)
+    """Whether any release of etcd reads this flag from a configuration file."""
+    return not re.fullmatch(_FLAGS_WITHOUT_KEY, flag)
 
 
 def is_read_by_all(flag: str) -> bool:
-    """Whether every release that knows a flag also reads it from the file."""
-    return has_key(flag) and flag not in _OF_LATER_RELEASES and flag != "experimental-peer-skip-client-san-verification"
+    """Whether every release of etcd that knows this flag also reads it from a configuration file."""
+    return (
+        has_key(flag)
+        and flag not in _KEYS_OF_LATER_RELEASES
+        and flag != "experimental-peer-skip-client-san-verification"
+    )
 
 
 def flag_value(flag: str, value: str | list[str]) -> str:
-    """Return the text or the list in a file as the value of a flag."""
+    """Convert a scalar or a list from a configuration file to the flag's value on a command line."""
     if isinstance(value, list):
         return ",".join(value)
-    form = _form(flag)
-    if form is BOOLEAN and value.lower() in _TRUE + _FALSE:
+    flag_type = _value_type(flag)
+    if flag_type is BOOLEAN and value.lower() in _TRUE + _FALSE:
         return "true" if value.lower() in _TRUE else "false"
-    number = _whole_number(value) if form in {WHOLE_NUMBER, DURATION} else None
+    number = _whole_number(value) if flag_type in {WHOLE_NUMBER, DURATION} else None
     if number is None:
         return value
-    if form is DURATION and number:
+    if flag_type is DURATION and number:
         unit = next(unit for unit, nanoseconds in _NANOSECONDS.items() if number % nanoseconds == 0)
         return f"{number // _NANOSECONDS[unit]}{unit}"
     return str(number)
 
 
 def stored(flag: str, value: str) -> Stored:
-    """Return the value of a flag with the type that it has in the file.
+    """Convert a flag's value to the type that a configuration file needs for it.
 
     Raises:
-        ValueError: it does not have this type; the message has one line.
+        ValueError: the value is not valid for that type; the message has one line.
     """
-    form = _form(flag)
-    if flag in _LISTS:
+    flag_type = _value_type(flag)
+    if flag in _LIST_FLAGS:
         return value.split(",")
-    if form is UNKNOWN:
-        form = _guessed_form(value)
-    if form is TEXT:
+    if flag_type is UNKNOWN:
+        flag_type = _guess_type(value)
+    if flag_type is TEXT:
         return value
-    if len(value) > _LONGEST_NUMBER or not re.fullmatch(form.pattern, value):
-        raise ValueError(f"expected {form.expected} for {flag}, found {value[:_LONGEST_NUMBER]!r}")
-    if form is BOOLEAN:
+    if len(value) > _MAX_NUMBER_CHARS or not re.fullmatch(flag_type.pattern, value):
+        raise ValueError(f"expected {flag_type.expected} for {flag}, found {value[:_MAX_NUMBER_CHARS]!r}")
+    if flag_type is BOOLEAN:
         return value[0] in "1tT"
-    if form is DURATION:
+    if flag_type is DURATION:
         return int((seconds_in(value) or 0) * _NANOSECONDS["s"])
     return int(value, 0)
 
 
 def as_read(flag: str, value: str) -> str:
-    """Return the value of a flag as it is read once the file has it: `1m` is read as `60s`.
+    """Return a flag's value after a round trip through a configuration file: `1m` comes back as `60s`.
 
     Raises:
-        ValueError: see `stored`.
+        ValueError: see `typed_value`.
     """
     typed = stored(flag, value)
     return flag_value(flag, typed if isinstance(typed, str | list) else str(typed).lower())
 
 
-def _form(flag: str) -> ValueForm:
-    form = _FORMS.get(flag.removeprefix("experimental-"), value_form(flag))
-    return DURATION if form is UNKNOWN and flag.endswith(("-interval", "-time", "-timeout", "-duration")) else form
+def _value_type(flag: str) -> ValueForm:
+    flag_type = _VALUE_TYPES.get(flag.removeprefix("experimental-"), value_form(flag))
+    return (
+        DURATION
+        if flag_type is UNKNOWN and flag.endswith(("-interval", "-time", "-timeout", "-duration"))
+        else flag_type
+    )
 
 
-def _guessed_form(value: str) -> ValueForm:
-    """Return the type of a flag of a release that is newer than this program."""
+def _guess_type(value: str) -> ValueForm:
+    """Guess a flag's type from its value. This is for flags of etcd releases that are newer than nornir-etcd."""
     if value in {"true", "false"}:
         return BOOLEAN
     return WHOLE_NUMBER if re.fullmatch("0|[1-9][0-9]*", value) else TEXT
 
 
 def _whole_number(text: str) -> int | None:
-    """Return a number in any spelling of YAML 1.1 that Go turns into a whole one, such as 8_000, 0x10 or 8e9."""
+    """Parse a YAML 1.1 number that Go accepts as an integer, such as 8_000, 0x10 or 8e9; None for other text."""
     digits = text.replace("_", "")
-    if len(digits) > _LONGEST_NUMBER:
+    if len(digits) > _MAX_NUMBER_CHARS:
         return None
     if re.fullmatch("0[0-7]+", digits):
         return int(digits, 8)

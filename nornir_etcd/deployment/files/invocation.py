@@ -15,18 +15,18 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 _FILE_FLAG = r"config-file|(?:peer-|client-|peer-client-)?(?:cert|key|trusted-ca|crl)-file"
-_KEY_FOR_TOKENS = r",(?:pub|priv)-key=([^,]+)"
-"""The files in `--auth-token=jwt,...` (server/auth/options.go)."""
+_JWT_KEY_FILE = r",(?:pub|priv)-key=([^,]+)"
+"""The pattern that finds the key files in `--auth-token=jwt,...` (server/auth/options.go)."""
 
 
 class Invocation(NamedTuple):
-    """How etcd is called.
+    """The command line, environment and working directory with which etcd is started.
 
     Attributes:
-        words: the program and its arguments.
-        variables: its environment, each variable as NAME=VALUE.
-        directory: its working directory.
-        config: the content of its --config-file, if it has one.
+        words: the binary and its arguments.
+        variables: the environment, each variable as NAME=VALUE.
+        directory: the working directory.
+        config: the content of etcd's --config-file, if there is one.
     """
 
     words: tuple[str, ...]
@@ -36,31 +36,31 @@ class Invocation(NamedTuple):
 
     @property
     def config_path(self) -> str:
-        """The full path of its --config-file; empty if it has none."""
+        """The absolute path of etcd's --config-file; empty if there is none."""
         path = given_flags(self.words[1:], self.variables).get(config_file.FLAG)
         return self.full_path(path) if path else ""
 
     def flags(self) -> dict[str, str]:
-        """Return its flags by name without dashes. Raises ValueError if its configuration file cannot be read."""
+        """Return etcd's flags by name without dashes. Raises ValueError if the configuration file cannot be parsed."""
         return process_flags(self.words[1:], self.variables, self.config, self.directory)
 
     def full_path(self, path: str) -> str:
-        """Return a path that may be relative to its working directory as a full one."""
+        """Return `path` as an absolute path, resolved against etcd's working directory."""
         return posixpath.normpath(posixpath.join(self.directory, path))
 
 
 def named_files(flags: Mapping[str, str]) -> list[str]:
     """Return the files that etcd reads when it starts with these flags, apart from its data."""
     paths = [value for name, value in flags.items() if value and re.fullmatch(_FILE_FLAG, name)]
-    return list(dict.fromkeys([*paths, *re.findall(_KEY_FOR_TOKENS, flags.get("auth-token", ""))]))
+    return list(dict.fromkeys([*paths, *re.findall(_JWT_KEY_FILE, flags.get("auth-token", ""))]))
 
 
 def service_invocation(text: str) -> Invocation:
-    """Return how a service calls etcd, without the programs that pass the command on.
+    """Return how a service's definition invokes etcd, without wrappers such as `nice` or `sh -c`.
 
     Raises:
-        Hidden: the text does not show it.
-        ValueError: the text cannot be read; the message has one line.
+        HiddenFlagsError: the definition does not show the invocation.
+        ValueError: the definition cannot be parsed; the message has one line.
     """
     if service.docker_options(text):
         raise Hidden("etcd is started by `docker run`")
@@ -76,16 +76,17 @@ def service_invocation(text: str) -> Invocation:
 
 
 def pod_invocation(manifest: str, running: Invocation, fields: Mapping[str, str]) -> Invocation:
-    """Return how a static Pod calls etcd.
+    """Return how a static Pod invokes etcd.
 
     Args:
-        manifest: the manifest.
-        running: the process that runs now. It shows what a manifest leaves to its image or to a configuration file.
-        fields: what the kubelet puts in for a `fieldRef`, by its path.
+        manifest: the text of the Pod's manifest.
+        running: the invocation of the running etcd. It supplies what a manifest leaves to its image or to a
+            configuration file.
+        fields: the value that the kubelet substitutes for each `fieldRef`, by field path.
 
     Raises:
-        Hidden: the manifest does not show it.
-        ValueError: the manifest cannot be read; the message has one line.
+        HiddenFlagsError: the manifest does not show the invocation.
+        ValueError: the manifest cannot be parsed; the message has one line.
     """
     etcd = container(pod(manifest), "etcd")
     words = words_of(etcd) if etcd.get("command") else [running.words[0], *words_of(etcd)]
@@ -93,9 +94,9 @@ def pod_invocation(manifest: str, running: Invocation, fields: Mapping[str, str]
         raise Hidden(f"etcd is started by {wrapper}")
     values: dict[str, str] = {}
     for variable in mappings_in(etcd, "env"):
-        values[str(variable.get("name"))] = _value(variable, values, fields)
+        values[str(variable.get("name"))] = _variable_value(variable, values, fields)
     invocation = Invocation(
-        tuple(_expanded(word, values) for word in words),
+        tuple(_expand_variables(word, values) for word in words),
         tuple(f"{name}={value}" for name, value in values.items()),
         str(etcd.get("workingDir") or running.directory),
         running.config,
@@ -105,10 +106,10 @@ def pod_invocation(manifest: str, running: Invocation, fields: Mapping[str, str]
     return invocation
 
 
-def _value(variable: Mapping[str, Any], earlier: Mapping[str, str], fields: Mapping[str, str]) -> str:
+def _variable_value(variable: Mapping[str, Any], earlier: Mapping[str, str], fields: Mapping[str, str]) -> str:
     source = variable.get("valueFrom")
     if not source:
-        return _expanded(str(variable.get("value") or ""), earlier)
+        return _expand_variables(str(variable.get("value") or ""), earlier)
     reference = source.get("fieldRef") if isinstance(source, dict) else None
     field = str(reference.get("fieldPath")) if isinstance(reference, dict) else ""
     if field not in fields:
@@ -116,6 +117,6 @@ def _value(variable: Mapping[str, Any], earlier: Mapping[str, str], fields: Mapp
     return fields[field]
 
 
-def _expanded(text: str, values: Mapping[str, str]) -> str:
-    """Replace $(NAME) and $$ as a kubelet does. It leaves a name that is not defined as it is."""
+def _expand_variables(text: str, values: Mapping[str, str]) -> str:
+    """Replace $(NAME) and $$ as the kubelet does. A reference to an undefined variable stays unchanged."""
     return re.sub(r"\$\$|\$\(([^)]+)\)", lambda match: values.get(match[1], match[0]) if match[1] else "$", text)

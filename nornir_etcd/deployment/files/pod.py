@@ -1,4 +1,4 @@
-"""Reads the manifest of a static Pod, also one that others made."""
+"""Parses the manifest of a static Pod, whichever tool wrote it."""
 
 import posixpath
 import re
@@ -15,16 +15,18 @@ SIZE_LIMIT = 256 * 1024
 """Maximum bytes to read of a manifest or certificate file. They have a few KB."""
 _MAX_BRACKETS = 1000
 _HUGE_NUMBER = r"(?<!\w)0[xob]?[0-9a-fA-F_]{1000}"
-"""Python reads numbers of any length in these formats, but cannot write them as decimals."""
-_ALSO_CALLED = {"kube-apiserver": "apiserver"}  # in hyperkube
-_SHELL = r"-[a-z]*c"
+"""The pattern of a number with 1,000 digits or more. Python parses hexadecimal, octal and binary numbers of any length,
+but cannot print them as decimals.
+"""
+_ALTERNATIVE_NAMES = {"kube-apiserver": "apiserver"}  # The binary has this name in hyperkube.
+_SHELL_COMMAND_OPTION = r"-[a-z]*c"
 
-_DEFAULT = (
+_DEFAULT_FIELDS = (
     "restartPolicy=Always|dnsPolicy=ClusterFirst|schedulerName=default-scheduler|enableServiceLinks=True"
     "|terminationGracePeriodSeconds=30|terminationMessagePolicy=File|protocol=TCP|readOnly=False|scheme=HTTP"
     "|initialDelaySeconds=0|timeoutSeconds=1|periodSeconds=10|successThreshold=1|failureThreshold=3"
 )
-"""What a kubelet adds to a manifest that does not have it (pkg/apis/core/v1/defaults.go of Kubernetes)."""
+"""The default values that the kubelet fills into a manifest (pkg/apis/core/v1/defaults.go of Kubernetes)."""
 
 
 class Flag(NamedTuple):
@@ -39,16 +41,16 @@ class Flag(NamedTuple):
 class Mount(NamedTuple):
     """A folder or file that is mounted into a container."""
 
-    path: str  # in the container
-    host_path: str  # on the host; empty if it does not come from the host
+    path: str  # the path in the container
+    host_path: str  # the path on the host; empty if the volume does not come from the host
 
 
-@lru_cache(maxsize=256)  # each manifest is read many times, and parsing takes 2 ms
+@lru_cache(maxsize=256)  # Each manifest is read many times, and parsing takes 2 ms.
 def pod(manifest: str) -> dict[str, Any]:
-    """Return the Pod in a manifest; its `spec` is a mapping. Callers share the result: copy it before you change it.
+    """Parse a manifest into a Pod whose `spec` is a mapping. The result is cached, so copy it before you change it.
 
     Raises:
-        ValueError: there is none; the message has one line.
+        ValueError: the text is not the manifest of a Pod; the message has one line.
     """
     if (
         len(manifest) > SIZE_LIMIT
@@ -58,12 +60,12 @@ def pod(manifest: str) -> dict[str, Any]:
         limits = f"{SIZE_LIMIT} bytes, {_MAX_BRACKETS} brackets or 1000 digits in a number"
         raise ValueError(f"too large for the manifest of a Pod: more than {limits}")
     try:
-        odd = yaml_text.odd_shape(manifest)
-        document = None if odd else yaml.load(manifest, Loader=yaml_text.LOADER)  # noqa: S506 - a safe loader either way
+        shape_problem = yaml_text.odd_shape(manifest)
+        document = None if shape_problem else yaml.load(manifest, Loader=yaml_text.LOADER)  # noqa: S506 - a safe loader either way
     except yaml_text.BROKEN as error:
         raise ValueError(f"not valid YAML: {one_line(error)}") from error
-    if odd:
-        raise ValueError(odd)
+    if shape_problem:
+        raise ValueError(shape_problem)
     if not isinstance(document, dict) or document.get("kind") != "Pod" or not isinstance(document.get("spec"), dict):
         raise ValueError("not the manifest of a Pod")
     return document
@@ -71,22 +73,23 @@ def pod(manifest: str) -> dict[str, Any]:
 
 @lru_cache(maxsize=256)
 def content(manifest: str) -> Any:
-    """Return what decides whether a member has to restart: the decoded Pod, without the path of its startup probe.
+    """Return the parsed Pod without the details whose change needs no restart, for comparison with another Pod.
 
-    A member that has started no longer needs that probe, so the next restart is early enough for another one.
+    These are default values and the path of the startup probe. A running member no longer needs that probe, so a new
+    path can wait for the next restart.
 
     Raises:
-        ValueError: see `pod`.
+        ValueError: see `parse_pod`.
     """
     return without_defaults(pod(manifest), "path")
 
 
 def without_defaults(value: Any, startup: str = "") -> Any:
-    """Return a Pod, or a part of it, without what makes no difference to a kubelet: empty fields and defaults.
+    """Return a Pod, or a part of it, without empty fields and default values, which mean nothing to the kubelet.
 
     Args:
-        value: the Pod.
-        startup: a field of startup probes to leave out.
+        value: the parsed Pod, or a part of it.
+        startup: a field of the startup probe's `httpGet` to remove as well.
     """
     if isinstance(value, list):
         return [without_defaults(item, startup) for item in value]
@@ -98,50 +101,52 @@ def without_defaults(value: Any, startup: str = "") -> Any:
     return {
         key: field
         for key, field in fields.items()
-        if field not in (None, {}, [], "") and not re.fullmatch(_DEFAULT, f"{key}={field}")
+        if field not in (None, {}, [], "") and not re.fullmatch(_DEFAULT_FIELDS, f"{key}={field}")
     }
 
 
 def container(manifest: dict[str, Any], name: str) -> dict[str, Any]:
-    """Return a container from a Pod.
+    """Return the container called `name` from a parsed Pod.
 
     Raises:
-        ValueError: the Pod does not have it; the message has one line.
+        ValueError: the Pod has no such container; the message has one line.
     """
-    for each in mappings_in(manifest["spec"], "containers"):
-        if each.get("name") == name:
-            return each
+    for candidate in mappings_in(manifest["spec"], "containers"):
+        if candidate.get("name") == name:
+            return candidate
     raise ValueError(f"it has no container named {name}")
 
 
 def mappings_in(spec: dict[str, Any], key: str) -> list[dict[str, Any]]:
-    """Return the mappings in a list in a Pod's spec. Ignores invalid entries in manifests that were written by hand."""
+    """Return the mappings in the list `spec[key]`. Invalid entries of hand-written manifests are ignored."""
     listed = spec.get(key)
     return [item for item in listed if isinstance(item, dict)] if isinstance(listed, list) else []
 
 
 def capabilities(container: dict[str, Any], change: str) -> set[str]:
-    """Return what a container lists under `add` or `drop`. Ignores invalid entries, as `mappings_in` does."""
-    found: Any = container
+    """Return the Linux capabilities that a container lists under `add` or `drop`. Invalid entries are ignored."""
+    field: Any = container
     for key in ("securityContext", "capabilities", change):
-        found = found.get(key) if isinstance(found, dict) else None
-    return {name for name in found if isinstance(name, str)} if isinstance(found, list) else set()
+        field = field.get(key) if isinstance(field, dict) else None
+    return {name for name in field if isinstance(name, str)} if isinstance(field, list) else set()
 
 
 def probed_hosts(container: dict[str, Any], port: int) -> tuple[str, ...]:
-    """Return the hosts of a container's probes of a port, which they may name. Without one, it is empty."""
-    names = [each.get("name") for each in mappings_in(container, "ports") if each.get("containerPort") == port]
+    """Return the `host` of each probe that targets `port`, by number or by name. An unset host is an empty string."""
+    names = [entry.get("name") for entry in mappings_in(container, "ports") if entry.get("containerPort") == port]
     probes = [container.get(f"{kind}Probe") for kind in ("startup", "liveness", "readiness")]
-    targets = [probe.get(way) for probe in probes if isinstance(probe, dict) for way in ("httpGet", "tcpSocket")]
-    of_port = [target for target in targets if isinstance(target, dict) and target.get("port") in (port, *names)]
-    return tuple(dict.fromkeys(str(target.get("host") or "") for target in of_port))
+    targets = [
+        probe.get(handler) for probe in probes if isinstance(probe, dict) for handler in ("httpGet", "tcpSocket")
+    ]
+    matching = [target for target in targets if isinstance(target, dict) and target.get("port") in (port, *names)]
+    return tuple(dict.fromkeys(str(target.get("host") or "") for target in matching))
 
 
 def words_of(container: dict[str, Any]) -> list[str]:
-    """Return a container's command and args as one list, with `$$` replaced by `$`.
+    """Return a container's `command` and `args` as one list, without expanding `$$` or variables.
 
     Raises:
-        ValueError: one of them is not a list of strings; the message has one line.
+        ValueError: `command` or `args` is not a list of strings; the message has one line.
     """
     words: list[str] = []
     for key in ("command", "args"):
@@ -153,7 +158,7 @@ def words_of(container: dict[str, Any]) -> list[str]:
 
 
 def container_mounts(spec: dict[str, Any], container: dict[str, Any]) -> tuple[Mount, ...]:
-    """Return every mount of a container in a Pod, including those that only hide what is below their path."""
+    """Return all mounts of a container. Volumes other than hostPath count too, because they hide the paths below."""
     volumes = {
         str(volume.get("name")): source["path"]
         for volume in mappings_in(spec, "volumes")
@@ -162,24 +167,24 @@ def container_mounts(spec: dict[str, Any], container: dict[str, Any]) -> tuple[M
     mounts = []
     for mount in mappings_in(container, "volumeMounts"):
         path = mount.get("mountPath")
-        below = mount.get("subPath") or ""
+        sub_path = mount.get("subPath") or ""
         if not isinstance(path, str) or not path.startswith("/"):
             continue
         host_path = volumes.get(str(mount.get("name")), "")
-        is_known = host_path and isinstance(below, str) and "subPathExpr" not in mount
-        host_path = posixpath.normpath(posixpath.join(host_path, below)) if is_known else ""
+        is_known = host_path and isinstance(sub_path, str) and "subPathExpr" not in mount
+        host_path = posixpath.normpath(posixpath.join(host_path, sub_path)) if is_known else ""
         mounts.append(Mount(posixpath.normpath(path), host_path))
     return tuple(mounts)
 
 
 def on_host(mounts: Iterable[Mount], path: str) -> str:
-    """Return the host's path of a path in a container; empty if it does not come from the host.
+    """Translate a path in a container to the path on the host; empty if the file does not come from the host.
 
-    The mount with the longest path counts: it hides the others.
+    If mounts are nested, the innermost mount applies.
     """
     path = posixpath.normpath(posixpath.join("/", path)) if path else ""
-    above = [mount for mount in mounts if f"{path}/".startswith(f"{mount.path.rstrip('/')}/")]
-    nearest = max(above, key=lambda mount: len(mount.path), default=None)
+    enclosing = [mount for mount in mounts if f"{path}/".startswith(f"{mount.path.rstrip('/')}/")]
+    nearest = max(enclosing, key=lambda mount: len(mount.path), default=None)
     if nearest is None or not nearest.host_path:
         return ""
     return posixpath.normpath(posixpath.join(nearest.host_path, posixpath.relpath(path, nearest.path)))
@@ -196,7 +201,7 @@ def user_of(spec: dict[str, Any], container: dict[str, Any]) -> int:
 
 
 def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[str, list[Flag]]:
-    """Return the positions of some flags.
+    """Return every occurrence of the flags `names` in a container's command, with its value and position.
 
     Accepts `--name=value` and `--name value`, and `_` for `-`, like the API server (WordSepNormalizeFunc in
     k8s.io/component-base/cli/flag). In a Pod's command, `$$` means one `$`.
@@ -210,7 +215,7 @@ def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[s
         ValueError: the flags cannot be read from the command; the message has one line.
     """
     flags: dict[str, list[Flag]] = {name: [] for name in names}
-    index = _first_flag(words, program)
+    index = _first_flag_index(words, program)
     while index < len(words):
         name, equals, value = words[index].partition("=")
         first = index
@@ -221,7 +226,7 @@ def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[s
         if flag in flags:
             if program == "etcd" and not equals and "".join(words[index + 1 : index + 2])[:1] in {"", "-"}:
                 head = f"{name}="
-                value = "true"  # a boolean
+                value = "true"  # A flag without a value is a boolean.
             elif not equals:
                 index = index + 1
                 head = ""
@@ -233,22 +238,22 @@ def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[s
     return flags
 
 
-def _first_flag(words: Sequence[str], program: str) -> int:
+def _first_flag_index(words: Sequence[str], program: str) -> int:
     """Return the index of a program's first flag: after its own name, or 0 if the command has only flags."""
     for index, word in enumerate(words):
-        if posixpath.basename(word) in {program, _ALSO_CALLED.get(program)}:
+        if posixpath.basename(word) in {program, _ALTERNATIVE_NAMES.get(program)}:
             return index + 1
-        if re.fullmatch(_SHELL, word):
+        if re.fullmatch(_SHELL_COMMAND_OPTION, word):
             break
-    if words and words[0].startswith("--"):  # the image's entrypoint starts the program
+    if words and words[0].startswith("--"):  # The image's entrypoint starts the program.
         return 0
     raise ValueError(f"its command does not start {program} directly: {' '.join(words[:2])[:60]!r}")
 
 
 def wrapper_of(words: Sequence[str], program: str) -> str:
-    """Return the shell or script that a container's command runs instead of a program; empty if it runs that."""
+    """Return the shell or script that a container's command runs; empty if the command runs `program` directly."""
     try:
-        _first_flag(words, program)
+        _first_flag_index(words, program)
     except ValueError:
         return words[0] if words else ""
     return ""

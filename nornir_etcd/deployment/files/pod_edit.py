@@ -13,13 +13,13 @@ from nornir_etcd.deployment.files.pod import container, flags_of, pod, words_of
 from nornir_etcd.util import yaml_text
 
 Flags = Mapping[str, str | None]
-"""Values by flag, without dashes. None removes a flag, with its line."""
+"""New values by flag name without dashes. None removes the flag and its line."""
 
 
-class _Changes(NamedTuple):
+class _ArgumentChanges(NamedTuple):
     """How the arguments of a command change."""
 
-    changed: dict[int, str]  # by index
+    changed: dict[int, str]  # the new text of each changed argument, by its index
     added: list[str]
     removed: set[int]
 
@@ -29,21 +29,20 @@ def edited_manifest(
 ) -> str:
     """Return the manifest with these flags, annotations and image. Every other byte stays the same.
 
-    New flags are added after the last one. The result is then parsed and compared with the original: if anything else
-    has changed, it raises an error.
+    New flags are added after the last argument. The result is parsed again, to check that nothing else has changed.
 
     Args:
         text: the manifest.
         flags: see `Flags`.
-        annotations: values by key.
-        image: the container's image; empty: as it is.
-        name: name of the container, which starts the program of this name.
+        annotations: the annotations to set, by key.
+        image: the container's new image; empty to keep the image.
+        name: the name of the container, which must start a program with the same name.
 
     Raises:
-        ValueError: it is not such a manifest, or has a form that cannot be edited; the message has one line.
+        ValueError: the text has no such container, or its syntax cannot be edited; the message has one line.
     """
     before = pod(text)
-    expected = _expected(before, name, flags, annotations, image)
+    expected = _expected_pod(before, name, flags, annotations, image)
     if expected == before:
         return text
     document = yaml_text.compose(text)
@@ -57,8 +56,8 @@ def edited_manifest(
     return result
 
 
-def _changes(words: Sequence[str], program: str, flags: Flags) -> _Changes:
-    changes = _Changes({}, [], set())
+def _argument_changes(words: Sequence[str], program: str, flags: Flags) -> _ArgumentChanges:
+    changes = _ArgumentChanges({}, [], set())
     for name, present in flags_of(words, flags, program).items():
         value = flags[name]
         if value is None:
@@ -74,14 +73,14 @@ def _changes(words: Sequence[str], program: str, flags: Flags) -> _Changes:
     return changes
 
 
-def _expected(
+def _expected_pod(
     manifest: dict[str, Any], name: str, flags: Flags, annotations: Mapping[str, str], image: str
 ) -> dict[str, Any]:
-    """Return the expected content of an edited manifest."""
+    """Return the parsed Pod that the edited manifest must be equal to."""
     expected = copy.deepcopy(manifest)
     edited_container = container(expected, name)
     words = words_of(edited_container)
-    changed, added, removed = _changes(words, name, flags)
+    changed, added, removed = _argument_changes(words, name, flags)
     count = len(edited_container.get("command") or [])
     kept = [(index, changed.get(index, word)) for index, word in enumerate(words) if index not in removed]
     command = [word for index, word in kept if index < count]
@@ -106,7 +105,7 @@ def _flag_edits(text: str, container_node: yaml.MappingNode, name: str, flags: F
     pairs = filter(None, (yaml_text.mapping_entry(container_node, key) for key in ("command", "args")))
     lists = [node for _, node in pairs if isinstance(node, yaml.SequenceNode)]
     arguments = [(node, index) for node in lists for index in range(len(node.value))]
-    changed, added, removed = _changes([node.value[index].value for node, index in arguments], name, flags)
+    changed, added, removed = _argument_changes([node.value[index].value for node, index in arguments], name, flags)
     for position, word in changed.items():
         node, index = arguments[position]
         yield yaml_text.replace_scalar(node.value[index], word, flow=bool(node.flow_style))
@@ -120,7 +119,7 @@ def _flag_edits(text: str, container_node: yaml.MappingNode, name: str, flags: F
 
 
 def _container_node(document: yaml.MappingNode, name: str) -> yaml.MappingNode:
-    """Return the container's position. `pod` has already found the container, unless it comes from a YAML merge key."""
+    """Return the YAML node of a container that is known to exist. It has no node if a YAML merge key supplies it."""
     containers = yaml_text.mapping_entry(document, "spec", "containers")
     for node in containers[1].value if containers and isinstance(containers[1], yaml.SequenceNode) else ():
         pair = yaml_text.mapping_entry(node, "name")

@@ -1,4 +1,4 @@
-"""Reads what a running etcd really has: its arguments, its environment, and the file that they name."""
+"""Derives the flags and mounts of a running etcd from its arguments, environment, configuration file and mountinfo."""
 
 import posixpath
 import re
@@ -22,7 +22,7 @@ FILE_FLAGS = (
 PATHS = (*FILE_FLAGS, "data-dir", "wal-dir")
 """The flags whose value is the path of a file or a directory."""
 ON_THE_HOST = (Mount("/", "/"),)
-"""What a process sees outside a container."""
+"""The mounts of a process outside a container: it sees every file at the host's own path."""
 
 
 class _MountPoint(NamedTuple):
@@ -34,16 +34,16 @@ class _MountPoint(NamedTuple):
 
 
 def process_flags(arguments: Sequence[str], assignments: Iterable[str], config: str, directory: str) -> dict[str, str]:
-    """Return the flags of a process by name without dashes, with full paths as the process sees them.
+    """Return the flags of an etcd process by name without dashes, with absolute paths as the process sees them.
 
     Args:
-        arguments: the words of its command after the program.
-        assignments: its environment, each variable as NAME=VALUE.
-        config: the content of its --config-file, if it has one.
-        directory: its working directory; empty if it is unknown.
+        arguments: the words of the command after the binary.
+        assignments: the environment, each variable as NAME=VALUE.
+        config: the content of etcd's --config-file, if there is one.
+        directory: the working directory; empty if it is unknown.
 
     Raises:
-        ValueError: its configuration file cannot be read; the message has one line.
+        ValueError: the configuration file cannot be parsed; the message has one line.
     """
     flags = given_flags(arguments, assignments)
     if path := flags.get(config_file.FLAG):
@@ -55,25 +55,25 @@ def process_flags(arguments: Sequence[str], assignments: Iterable[str], config: 
 
 
 def with_full_paths(flags: Mapping[str, str], directory: str) -> dict[str, str]:
-    """Return flags with the paths that etcd uses in a working directory, also that of its data if none is set."""
+    """Return the flags with their paths resolved against `directory`, and with etcd's default data-dir if unset."""
     paths = {name: flags[name] for name in PATHS if flags.get(name)}
-    paths.setdefault("data-dir", f"{flags.get('name') or 'default'}.etcd")  # see server/etcdmain/etcd.go
+    paths.setdefault("data-dir", f"{flags.get('name') or 'default'}.etcd")  # See server/etcdmain/etcd.go.
     return {**flags, **{name: posixpath.normpath(posixpath.join(directory, path)) for name, path in paths.items()}}
 
 
-def process_mounts(own: Iterable[str], of_host: Iterable[str]) -> tuple[Mount, ...]:
-    """Return where the host has what a process sees, from the lines of mountinfo of both.
+def process_mounts(process_lines: Iterable[str], host_lines: Iterable[str]) -> tuple[Mount, ...]:
+    """Return the mounts of a process with their paths on the host, by comparing its mountinfo with the host's.
 
     Args:
-        own: the lines of a process in a container; none if it sees the host's files at their own paths.
-        of_host: the lines of the host for the same devices.
+        process_lines: the mountinfo of a process in a container; empty if the process sees the host's own paths.
+        host_lines: the lines of the host's mountinfo for the same devices.
     """
-    points = _mount_points(own)
+    points = _mount_points(process_lines)
     if not points:
         return ON_THE_HOST
-    host = _mount_points(of_host)
-    # The host also has the container's own root, but only for as long as the container exists.
-    return tuple(Mount(point.path, _on_host(point, host) if point.path != "/" else "") for point in points)
+    host = _mount_points(host_lines)
+    # The container's root is also mounted on the host, but only while the container exists, so it gets no host path.
+    return tuple(Mount(point.path, _host_path(point, host) if point.path != "/" else "") for point in points)
 
 
 def _mount_points(lines: Iterable[str]) -> list[_MountPoint]:
@@ -82,19 +82,20 @@ def _mount_points(lines: Iterable[str]) -> list[_MountPoint]:
 
 
 def unescaped(path: str) -> str:
-    """Return a field of mountinfo or fstab without its octal escapes."""
+    """Decode the octal escapes in a field of mountinfo or fstab."""
     return re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), path)
 
 
-def _on_host(point: _MountPoint, host: Iterable[_MountPoint]) -> str:
-    """Return the host's path of a mount. Of several, the same path counts, or else that of the nearest mount."""
-    above = [
-        each
-        for each in host
-        if each.device == point.device and f"{point.root}/".startswith(f"{each.root.rstrip('/')}/")
+def _host_path(point: _MountPoint, host: Iterable[_MountPoint]) -> str:
+    """Return the host path of a container's mount. If several fit, prefer an identical path, then the nearest mount."""
+    enclosing = [
+        mount
+        for mount in host
+        if mount.device == point.device and f"{point.root}/".startswith(f"{mount.root.rstrip('/')}/")
     ]
-    above.sort(key=lambda each: (-len(each.root), len(each.path)))
+    enclosing.sort(key=lambda mount: (-len(mount.root), len(mount.path)))
     paths = [
-        posixpath.normpath(f"{each.path.rstrip('/')}/{posixpath.relpath(point.root, each.root)}") for each in above
+        posixpath.normpath(f"{mount.path.rstrip('/')}/{posixpath.relpath(point.root, mount.root)}")
+        for mount in enclosing
     ]
     return point.path if point.path in paths else next(iter(paths), "")

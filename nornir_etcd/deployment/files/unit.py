@@ -1,8 +1,9 @@
-"""Reads the files of a service as systemd reads them.
+"""Parses the files of a service as systemd does.
 
-An observation shows them as one text: the unit with its drop-ins, the files with its environment, etcd's configuration
-file, and its program or that program's release. Each part begins with a line `### PATH`, so one diff shows every
-change. A space in PATH is escaped as in fstab(5), so that a comment which begins with a path is no heading.
+An observation joins these files into one text, the service's definition: the unit, its drop-ins, its environment files,
+etcd's configuration file, and last the start script or the version line of etcd's binary. Each file is a *part* that
+begins with the heading `### PATH`, so one diff shows every change. A space in PATH is escaped as in fstab(5), so that a
+comment which begins with a path is not taken for a heading.
 """
 
 import re
@@ -17,49 +18,52 @@ from nornir_etcd.deployment.files import environment_file
 from nornir_etcd.deployment.files.arguments import Hidden
 
 MOST_EXPANDED = 256 * 1024
-"""Characters that the variables in a command stand for."""
+"""The maximum total number of characters to which the variables in a unit's command may expand."""
 LINE_END = r"(?:\r\n|\n|\r(?!\n))"
-_HEAD = r"(?m)^### (/[^ \t\r\n]+)\n"
+_HEADING = r"(?m)^### (/[^ \t\r\n]+)\n"
 _DROP_IN = r"[./]service\.d/[^/]+\.conf$"
-_OF_THE_SECTION_UNIT = r"Condition\w+|Assert\w+|Requires|Requisite|BindsTo|JoinsNamespaceOf|StopWhenUnneeded"
-"""The settings of that section which decide whether a service runs (systemd.unit(5))."""
+_UNIT_SECTION_SETTINGS = r"Condition\w+|Assert\w+|Requires|Requisite|BindsTo|JoinsNamespaceOf|StopWhenUnneeded"
+"""The settings in the section [Unit] that decide whether a service runs (systemd.unit(5))."""
 _PATH_SETTINGS = ("EnvironmentFile", "WorkingDirectory", "RootDirectory", "RootImage")
-"""Their whole value is one path. Spaces and quotes are part of it."""
+"""The settings whose whole value is one path, including any spaces and quotes."""
 
 # systemd.syntax(7): a backslash continues a line, and comments in between do not end it.
-_CONTINUED = rf"\\{LINE_END}(?:[ \t]*[#;][^\r\n]*{LINE_END})*"
-_LINE = rf"\ufeff?[ \t]*(?:[#;][^\r\n]*|((?:{_CONTINUED}|\\.|[^\\\r\n])+))"
-_SPACE = rf"(?:{_CONTINUED}|[ \t])"
+_CONTINUATION = rf"\\{LINE_END}(?:[ \t]*[#;][^\r\n]*{LINE_END})*"
+_LINE = rf"\ufeff?[ \t]*(?:[#;][^\r\n]*|((?:{_CONTINUATION}|\\.|[^\\\r\n])+))"
+_SPACE = rf"(?:{_CONTINUATION}|[ \t])"
 _QUOTED = r""""(?:\\[\s\S]|[^"\\])*"|'(?:\\[\s\S]|[^'\\])*'"""
 _WORD = rf"""(?:{_QUOTED}|\\[^\r\n]|[^ \t\r\n"'\\])+"""
-_EXPANDED = r"\$\$|\$\{(\w+)\}"
-_ESCAPED = r"\\(?:x([0-9a-fA-F]{2})|([0-3][0-7]{2})|u([0-9a-fA-F]{4})|([\s\S]))"
+_VARIABLE_REFERENCE = r"\$\$|\$\{(\w+)\}"
+_ESCAPE_SEQUENCE = r"\\(?:x([0-9a-fA-F]{2})|([0-3][0-7]{2})|u([0-9a-fA-F]{4})|([\s\S]))"
 _CHARACTERS = dict(zip("abfnrtvs\\\"'", "\a\b\f\n\r\t\v \\\"'", strict=True))
 
 _FIXED_SPECIFIERS = {"t": "/run", "S": "/var/lib", "C": "/var/cache", "L": "/var/log", "E": "/etc"}
 _FIXED_SPECIFIERS |= {"u": "root", "U": "0", "g": "root", "G": "0", "h": "/root", "%": "%"}
 """Specifiers with the same value on all hosts (systemd.unit(5), SPECIFIERS)."""
-_LONGEST_NOTE = 257
-"""A letter, `=` and the name of a host."""
+_MAX_SPECIFIER_CHARS = 257
+"""The maximum length of a recorded specifier: a letter, `=` and a host name."""
 NOTED_SPECIFIERS = r"(?m)^# specifiers (.*)$"
-"""The values of those that depend on the host, which an observation notes with the program if the unit uses one.
-The release of systemd is among them if it decides how a file is read."""
+"""The pattern of the line in which an observation records the host's values of specifiers such as %H.
+
+The line is in the executable's part, if the unit uses such a specifier. It also has the release of systemd, if that
+affects how a file is parsed.
+"""
 
 
 class Word(NamedTuple):
-    """A word of a command or of a list of variables, or a variable in a file."""
+    """A token of a service's definition with its position: a command argument, or a variable assignment."""
 
-    path: str  # of its part; empty if it comes from a variable
-    start: int  # its position in this part, with its quotes
+    path: str  # the file that contains the word; empty if the word results from expanding a variable
+    start: int  # the offset in that file, including any quotes
     end: int
     value: str
-    is_line: bool = False  # a variable in a file, which has a line of its own
+    is_line: bool = False  # whether the word is a whole line of an environment file
 
 
 class Setting(NamedTuple):
-    """A line of a unit or a drop-in. Its text is in the form that `systemd-run --property` takes."""
+    """A `Name=value` line of a unit or drop-in. `str()` formats it for `systemd-run --property`."""
 
-    path: str  # of its part
+    path: str  # the file that contains the line
     name: str
     words: tuple[str, ...]
 
@@ -69,18 +73,18 @@ class Setting(NamedTuple):
 
 
 def has_parts(text: str) -> bool:
-    """Whether a text begins with the heading of a part."""
-    return re.match(_HEAD, text) is not None
+    """Whether a text is the definition of a service, which begins with a `### PATH` heading."""
+    return re.match(_HEADING, text) is not None
 
 
 def parts(text: str) -> dict[str, str]:
-    """Return the content of each part by its path, the unit first."""
-    _, *pieces = re.split(_HEAD, text)
+    """Split a service's definition into the content of each file, by path. The unit comes first."""
+    _, *pieces = re.split(_HEADING, text)
     return dict(zip(headings(text), pieces[1::2], strict=True))
 
 
 def joined(contents: Mapping[str, str]) -> str:
-    """Return the text of these parts."""
+    """Join file contents, given by path, into a service's definition. This is the inverse of `parts`."""
     return "".join(f"### {_escaped_path(path)}\n{content}" for path, content in contents.items())
 
 
@@ -94,77 +98,77 @@ def without_comments(text: str) -> str:
 
 
 def with_drop_ins(text: str, present: str) -> str:
-    """Return a text with the drop-ins of the present one, with which operators change a unit, and their files."""
+    """Return the definition `text` plus the drop-ins that operators added to `present`, and their environment files."""
     (path, content), *files = parts(text).items()
     drop_ins = {path: content for path, content in parts(present).items() if re.search(_DROP_IN, path)}
     units = {path: content, **drop_ins}
     named = {}
-    with suppress(Hidden):  # the reader of the flags reports a specifier that is not supported
+    with suppress(Hidden):  # An unsupported specifier is reported when the flags are parsed.
         contents = units | parts(present) | units
         named = {name: contents[name] for name in environment_files(joined(contents))} if drop_ins else {}
     return joined(units | named | dict(files))
 
 
 def word(text: str) -> str:
-    """Return a word for a unit's command, in quotes. systemd expands `%` and `$` (systemd.service(5))."""
+    """Quote an argument for a unit's command, and escape `%` and `$`, which systemd expands (systemd.service(5))."""
     escaped = text.replace("\\", r"\\").replace('"', r"\"").replace("%", "%%").replace("$", "$$")
     return f'"{escaped}"'
 
 
 def assigned(value: str) -> str:
-    """Return the value of a variable for a file, in quotes."""
+    """Quote a variable's value for an environment file."""
     escaped = re.sub(r'([\\"`$])', r"\\\1", value)
     return f'"{escaped}"'
 
 
 def headings(text: str) -> list[str]:
-    """Return the path in each line that looks like the heading of a part."""
-    return [path.replace(r"\040", " ").replace(r"\011", "\t") for path in re.findall(_HEAD, text)]
+    """Return the path in each line of a service's definition that looks like a `### PATH` heading."""
+    return [path.replace(r"\040", " ").replace(r"\011", "\t") for path in re.findall(_HEADING, text)]
 
 
 def own_files(text: str) -> list[str]:
-    """Return the paths of the parts that systemd reads: the unit, its drop-ins, and the files with its environment."""
-    return [*_units(parts(text)), *environment_files(text)]
+    """Return the paths of the files that systemd itself reads: the unit, its drop-ins and its environment files."""
+    return [*_unit_paths(parts(text)), *environment_files(text)]
 
 
 def shared_drop_ins(text: str) -> list[str]:
     """Return the paths of the drop-ins that also apply to other units, such as those in `service.d`."""
-    path, *drop_ins = _units(parts(text))
+    path, *drop_ins = _unit_paths(parts(text))
     folder = f"/{path.rpartition('/')[2]}.d/"
     return [drop_in for drop_in in drop_ins if folder not in drop_in]
 
 
 def setting(text: str, name: str, section: str = "Service") -> str:
-    """Return the value of a setting that has only one, such as WorkingDirectory; empty if it is not set."""
-    lines = _setting(text, name, section)
+    """Return the value of a single-valued unit setting, such as WorkingDirectory; empty if it is not set."""
+    lines = _setting_lines(text, name, section)
     return " ".join(word.value for word in lines[-1]) if lines else ""
 
 
 def settings(text: str, pattern: str) -> list[Setting]:
-    """Return the lines that count in the sections Unit and Service, of the settings whose names match a pattern.
+    """Return the effective lines in [Unit] and [Service] of all settings whose names match `pattern`.
 
     Raises:
-        ValueError: one of them cannot be read; the message has one line.
+        ValueError: such a line cannot be parsed; the message has one line.
     """
     contents = parts(text)
-    names = re.findall(r"[\r\n][ \t]*(\w+)[ \t]*=", "".join(contents[path] for path in _units(contents)))
+    names = re.findall(r"[\r\n][ \t]*(\w+)[ \t]*=", "".join(contents[path] for path in _unit_paths(contents)))
     return [
         Setting(words[0].path, name, tuple(word.value for word in words))
         for name in dict.fromkeys(names)
         if re.fullmatch(pattern, name)
-        for words in _setting(text, name, "Unit" if re.fullmatch(_OF_THE_SECTION_UNIT, name) else "Service")
+        for words in _setting_lines(text, name, "Unit" if re.fullmatch(_UNIT_SECTION_SETTINGS, name) else "Service")
     ]
 
 
 def environment_files(text: str) -> list[str]:
-    """Return the paths of the parts that EnvironmentFile names, in their order."""
+    """Return the paths of the service's environment files, in the order in which systemd reads them."""
     contents = parts(text)
-    patterns = [words[0].value.removeprefix("-") for words in _setting(text, "EnvironmentFile")]
-    return [path for pattern in patterns for path in sorted(contents) if _matches(path, pattern)]
+    patterns = [words[0].value.removeprefix("-") for words in _setting_lines(text, "EnvironmentFile")]
+    return [path for pattern in patterns for path in sorted(contents) if _matches_glob(path, pattern)]
 
 
-def _matches(path: str, pattern: str) -> bool:
-    """Whether glob(3) finds a path. A wildcard stands neither for a slash, nor for the dot of a hidden file."""
+def _matches_glob(path: str, pattern: str) -> bool:
+    """Whether `path` matches a glob(3) pattern. A wildcard matches neither a slash nor the dot of a hidden file."""
     names = re.split("/+", path)
     patterns = re.split("/+", pattern.replace("\\", ""))
     return len(names) == len(patterns) and all(
@@ -174,23 +178,23 @@ def _matches(path: str, pattern: str) -> bool:
 
 
 def environment_variables(text: str) -> list[Word]:
-    """Return the variables of the service's environment, each as NAME=VALUE. The last one of a name counts."""
+    """Return the service's environment variables, each as NAME=VALUE. The last assignment to a name wins."""
     contents = parts(text)
     systemd = _systemd_release(contents)
     in_files = {
         path: environment_file.assignments(contents[path], systemd) for path in reversed(environment_files(text))
     }
-    in_units = chain.from_iterable(_setting(text, "Environment"))
+    in_units = chain.from_iterable(_setting_lines(text, "Environment"))
     variables = [
         *(word for word in in_units if re.match(f"{environment_file.NAME}=", word.value)),
         *(Word(path, *assignment, is_line=True) for path in reversed(in_files) for assignment in in_files[path]),
     ]
-    unset = {word.value for words in _setting(text, "UnsetEnvironment") for word in words}
+    unset = {word.value for words in _setting_lines(text, "UnsetEnvironment") for word in words}
     return [variable for variable in variables if unset.isdisjoint((variable.value, variable.value.partition("=")[0]))]
 
 
 def written_command(text: str) -> list[Word]:
-    """Return the words of the command as the unit has them, with its variables by their names.
+    """Return the words of the unit's ExecStart as they are written, without expanding variables.
 
     Raises:
         ValueError: the unit has no command that can be read; the message has one line.
@@ -199,7 +203,7 @@ def written_command(text: str) -> list[Word]:
 
 
 def command_words(text: str) -> list[Word]:
-    """Return the words of the command with their positions: the program, then its arguments.
+    """Return the program and the arguments of the unit's ExecStart, with variables expanded.
 
     Raises:
         ValueError: the unit has no command that can be read; the message has one line.
@@ -207,62 +211,64 @@ def command_words(text: str) -> list[Word]:
     program, *operands = written_command(text)
     words = [program._replace(value=program.value.lstrip("-@:+!|"))]
     prefix = program.value.removesuffix(words[0].value)
-    if "@" in prefix:  # the next word is the name of the process
+    if "@" in prefix:  # With this prefix, the next word is the name of the process.
         del operands[:1]
     if ":" in prefix:
         return [*words, *operands]
     values = dict(variable.value.partition("=")[::2] for variable in environment_variables(text))
-    _require_room(operands, values)
+    _check_expansion_size(operands, values)
     for operand in operands:
         if name := re.fullmatch(r"\$(\w+)", operand.value):
             words += [Word("", 0, 0, value) for value in _split(values.get(name[1], ""))]
         else:
-            expanded = re.sub(_EXPANDED, lambda match: values.get(match[1], "") if match[1] else "$", operand.value)
+            expanded = re.sub(
+                _VARIABLE_REFERENCE, lambda match: values.get(match[1], "") if match[1] else "$", operand.value
+            )
             words.append(operand._replace(value=expanded))
     return words
 
 
-def _require_room(operands: list[Word], values: Mapping[str, str]) -> None:
-    """Refuse a command that names long variables so often that it would fill the memory."""
+def _check_expansion_size(operands: list[Word], values: Mapping[str, str]) -> None:
+    """Raise ValueError if a command's variables expand to so much text that they could exhaust the memory."""
     names = (name for operand in operands for name in re.findall(r"\$\{?(\w+)", operand.value))
     if sum(len(values.get(name, "")) for name in names) > MOST_EXPANDED:
         raise ValueError(f"the variables in its command have more than the limit of {MOST_EXPANDED:,} characters")
 
 
 def _split(value: str) -> list[str]:
-    """Return the words for $NAME. Quotes hold a word together, and are removed (systemd.service(5), COMMAND LINES)."""
+    """Split the value of $NAME into words. Quotes group words, and are removed (systemd.service(5), COMMAND LINES)."""
 
-    def unquoted(match: re.Match[str]) -> str:
+    def unquote(match: re.Match[str]) -> str:
         return re.sub(r"\\([\s\S])", r"\1", match[0][1:-1] if match[0][0] in "\"'" else match[0])
 
-    return [re.sub(rf"{_QUOTED}|\\.", unquoted, word) for word in re.findall(_WORD, value)]
+    return [re.sub(rf"{_QUOTED}|\\.", unquote, word) for word in re.findall(_WORD, value)]
 
 
 def _commands(text: str) -> list[list[Word]]:
-    commands = _setting(text, "ExecStart")
+    commands = _setting_lines(text, "ExecStart")
     if not commands:
         raise ValueError("the unit has no ExecStart")
     return commands
 
 
-def _units(contents: Mapping[str, str]) -> list[str]:
+def _unit_paths(contents: Mapping[str, str]) -> list[str]:
     """Return the paths of the unit and its drop-ins."""
     return [path for position, path in enumerate(contents) if not position or re.search(_DROP_IN, path)]
 
 
-@lru_cache(maxsize=256)  # a plan asks for each setting of a unit some fifty times
-def _setting(text: str, name: str, section: str = "Service") -> list[list[Word]]:
-    """Return the words of each line with a setting that counts. An empty one resets those before it.
+@lru_cache(maxsize=256)  # A plan looks up each setting of a unit about fifty times.
+def _setting_lines(text: str, name: str, section: str = "Service") -> list[list[Word]]:
+    """Return the words of each effective line of a unit setting. An empty assignment resets the lines before it.
 
-    Callers share the result: copy it before you change it.
+    The result is cached, so copy it before you change it.
     """
     contents = parts(text)
     lines: list[list[Word]] = []
     specifiers = _specifiers(contents)
     read = _whole_value if name in _PATH_SETTINGS else _words
-    for path in _units(contents):
+    for path in _unit_paths(contents):
         for line in _assignments(contents[path], section, name):
-            if words := [_specified(word, specifiers) for word in read(path, line)]:
+            if words := [_expand_specifiers(word, specifiers) for word in read(path, line)]:
                 lines.append(words)
             else:
                 lines.clear()
@@ -270,7 +276,7 @@ def _setting(text: str, name: str, section: str = "Service") -> list[list[Word]]
 
 
 def _assignments(content: str, section: str, name: str) -> Iterator[re.Match[str]]:
-    """Yield the lines of a file that have a setting in its section, with the value as their group."""
+    """Yield a match for each line that assigns `name` in `section` of a unit file. Group 1 is the value."""
     assignment = re.compile(rf"{_SPACE}*{name}{_SPACE}*=([\s\S]*)")
     header = ""
     for line in re.finditer(_LINE, content):
@@ -284,7 +290,7 @@ def _assignments(content: str, section: str, name: str) -> Iterator[re.Match[str
 
 
 def _systemd_release(contents: Mapping[str, str]) -> int:
-    """Return the noted release of systemd. If there is none, all releases read the files alike."""
+    """Return the systemd release that the observation recorded. It records none if the release makes no difference."""
     release = _specifiers(contents).get("systemd", "")
     return int(release) if release.isdecimal() else environment_file.SINGLE_LINE_COMMENTS_SINCE
 
@@ -295,13 +301,13 @@ def _specifiers(contents: Mapping[str, str]) -> dict[str, str]:
     stem = name.rpartition(".")[0]
     prefix, _, instance = stem.partition("@")
     notes = re.search(NOTED_SPECIFIERS, "".join(contents.values()))
-    values = dict(note[:_LONGEST_NOTE].partition("=")[::2] for note in notes[1].split()) if notes else {}
+    values = dict(note[:_MAX_SPECIFIER_CHARS].partition("=")[::2] for note in notes[1].split()) if notes else {}
     names = {"n": name, "N": stem, "p": prefix, "i": instance, "j": prefix.rpartition("-")[2]}
     return {**_FIXED_SPECIFIERS, **values, **names}
 
 
-def _specified(word: Word, specifiers: Mapping[str, str]) -> Word:
-    """Return a word with the values of its specifiers."""
+def _expand_specifiers(word: Word, specifiers: Mapping[str, str]) -> Word:
+    """Return a word with systemd's specifiers, such as %n, replaced by their values."""
 
     def value(match: re.Match[str]) -> str:
         if match[1] not in specifiers:
@@ -312,7 +318,7 @@ def _specified(word: Word, specifiers: Mapping[str, str]) -> Word:
 
 
 def _whole_value(path: str, line: re.Match[str]) -> Iterator[Word]:
-    if value := re.sub(_CONTINUED, " ", line[1]).strip(" \t"):
+    if value := re.sub(_CONTINUATION, " ", line[1]).strip(" \t"):
         yield Word(path, *line.span(1), value)
 
 
@@ -324,7 +330,7 @@ def _words(path: str, line: re.Match[str]) -> Iterator[Word]:
             position = space.end()
         elif match := re.compile(_WORD).match(content, position, line.end()):
             position = match.end()
-            text = re.sub(rf"{_QUOTED}|{_ESCAPED}", _unquoted, match[0])
+            text = re.sub(rf"{_QUOTED}|{_ESCAPE_SEQUENCE}", _unquote, match[0])
             yield Word(path, match.start(), position, text)
         else:
             raise ValueError(
@@ -332,13 +338,13 @@ def _words(path: str, line: re.Match[str]) -> Iterator[Word]:
             )
 
 
-def _unquoted(match: re.Match[str]) -> str:
+def _unquote(match: re.Match[str]) -> str:
     text = match[0][1:-1] if match[0][0] in "\"'" else match[0]
-    return re.sub(_ESCAPED, _character, re.sub(_CONTINUED, " ", text))
+    return re.sub(_ESCAPE_SEQUENCE, _decode_escape, re.sub(_CONTINUATION, " ", text))
 
 
-def _character(escaped: re.Match[str]) -> str:
+def _decode_escape(escaped: re.Match[str]) -> str:
     hexadecimal, octal, code, letter = escaped.groups()
     if letter:
-        return _CHARACTERS.get(letter, escaped[0])  # like systemd, keep what it does not know
+        return _CHARACTERS.get(letter, escaped[0])  # systemd also keeps an unknown escape sequence.
     return chr(int(octal, 8) if octal else int(hexadecimal or code, 16))

@@ -1,7 +1,19 @@
-"""How etcd is started on a host: one module for each form of deployment, all with the same interface.
+"""The deploy modes: the ways in which etcd is started on a host, one for each value of etcd_deploy_mode.
 
-Nothing outside this folder asks which form a member has. To add one, write its module, and add it to `FORMS` and to the
-values of etcd_deploy_mode.
+Every member can be observed, but nornir-etcd can only change a member if it knows what starts it. The types say so:
+
+    DeployMode                  can be observed
+        PlainProcess            "process"
+        ChangeableMode          can also be configured, stopped and started
+            StaticPod           "manifest"
+            Service             "systemd"
+                DockerService   "docker"
+
+For example, mypy accepts `member.deploy_mode.runtime`, but refuses `member.deploy_mode.stop()`. Code that changes a
+member writes `require_changeable(member.deploy_mode).stop()`.
+
+Planners, checks and tasks ask a mode about its properties, and never test for a particular mode. To add a mode, write
+its class, and add it to `_CLASSES` and to the values of etcd_deploy_mode. Begin reading with `base.py`.
 """
 
 from nornir_etcd.deployment.modes.base import ChangeableMode, Form
@@ -14,21 +26,24 @@ __all__ = ["FORMS", "ChangeableMode", "Form", "form_of", "other_form", "reader_o
 
 _CLASSES: tuple[type[Form], ...] = (Service, DockerService, PlainProcess, StaticPod)
 FORMS = {mode_class.mode: mode_class for mode_class in _CLASSES}
-"""The forms by the value of etcd_deploy_mode."""
+"""The class of each deploy mode, by the value of etcd_deploy_mode."""
 
 
 def form_of(settings: Settings) -> Form:
-    """Return the expected form of a member with these settings."""
+    """Return the deploy mode that a member with these settings is expected to have."""
     return FORMS[settings.etcd_deploy_mode](settings)
 
 
-def other_form(form: Form) -> Form:
-    """Return the form from which, and to which, a member in this one can be moved."""
-    return FORMS[form.other_mode](form.settings)
+def other_form(mode: Form) -> Form:
+    """Return the deploy mode that a member in `mode` can be moved to or from, such as a service for a static Pod."""
+    return FORMS[mode.other_mode](mode.settings)
 
 
 def reader_of(text: str) -> type[ChangeableMode]:
-    """Return the form that a text belongs to. A host also keeps texts of a member's earlier form."""
+    """Return the class of the deploy mode that can parse a definition.
+
+    That need not be the member's current mode, because a host keeps the definition from before a move.
+    """
     for mode_class in FORMS.values():
         if issubclass(mode_class, ChangeableMode) and mode_class.recognises(text):
             return mode_class

@@ -8,7 +8,7 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 
 class PlainProcess(Form):
-    """A process without a file that this program knows. It is read, and never stopped. `Form` describes the methods."""
+    """The read-only deploy mode: nornir-etcd does not know what starts etcd, so it never stops the member."""
 
     mode = "process"
     other_mode = "process"

@@ -31,7 +31,7 @@ _DAEMONS = {"docker": ("dockerd", "docker.service"), "containerd": ("containerd"
 
 
 class StaticPod(ChangeableMode):
-    """A static Pod. The container runtime has its image, and the kubelet restarts it. `Form` describes the methods."""
+    """The deploy mode in which the kubelet runs etcd as a static Pod. The base classes describe the methods."""
 
     mode = "manifest"
     other_mode = "systemd"
@@ -133,12 +133,12 @@ class StaticPod(ChangeableMode):
 
     @staticmethod
     def content(text: str) -> object:
-        """A kubelet compares Pods, not files."""
+        """Return the parsed Pod, because the kubelet compares Pods, not the text of their files."""
         return content(text)
 
     @staticmethod
     def flag_word(value: object, name: str) -> str:
-        """`$` is doubled, because the kubelet expands `$(NAME)` in a Pod's command."""
+        """Return the flag as a YAML string. `$` is doubled, because the kubelet expands `$(NAME)` in a command."""
         return yaml_writer.quoted(f"--{name}={value}".replace("$", "$$"))
 
     def missing_safeguard(self, text: str, fingerprint: str) -> str:
@@ -154,7 +154,10 @@ class StaticPod(ChangeableMode):
 
     @staticmethod
     def edited(text: str, flags: Mapping[str, str | None], image: str) -> str:
-        """A variable is not edited, and etcd does not start if it also gets its flag."""
+        """Return the edited manifest, but refuse to change a flag that an environment variable sets.
+
+        Variables are not edited, and etcd does not start if it gets both a variable and its flag.
+        """
         present = StaticPod.flags(text)
         names = {flag_name(str(variable.get("name"))) for variable in mappings_in(container(pod(text), "etcd"), "env")}
         if differing := [name for name in flags if name in names and flags[name] != present.get(name)]:
@@ -165,12 +168,12 @@ class StaticPod(ChangeableMode):
         return pod_edit.edited_manifest(text, flags=flags, annotations={}, image=image, name="etcd")
 
     def by_hand(self, text: str) -> str:  # noqa: ARG002 - as in the base class
-        """The kubelet must not read an incomplete manifest, so it is renamed into place."""
+        """Return the rollback command. It renames a copy into place, so the kubelet never reads half a manifest."""
         copy = f"{self.staging}/etcd.yaml"
         return f"cp {self.kept('former')} {copy} && mv {copy} {self.file}"
 
 
 def _variables(text: str) -> list[str]:
-    """Return the variables of etcd's container, each as NAME=VALUE. One without a value overrides earlier ones too."""
+    """Return the variables of etcd's container as NAME=VALUE. Empty variables count, as they override earlier ones."""
     variables = mappings_in(container(pod(text), "etcd"), "env")
     return [f"{variable.get('name')}={variable.get('value') or ''}" for variable in variables]

@@ -1,4 +1,4 @@
-"""etcd as a service of systemd. Its text is described in `nornir_etcd.deployment.files.unit`."""
+"""etcd as a systemd service. `nornir_etcd.deployment.files.unit` describes the format of its definition."""
 
 import posixpath
 import re
@@ -25,14 +25,14 @@ from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PROGRAM = "/usr/local/bin/etcd"
-"""The program that new services start. Its tools are beside it."""
+"""The path of the etcd binary that new services start. etcdctl and etcdutl are in the same folder."""
 TRUSTED_CA = "TrustedCA"
 IMAGE = "Image"
-"""What the units of this program note, so that a change of either restarts the member."""
+"""The keys under which nornir-etcd notes the CAs and the image in its units, so that a change restarts the member."""
 
 
 class Service(ChangeableMode):
-    """A service. `Form` describes the methods."""
+    """The deploy mode in which systemd runs etcd as a service. The base classes describe the methods."""
 
     mode = "systemd"
     other_mode = "manifest"
@@ -59,7 +59,7 @@ class Service(ChangeableMode):
 
     @property
     def masks(self) -> tuple[str, ...]:
-        """Its own path, and those that systemd reads before it."""
+        """The path of the unit, and the paths that take precedence over it in systemd's search order."""
         permanent = f"/etc/systemd/system/{self.unit}"
         return (permanent,) if self.file == permanent else (permanent, f"/run/systemd/system/{self.unit}", self.file)
 
@@ -128,7 +128,7 @@ class Service(ChangeableMode):
     def mounts(text: str) -> tuple[Mount, ...]:
         if options := service.docker_options(text):
             return service.docker_mounts(options)
-        service.etcd_words(text)  # any other program may start it in a container
+        service.etcd_words(text)  # This raises for an unknown wrapper, which might start etcd in a container.
         return ON_THE_HOST
 
     @staticmethod
@@ -153,7 +153,7 @@ class Service(ChangeableMode):
         return word(f"--{name}={value}")
 
     def completed(self, rendered: str) -> str:
-        """Return the unit, and the release of its program."""
+        """Return a definition that consists of the rendered unit and the version line of etcd's binary."""
         release = f"etcd Version: {parse_version(self.settings.etcd_version)}\n"
         return joined({self.file: rendered.rstrip("\n") + "\n", PROGRAM: release})
 
@@ -173,9 +173,9 @@ class Service(ChangeableMode):
         return edited_unit(text, flags, image.rpartition(":")[2].partition("-")[0].removeprefix("v"))
 
     def files(self, text: str) -> tuple[FormFile, ...]:
-        """Return the files with the settings, then the unit. `restart` installs the program.
+        """Return the files with the settings, then the unit. The binary is not among them: `restart` installs it.
 
-        A drop-in of all services belongs to its host, so a new member does not get it.
+        A drop-in that applies to all services belongs to its host, so it is not copied to a new member.
         """
         skipped = {service.program_of(text), *(path for path in parts(text) if "/service.d/" in path)}
         files = [
@@ -184,51 +184,51 @@ class Service(ChangeableMode):
         return tuple(sorted(files, key=lambda file: file.path == self.file))
 
     def install(self, text: str) -> str:
-        """Return the script that installs the program of the text's release, if that is known."""
+        """Return the script that installs the etcd binaries of the definition's release, if the release is known."""
         release = image_tag(self.image(text))
-        install = shell_call("install_release", release, _programs(text)) if release else ""
-        return f"{self._functions}\n{install}"
+        install = shell_call("install_release", release, _binary_folder(text)) if release else ""
+        return f"{self._shell_functions}\n{install}"
 
     def can_install(self, text: str) -> str:
         release = image_tag(self.image(text))
-        return f"{self._functions}\n{shell_call('can_install', release, _programs(text))}" if release else ""
+        return f"{self._shell_functions}\n{shell_call('can_install', release, _binary_folder(text))}" if release else ""
 
     def restart(self, text: str) -> str:
         start = shell_call("start", self.settings.etcd_data_dir)
-        return "\n".join([self.install(text) if text else self._functions, start])
+        return "\n".join([self.install(text) if text else self._shell_functions, start])
 
     def by_hand(self, text: str) -> str:
-        """Write each part of the text to its path, except the program, whose release is installed again."""
+        """Return the rollback command. It restores each file of the definition and the binaries, and restarts etcd."""
         has_spaces = any(re.search(r"[ \t]", path) for path in parts(text))
         unescape = r'gsub(/[\\]040/," ",to);gsub(/[\\]011/,"\t",to);' if has_spaces else ""
         heading = rf"/^### \//&&NF==2{{to=$2;{unescape}next}}"
         write = f"awk '{heading} to!=\"{service.program_of(text)}\"{{print>to}}' {self.kept('former')}"
-        copy = f"cp --remove-destination {PROGRAMS}/{image_tag(self.image(text))}/etcd* {_programs(text)}"
+        copy = f"cp --remove-destination {PROGRAMS}/{image_tag(self.image(text))}/etcd* {_binary_folder(text)}"
         return f"{write} && {copy} && systemctl daemon-reload && systemctl restart {self.unit}"
 
     def keep(self, text: str) -> str:
-        """Return the script that keeps the programs beside those of other releases."""
-        return "\n".join([self._functions, shell_call("keep_release", _programs(text))])
+        """Return the script that copies the installed etcd binaries to the host's folder of releases."""
+        return "\n".join([self._shell_functions, shell_call("keep_release", _binary_folder(text))])
 
     def stop(self) -> str:
         """Return the script that stops the service and disables it."""
-        return f"{self._functions}\nstop"
+        return f"{self._shell_functions}\nstop"
 
     @property
-    def _functions(self) -> str:
+    def _shell_functions(self) -> str:
         return load_scripts(
             "ssh/failing.sh", "deployment/modes/systemd.sh", work="service", unit=self.unit, releases=PROGRAMS
         )
 
 
 class DockerService(Service):
-    """A service that starts etcd with `docker run`, as kubespray's may."""
+    """The deploy mode in which a systemd service starts etcd with `docker run`, as kubespray can set it up."""
 
     mode = "docker"
     takes_new_members = False
     is_in_container = True
 
 
-def _programs(text: str) -> str:
-    """Return the folder with etcd's programs."""
+def _binary_folder(text: str) -> str:
+    """Return the folder that contains the etcd binaries of a service."""
     return posixpath.dirname(service.program_of(text))

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
-# Starts and stops etcd as the service `unit`. `releases` is the folder with the programs of each release.
+# Starts and stops etcd as the service `unit`. `releases` is the folder with the binaries of each release.
 : "${unit?}" "${releases?}"
 
-# find_release TAG: stores the folder with the programs of an image, or of its release, in `folder`; empty without one.
+# find_release TAG: sets `folder` to the folder with the binaries of an image tag or of its release; empty if none.
 find_release() {
     release=${1#v}
     release=${release%%-*}
@@ -11,14 +11,15 @@ find_release() {
     done
     folder=
 }
-# copy PROGRAM COPY: flushes it to disk, so that it is complete after a power failure. If the disk is full, no part stays.
+# copy BINARY COPY: copies a binary and flushes the copy, so that it is complete after a power failure. If the disk is
+# full, the partial copy is removed.
 copy() {
     why=$(dd if="$1" of="$2" bs=1M conv=fsync 2>&1 && chmod 755 "$2" 2>&1) && return
     rm -f "$2"
     fail "$2" "${why%%"$newline"*}"
 }
-# keep_release PROGRAMS: copies the programs in a folder to that of their release, for the way back, if it is not there. A
-# script that starts a container is never run.
+# keep_release FOLDER: saves the binaries in FOLDER under `releases` for a rollback, unless their release is already
+# there. If `etcd` is a script, it is never run, because it may start a container.
 keep_release() {
     head -c 4 "$1/etcd" 2>/dev/null | grep -q ELF && present=$("$1/etcd" --version 2>/dev/null) || return 0
     present=${present%%"$newline"*}
@@ -31,13 +32,14 @@ keep_release() {
     echo "etcd:$present" >"$kept.new/image"
     attempt "$kept" mv -T "$kept.new" "$kept"
 }
-# stays TAG PROGRAMS: whether a folder has the release already, and is not writable, as a package's in a read-only /usr.
+# stays TAG FOLDER: whether FOLDER already has the release and is not writable, like a package's in a read-only /usr.
 stays() {
     release=${1#v}
     ! { [ -w "$2" ] && [ -w "$2/etcd" ]; } && head -c 4 "$2/etcd" 2>/dev/null | grep -q ELF &&
         [ "$("$2/etcd" --version 2>/dev/null | head -n 1)" = "etcd Version: ${release%%-*}" ]
 }
-# can_install TAG PROGRAMS: prints why `install_release` would fail. The sizes are known when the host has the release.
+# can_install TAG FOLDER: prints why `install_release` would fail. File sizes are only known if the host already has the
+# release.
 can_install() {
     ! stays "$1" "$2" || return 0
     find_release "$1"
@@ -47,7 +49,7 @@ can_install() {
         can_write "$2/${path##*/}" "$(wc -c <"$path")" "${digest%% *}"
     done
 }
-# install_release TAG PROGRAMS: puts the programs of a release in a folder. Each is replaced by a rename.
+# install_release TAG FOLDER: installs the binaries of a release in FOLDER. Each binary is replaced by a rename.
 install_release() {
     ! stays "$1" "$2" || return 0
     keep_release "$2"
@@ -62,7 +64,8 @@ install_release() {
     done
 }
 
-# start DATA: starts the service with its present files, or restarts it. What root has written belongs to its user then.
+# start DATA: starts or restarts the service with its current files. First it makes the service's user the owner of
+# everything in DATA, because root may have written there.
 start() {
     attempt "$unit" systemctl daemon-reload
     user=$(systemctl show --property=User --value "$unit")
@@ -74,7 +77,7 @@ start() {
     systemctl reset-failed "$unit" 2>/dev/null
     attempt "$unit" systemctl --no-block restart "$unit"
 }
-# stop: stops the service, and keeps it from starting with the host. It may not be there.
+# stop: stops and disables the service, if it exists.
 stop() {
     [ "$(systemctl show --property=LoadState --value "$unit")" = loaded ] || return 0
     # If the unit is a link to a file elsewhere, `disable` removes that link too.

@@ -35,7 +35,7 @@ await_container() {
 }
 
 # await_stop NAME SECONDS: exits with 0 as soon as no container with that name runs or can be started again, or with 1
-# after the given time.
+# after SECONDS.
 await_stop() {
     read_clock
     until_=$((now + $2 * 100))

@@ -14,19 +14,21 @@ if TYPE_CHECKING:
 
 CONTAINER_NAME = "io.kubernetes.container.name"
 PULL_DEADLINE = 600.0
-"""Seconds to pull an image of about 65 MB over a slow line."""
+"""The seconds allowed for pulling an image, which has about 65 MB, over a slow connection."""
 TRIAL_PREFIX = "nornir-etcd-trial-"
-"""The name of a trial start begins with this: that of its container or unit, and of its folder in /run."""
-_ID = r"(?a)[^\W_][\w.-]{0,127}"
-"""An ID becomes a word of later commands."""
+"""The prefix of the names of a trial start's container or unit, and of its folder in /run."""
+_CONTAINER_ID = r"(?a)[^\W_][\w.-]{0,127}"
+"""The pattern of a container ID. It is strict because IDs are inserted into later shell commands."""
 
 
 def text_in(entry: Mapping[str, object], key: str, allowed: Collection[str] = ()) -> str:
-    """Return a field that decides whether etcd runs. If any other value were accepted, it would mean that it does not.
+    """Return a string field from a runtime's JSON about a container, and validate it.
+
+    These fields decide whether etcd counts as running, so an unexpected value must not pass for a stopped etcd.
 
     Raises:
-        KeyError: it is missing.
-        ValueError: it is no text, or not one of those that are allowed.
+        KeyError: the field is missing.
+        ValueError: the value is not a string, or is not in `allowed`.
     """
     value = entry[key]
     if not isinstance(value, str) or (allowed and value not in allowed):
@@ -35,27 +37,27 @@ def text_in(entry: Mapping[str, object], key: str, allowed: Collection[str] = ()
 
 
 class TrialContainer(NamedTuple):
-    """The container of a trial start. It has no network, and can write to nothing of the host."""
+    """The container of a trial start. It has no network, and cannot write to the host's files."""
 
     image: str
     name: str
     words: Sequence[str]  # the program and its arguments
-    environment_file: str  # on the host, with one variable in each line
+    environment_file: str  # the path of a file on the host, with one variable in each line
     directory: str
     user: str  # UID or UID:GID
     scratch: str  # the path of an empty folder in memory
-    mounts: Mapping[str, str]  # the host's paths by those in the container
+    mounts: Mapping[str, str]  # the host path for each path in the container
 
 
 class Runtime(Protocol):
-    """A container runtime. Scripts are POSIX sh. Parsers read their output."""
+    """Builds the POSIX sh commands for whatever runs etcd on a host, and parses their output."""
 
     name: str
-    """What the runtime calls itself."""
+    """The name that the runtime reports for itself."""
     client: str
     """The runtime's command-line program. It has the subcommands version, images, logs, rmi and stop."""
     tools: tuple[str, ...]
-    """The programs that its scripts use on a host."""
+    """The programs that a host needs for this runtime's scripts."""
     ask_name: str
     """A command that prints the name of the runtime."""
     functions: str
@@ -79,27 +81,27 @@ class Runtime(Protocol):
         """Return a command that pulls an image and then lists the images on the host."""
 
     def load(self, path: str) -> str:
-        """Return a command that loads an image under the name in its archive, a file on the host."""
+        """Return a command that imports an image from the archive at `path` on the host, under its archived name."""
 
     def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
-        """Return a command that runs a program of an image in the host's network, and removes its container at the end.
+        """Return a command that runs a program from an image in a temporary container, in the host's network.
 
-        The kubelet does not know this container. The command ends with the program, and has its output and exit code.
+        The kubelet does not know this container. The command waits for the program, and has its output and exit code.
 
         Args:
             image: an image on the host.
-            name: of the container: unique among those that run.
+            name: the container's name, which no running container may have.
             folders: folders of the host that the program sees at the same paths.
             words: the program and its arguments. The shell expands none of them.
-            isolated: give it a network of its own, with nothing but 127.0.0.1.
+            isolated: give the container a network of its own, with nothing but 127.0.0.1.
         """
 
     def sweep_trials(self) -> str:
-        """Return a script that removes such containers after a power failure; empty if the runtime does that itself."""
+        """Return a script that removes trial containers left by a power failure; empty if the runtime does that."""
         return ""
 
     def kill(self, name: str, signal: str = "SIGKILL") -> str:
-        """Return a command that signals what `run` has started under this name, or a container by its ID."""
+        """Return a command that sends a signal to a container, given its ID or the name that was passed to `run`."""
 
     def await_container(self, known_ids: Sequence[str], seconds: int, name: str = "etcd") -> str:
         """Return a script that waits on the host for a container whose ID is not in `known_ids`.
@@ -122,7 +124,7 @@ class Runtime(Protocol):
         return self._script("await_stop", name, str(seconds))
 
     def _script(self, function: str, *arguments: str) -> str:
-        """Return a script that calls one of the runtime's functions, or of await.sh."""
+        """Return a script that calls a shell function from the runtime's own file or from await.sh."""
         functions = load_scripts(STATIC_PODS, self.functions, "deployment/runtimes/await.sh")
         return "\n".join([functions, shell_call(function, *arguments)])
 
@@ -135,23 +137,23 @@ class Runtime(Protocol):
         return f"{self.client} logs --tail {lines} '{container}' 2>&1"
 
     def containers(self, text: str, name: str) -> Iterable[Container]:
-        """Return the containers with this name in any order. `parse_containers` explains errors."""
+        """Parse the containers called `name` from a listing. `parse_containers` sorts and validates the result."""
 
     def images(self, text: str) -> Iterable[tuple[str, str, frozenset[str]]]:
-        """Return each tag, its image ID, and a set with this ID and the image's digests in registries.
+        """Parse the output of `list_images` into (tag, image ID, set of that ID and the registry digests).
 
         The ID is for one architecture. A registry's digest may be for the list of all architectures. Raises ValueError
         if the text is not such a list.
         """
 
     def parse_containers(self, text: str, name: str = "etcd") -> tuple[Container, ...]:
-        """Return the containers with this name, newest first. Raises ValueError if the text is not such a list."""
+        """Return the containers called `name` in a listing, newest first. Raises ValueError for invalid output."""
         try:
             containers = sorted(self.containers(text, name), key=lambda container: container.created_ns, reverse=True)
         except (KeyError, TypeError, OverflowError) as error:
             raise ValueError(f"a container without {error}") from error
         for container in containers:
-            if not re.fullmatch(_ID, container.id):
+            if not re.fullmatch(_CONTAINER_ID, container.id):
                 raise ValueError(f"expected the ID of a container, found {container.id[:60]!r}")
         return tuple(containers)
 
@@ -159,7 +161,7 @@ class Runtime(Protocol):
         """Return the name that the runtime reports. Raises ValueError if there is none."""
 
     def parse_images(self, text: str) -> dict[str, str]:
-        """Return image IDs by tag. Raises ValueError if the text is not such a list."""
+        """Return the image IDs by tag from the output of `list_images`. Raises ValueError for invalid output."""
         return {tag: image_id for tag, image_id, _ in self.images(text)}
 
     def parse_digests(self, text: str) -> dict[str, frozenset[str]]:
@@ -171,4 +173,4 @@ class ContainerRuntime(Runtime, Protocol):
     """A runtime that runs real containers: containerd or Docker."""
 
     def run_trial(self, trial: TrialContainer) -> str:
-        """Return a command that runs the container of a trial start. It ends like the command of `run`."""
+        """Return a command that runs the container of a trial start, and has the container's output and exit code."""

@@ -8,13 +8,13 @@ class Container:
     """A container of etcd or of an API server, as reported by its runtime."""
 
     id: str
-    state: str  # named as in the CRI: CONTAINER_RUNNING, CONTAINER_EXITED ...
+    state: str  # the state as the CRI names it: CONTAINER_RUNNING, CONTAINER_EXITED ...
     pod: str
     attempt: int  # restart count
     image_id: str
     created_ns: int  # nanoseconds since the epoch
-    image: str = ""  # the tag that it was started from; empty if the runtime does not report it
-    cgroup: str = ""  # what the cgroup of its processes is named after, if not its ID
+    image: str = ""  # the image tag that the container was started from; empty if the runtime does not report it
+    cgroup: str = ""  # the name in the cgroup of the container's processes, if that is not the container's ID
 
     def __post_init__(self) -> None:
         """Reject impossible numbers, which would otherwise break the report for all hosts."""
@@ -23,5 +23,5 @@ class Container:
 
     @property
     def running(self) -> bool:
-        """Whether the runtime reports it as running."""
+        """Whether the runtime reports the container as running."""
         return self.state == "CONTAINER_RUNNING"

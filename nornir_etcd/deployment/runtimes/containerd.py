@@ -17,7 +17,7 @@ from nornir_etcd.util.shell_scripts import load_scripts
 
 _NAME = r"(?m)^RuntimeName: *(\S+)"
 _STATES = ("CONTAINER_CREATED", "CONTAINER_RUNNING", "CONTAINER_EXITED", "CONTAINER_UNKNOWN")
-"""ContainerState in api.proto of k8s.io/cri-api."""
+"""The values of ContainerState in api.proto of k8s.io/cri-api."""
 
 
 class Containerd(ContainerRuntime):
@@ -42,7 +42,7 @@ class Containerd(ContainerRuntime):
         return f"crictl pull {shlex.quote(image)} >&2 && {self.list_images()}"
 
     def load(self, path: str) -> str:
-        """Return a command that loads an image under the name in its archive, a file on the host.
+        """Return a command that imports an image from the archive at `path` on the host, under its archived name.
 
         crictl cannot load images. ctr is part of containerd; the CRI's images are in its namespace k8s.io.
         """
@@ -76,18 +76,20 @@ class Containerd(ContainerRuntime):
         return shlex.join(["ctr", "--namespace=k8s.io", "tasks", "kill", f"--signal={signal}", name])
 
     def containers(self, text: str, name: str) -> list[Container]:
-        """Return the containers with this name in any order. `parse_containers` explains errors."""
+        """Parse the containers called `name` from crictl's listing, skipping those outside static Pods."""
         listing, *lines = text.split("\nstatic ")
         static_uids = {line.strip() for line in lines}
-        named = [entry for entry in _entries(listing, "containers") if text_in(entry["labels"], CONTAINER_NAME) == name]
-        return [_container(entry) for entry in named if _is_static(entry, static_uids)]
+        named = [
+            entry for entry in _parse_entries(listing, "containers") if text_in(entry["labels"], CONTAINER_NAME) == name
+        ]
+        return [_parse_container(entry) for entry in named if _is_static(entry, static_uids)]
 
     def images(self, text: str) -> Iterator[tuple[str, str, frozenset[str]]]:
-        """Return each tag, its image ID, and a set with this ID and the digests in registries."""
-        for entry in _entries(text, "images"):
+        """Parse crictl's list of images into (tag, image ID, set of that ID and the registry digests)."""
+        for entry in _parse_entries(text, "images"):
             image_id = str(entry.get("id", ""))
-            digests = {str(digest).rpartition("@")[2] for digest in _listed(entry, "repoDigests")}
-            for tag in _listed(entry, "repoTags"):
+            digests = {str(digest).rpartition("@")[2] for digest in _list_field(entry, "repoDigests")}
+            for tag in _list_field(entry, "repoTags"):
                 yield str(tag), image_id, frozenset(digests | {image_id}) - {""}
 
     def parse_name(self, text: str) -> str:
@@ -103,15 +105,15 @@ def _is_static(entry: dict[str, Any], static_uids: set[str]) -> bool:
     return "-" not in uid or uid in static_uids
 
 
-def _listed(entry: dict[str, Any], key: str) -> list[Any]:
+def _list_field(entry: dict[str, Any], key: str) -> list[Any]:
     values = entry.get(key) or []
     if not isinstance(values, list):
         raise ValueError(f"expected a list {key}, found {str(values)[:60]!r}")  # noqa: TRY004 - the answer is wrong, not the call
     return values
 
 
-def _entries(text: str, key: str) -> list[dict[str, Any]]:
-    """Return the list under `key`. json itself raises a ValueError."""
+def _parse_entries(text: str, key: str) -> list[dict[str, Any]]:
+    """Return the list of objects under `key` in a JSON document. Raises ValueError if there is no such list."""
     try:
         document = json.loads(text)
     except RecursionError as error:
@@ -122,7 +124,7 @@ def _entries(text: str, key: str) -> list[dict[str, Any]]:
     return entries
 
 
-def _container(entry: dict[str, Any]) -> Container:
+def _parse_container(entry: dict[str, Any]) -> Container:
     image = entry.get("image")
     return Container(
         id=text_in(entry, "id"),
@@ -131,6 +133,6 @@ def _container(entry: dict[str, Any]) -> Container:
         attempt=int(entry["metadata"]["attempt"]),
         image_id=str(entry.get("imageId") or entry["imageRef"]),
         created_ns=int(entry["createdAt"]),
-        # The tag that it was started from. Runtimes before CRI 1.29 leave it empty.
+        # This is the tag that the container was started from. Runtimes before CRI 1.29 leave it empty.
         image=str(image.get("userSpecifiedImage") or "") if isinstance(image, dict) else "",
     )

@@ -20,10 +20,12 @@ from nornir_etcd.util.shell_scripts import load_scripts
 
 _TIME = r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?Z"
 _ATTEMPT = r"/?k8s_[^_]+_[^_]+_[^_]+_[^_]+_(\d{1,9})(?:_[0-9a-f]+)?"
-"""cri-dockerd adds the last part if the name was already in use (randomizeName in its core/naming.go)."""
+"""The pattern that finds the restart count in a container's name. cri-dockerd adds the last part if the name was
+already in use (randomizeName in its core/naming.go).
+"""
 _NONE = "<none>"
 _STATES = ("created", "running", "paused", "restarting", "removing", "exited", "dead")
-"""State.Status in the API of Docker Engine."""
+"""The values of State.Status in the API of Docker Engine."""
 
 
 class Docker(ContainerRuntime):
@@ -48,7 +50,7 @@ class Docker(ContainerRuntime):
         return f"docker pull --quiet {shlex.quote(image)} >&2 && {self.list_images()}"
 
     def load(self, path: str) -> str:
-        """Return a command that loads an image under the name in its archive, a file on the host."""
+        """Return a command that imports an image from the archive at `path` on the host, under its archived name."""
         return f"docker load --quiet --input '{path}' >&2"
 
     def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
@@ -70,20 +72,22 @@ class Docker(ContainerRuntime):
         return shlex.join(["docker", "kill", f"--signal={signal}", name])
 
     def containers(self, text: str, name: str) -> list[Container]:
-        """Return the containers with this name in any order. `parse_containers` explains errors."""
+        """Parse the containers called `name` from the output of docker_containers.sh."""
         count, _, lines = text.partition("\n")
-        entries = _objects(lines)
+        entries = _parse_json_lines(lines)
         if count != str(len(entries)):
             raise ValueError(f"expected a number of containers and as many lines, found {text[:60]!r}")
-        return [_container(entry) for entry in entries if text_in(entry, "container") == name]
+        return [_parse_container(entry) for entry in entries if text_in(entry, "container") == name]
 
     def images(self, text: str) -> list[tuple[str, str, frozenset[str]]]:
-        """Return each tag, its image ID, and a set with this ID and the digests in registries.
+        """Parse Docker's list of images into (tag, image ID, set of that ID and the registry digests).
 
         An image with several tags or digests has several lines, but not every combination of them.
         """
         try:
-            rows = [[str(entry[key]) for key in ("Repository", "Tag", "ID", "Digest")] for entry in _objects(text)]
+            rows = [
+                [str(entry[key]) for key in ("Repository", "Tag", "ID", "Digest")] for entry in _parse_json_lines(text)
+            ]
         except KeyError as error:
             raise ValueError(f"an image without {error}") from error
         digests = defaultdict[str, set[str]](set)
@@ -100,7 +104,7 @@ class Docker(ContainerRuntime):
 
         The command `docker` is not always Docker: podman-docker has it too, but without the component Engine.
         """
-        lists = [entry.get("Components") for entry in _objects(text)]
+        lists = [entry.get("Components") for entry in _parse_json_lines(text)]
         components = [component for components in lists if isinstance(components, list) for component in components]
         names = [component.get("Name") for component in components if isinstance(component, dict)]
         if not names:
@@ -108,8 +112,8 @@ class Docker(ContainerRuntime):
         return "docker" if "Engine" in names else str(names[0])
 
 
-def _objects(text: str) -> list[dict[str, Any]]:
-    """Return the object in each line. json itself raises a ValueError."""
+def _parse_json_lines(text: str) -> list[dict[str, Any]]:
+    """Parse one JSON object from each line. Raises ValueError if a line has anything else."""
     try:
         entries = [json.loads(line) for line in text.splitlines() if line]
     except RecursionError as error:
@@ -119,7 +123,7 @@ def _objects(text: str) -> list[dict[str, Any]]:
     return entries
 
 
-def _container(entry: dict[str, Any]) -> Container:
+def _parse_container(entry: dict[str, Any]) -> Container:
     name, created, image = (str(entry[key]) for key in ("name", "created", "image"))
     attempt = re.fullmatch(_ATTEMPT, name)
     time = re.fullmatch(_TIME, created)
@@ -130,11 +134,11 @@ def _container(entry: dict[str, Any]) -> Container:
     seconds = datetime.fromisoformat(f"{time[1]}+00:00").timestamp()
     return Container(
         id=text_in(entry, "id"),
-        state=f"CONTAINER_{text_in(entry, 'state', _STATES)}".upper(),  # named as in the CRI
+        state=f"CONTAINER_{text_in(entry, 'state', _STATES)}".upper(),  # The CRI names states like this.
         pod=str(entry["pod"]),
         attempt=int(attempt[1]),
         image_id=str(entry["imageId"]),
         created_ns=int(seconds) * 10**9 + int((time[2] or "").ljust(9, "0")),
-        # The tag that it was created from. A kubelet uses the image's ID or digest instead.
+        # Only a tag is reported. A kubelet creates containers from the image's ID or digest instead.
         image="" if image.startswith("sha256:") or "@" in image else image,
     )

@@ -1,11 +1,11 @@
-"""The scripts that decide which process of a host is ours, and that limit the rights of what runs for a process."""
+"""The scripts that identify the processes of etcd and Kubernetes on a host, and run commands with their rights."""
 
 STATIC_PODS = "deployment/runtimes/static_pods.sh"
 IDENTITY = (STATIC_PODS, "deployment/runtimes/identity.sh", "deployment/runtimes/rights.sh")
-"""The files for `load_scripts`. `Layout.find_member` is the command that prints a member's process with them."""
+"""The scripts that identify processes, for `load_scripts`. The command `Layout.find_member` needs them."""
 LAUNCH = (*IDENTITY, "deployment/runtimes/launch.sh")
-"""The same files, and the function that starts a program of such a process."""
+"""The scripts of `IDENTITY`, plus `launch`, which starts a second copy of an identified process's binary."""
 LAUNCHED_ROOT = "/proc/self/fd/8"
-"""Where a program that was started in this way finds the files of that process."""
+"""The path at which a program started by `launch` finds the root directory of the original process."""
 FIND_APISERVER = "apiserver_pids | only"
 """The command that prints the ID of the API server's process, or fails."""

@@ -1,14 +1,14 @@
 # shellcheck shell=sh disable=SC3013,SC3067 # dash and busybox have -ef and -O
-# Decides which process of a host is the member, the API server or the kubelet. No other script searches for processes.
+# Decides which process on a host is the member, the API server or the kubelet. No other script searches for processes.
 #
-# Any user and any Pod can give a process the name and the arguments of ours. So a name only yields candidates. The proof
-# is what they cannot imitate: the lock on the member's database, a unit of the system, the container of a static Pod, or
-# all rights of root. Functions take and print process IDs. static_pods.sh provides `container_pids`.
+# Any user and any Pod can start a process with the same name and arguments, so a name only yields candidates. The proof
+# is something that an impostor cannot have: the lock on the member's database, a system unit, the container of a static
+# Pod, or full root privileges. Functions take and print process IDs. static_pods.sh provides `container_pids`.
 
-# list_links PATH...: lists links in one process. A line break in a target could forge a line about another process, so it
-# is hidden. busybox always does that, and has no option for it.
+# list_links PATH...: lists links with a single `ls`. A line break in a link's target could forge a line about another
+# process, so -q hides it. busybox always hides it, and has no such option.
 list_links() { if ls -dq / >/dev/null 2>&1; then ls -lq "$@"; else ls -l "$@"; fi; }
-# candidates_named NAME: prints the processes with that name. Nothing of theirs may be trusted.
+# candidates_named NAME: prints the processes with that name. Any of them may be an impostor.
 candidates_named() {
     # shellcheck disable=SC2013 # the lines have no spaces
     for candidate in $(grep -lx "$1" /proc/[0-9]*/comm 2>/dev/null); do
@@ -16,7 +16,7 @@ candidates_named() {
         echo "${candidate%/comm}"
     done
 }
-# may_run NAME: whether any process has that name. Only a no proves something.
+# may_run NAME: whether any process has that name. Only a negative answer is reliable.
 may_run() { [ -n "$(candidates_named "$1")" ]; }
 # etcd_candidates: prints the processes of a program such as etcd or etcd-events, but not of a script with such a name.
 etcd_candidates() {
@@ -25,7 +25,7 @@ etcd_candidates() {
 }
 # those TEST [ARGUMENT]: reads processes, and prints those for which `TEST PID ARGUMENT` holds.
 those() { while read -r tested; do [ -z "$tested" ] || ! "$1" "$tested" "${2-}" </dev/null || echo "$tested"; done; }
-# only: reads processes, and prints the first if there is no other. Otherwise it returns 1.
+# only: reads process IDs, and prints the ID if there is exactly one. Otherwise it returns 1.
 only() { read -r single && [ -n "$single" ] && ! read -r _ && echo "$single"; }
 
 # database_holder FILE: prints the process that works on a database. bbolt opens it for writing, and locks it (flock).
@@ -45,8 +45,9 @@ writes_to() (
     exit 1
 )
 
-# unit_of PID: prints the system's service that a process belongs to. Only slices may be above it: users and containers
-# can name the cgroups below their own as they like. If the host is itself a container, all are below that of its init.
+# unit_of PID: prints the system service that a process belongs to. Only slices may be above the service's cgroup,
+# because users and containers can name the cgroups below their own as they like. If the host is itself a container, all
+# cgroups are below the cgroup of its init process.
 unit_of() {
     awk -F : '($2 == "name=systemd" || $2 == "") && !seen[NR == FNR]++ {
         sub(/^[^:]*:[^:]*:/, "")
@@ -62,7 +63,7 @@ is_in_containers() {
     for first in $2; do [ ! "/proc/$1/ns/mnt" -ef "/proc/$first/ns/mnt" ] || return 0; done
     return 1
 }
-# is_outside_pods PID: whether a process is in no Pod of the API. The cgroup of such a Pod has its UUID.
+# is_outside_pods PID: whether a process is outside all Pods created through the API, whose cgroups contain a UUID.
 is_outside_pods() { [ "$(pods_above "$1")" = "$(pods_above 1)" ]; }
 pods_above() { grep -oE 'pod[0-9a-f]{8}[-_]' "/proc/$1/cgroup" 2>/dev/null; }
 # shares PID KIND: whether a process is in the host's namespace of a kind, such as `net`.
@@ -84,7 +85,8 @@ is_started_by_root() {
 # Each of the next three functions prints the etcd that its name describes, or returns 1 if there is not exactly one.
 unit_etcd() { etcd_candidates | those is_in_unit "$1" | only; }
 static_pod_etcd() { etcd_candidates | those is_in_containers "$(container_pids etcd)" | those shares net | only; }
-# member_etcd DATABASE [FUNCTION ARGUMENT]: the function finds a member whose data was moved or deleted while it ran.
+# member_etcd DATABASE [FUNCTION ARGUMENT]: prints the process that holds DATABASE. Otherwise it calls FUNCTION, which
+# finds a member whose data was moved or deleted while it ran.
 member_etcd() { database_holder "$1" || { shift && [ $# -gt 0 ] && "$@"; }; }
 
 # daemon_pids NAME: prints the processes of a daemon such as the kubelet: those in the unit of that name, or else those
@@ -100,8 +102,8 @@ apiserver_pids() {
         grep . || daemon_pids kube-apiserver
 }
 
-# beside_program PID NAME: prints where the host finds a program that is in the same folder as that of a process. Others
-# may be able to write to that folder, so the file must belong to root or to the owner of the running program.
+# beside_program PID NAME: prints the host path of the binary NAME in the same folder as a process's binary. Other users
+# may be able to write to that folder, so the file must belong to root or to the owner of the running binary.
 beside_program() (
     running=$(readlink "/proc/$1/exe") || exit
     path=${running%/*}/$2

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Starts a program of one of our processes a second time, outside its container. rights.sh provides `exec_as`.
+# Starts a second copy of an identified process's binary, outside its container. rights.sh provides `exec_as`.
 
 # launch PID PROGRAM ARGUMENT...: replaces the shell with a program that runs as the user of a process, and finds that
 # process's files below /proc/self/fd/8. If memory runs out, the kernel ends it first.

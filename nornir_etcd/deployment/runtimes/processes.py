@@ -1,4 +1,4 @@
-"""A host on which nothing lists the runs of etcd, keeps its logs or has its images. Only its process shows it.
+"""The runtime for an etcd that is a plain process: nothing lists its instances, keeps its logs or has its images.
 
 The Pods on the same host, such as an API server, are those of the host's container runtime.
 """
@@ -11,7 +11,7 @@ from nornir_etcd.deployment.runtimes.container import Container
 
 
 class Processes(Runtime):
-    """No runtime for etcd, and the host's container runtime for everything else.
+    """A stand-in runtime that lists nothing for etcd, and delegates Pods to the host's container runtime.
 
     Args:
         pods: the container runtime.
@@ -55,7 +55,7 @@ class Processes(Runtime):
         return f"ls -l /proc/{container or 'PID'}/fd/2"
 
     def last_lines(self, container: str, lines: int) -> str:
-        """Return a command that prints the last lines of a process's log, if that is a file, or a container's."""
+        """Return a command that prints the end of a container's log or, for a process ID, of its stderr file."""
         if not re.fullmatch(r"[0-9]{1,10}", container):
             return self.pods.last_lines(container, lines)
         log = f"/proc/{container}/fd/2"

@@ -1,9 +1,9 @@
 # shellcheck shell=sh
-# Prints the path of the program $0 of a release: in the folder of its image's tag or of the same release, or else, in
-# clusters that others built, beside the etcd of the `unit`. It needs identity.sh.
+# Prints the path of the binary $0 of a release. It looks in the folders of the image's tag and of the release. For
+# clusters that another tool built, it then looks beside the etcd that `unit` runs. It needs identity.sh.
 : "${releases?}" "${tag?}" "${release?}" "${unit?}"
 
-# is_of PROGRAM: whether it has this release. A script that starts a container is never run.
+# is_of BINARY: whether a binary has the expected release. A script is never run, because it may start a container.
 is_of() {
     head -c 4 "$1" 2>/dev/null | grep -q ELF || return
     { "$1" --version 2>/dev/null || "$1" version 2>/dev/null; } | grep -q "ersion: $release\$"

@@ -3,13 +3,13 @@
 
 # ids_of PID: prints the real user and group of a process, as chown takes them.
 ids_of() { awk '$1 == "Uid:" { printf "%s:", $2 } $1 == "Gid:" { print $2 }' "/proc/$1/status"; }
-# start_of PID: prints when a process has started, in ticks since boot. A later process with the same ID differs in that.
+# start_of PID: prints the start time of a process in ticks since boot, which shows whether its ID has been reused.
 start_of() { sed -n '$s/.*) //p' "/proc/$1/stat" | cut -d ' ' -f 20; }
 # has_setpriv: whether the host has a setpriv that can change the user. That of busybox cannot.
 has_setpriv() { setpriv --help 2>&1 | grep -q reuid; }
 
-# exec_as PID COMMAND...: replaces the shell with a command that has the user and the groups of a process. That user can
-# take it over, so it gets neither this script's input nor its variables.
+# exec_as PID COMMAND...: replaces the shell with a command that has the user and the groups of a process. That user
+# could take control of the command, so the command gets neither this script's input nor its variables.
 exec_as() {
     ids=$(ids_of "$1") && [ ! -u "/proc/$1/exe" ] || exit 126
     groups=$(awk '$1 == "Groups:" { $1 = ""; sub(/^ /, ""); gsub(/ /, ","); print }' "/proc/$1/status")
@@ -24,9 +24,9 @@ exec_as() {
     exec env -i PATH="$PATH" LC_ALL=C GOMAXPROCS="${GOMAXPROCS-}" "$@" </dev/null 3>&- 4>&-
 }
 
-# with_files_of PID SECONDS FILE FILE COMMAND...: runs a command as the user of a process, for at most that time. It gets
-# two files as /proc/self/fd/5 and 6, by their full paths for the process; a path may be empty. Exits with 125 if the
-# process could not open one itself.
+# with_files_of PID SECONDS FILE FILE COMMAND...: runs a command as the user of a process, for at most SECONDS. The
+# command gets the two files as /proc/self/fd/5 and 6. Each FILE is an absolute path as the process sees it, or empty.
+# The exit code is 125 if the process itself could not open a file.
 # An absolute link in a container leads to the host's file when it is followed from here. So after a file is opened, it
 # must be on one of the container's mounts.
 with_files_of() (
@@ -52,5 +52,6 @@ with_files_of() (
         exec "$@"' sh "$mounts" "$@"
 )
 
-# release_of PID: prints the first line of `--version` of the program that a process runs. It must be a process of ours.
+# release_of PID: prints the first line of `--version` of a process's binary. This runs the binary, so identity.sh must
+# have identified the process.
 release_of() { (exec_as "$1" /proc/self/fd/7 --version) 7<"/proc/$1/exe" | head -n 1; }

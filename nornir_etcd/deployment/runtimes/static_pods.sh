@@ -53,7 +53,7 @@ crictl_static() (
     echo "$rows" | of_static_pods crictl
 )
 
-# docker_static NAME FIELD OPTION...: does the same with Docker. NAME is a pattern, and FIELD is part of a template.
+# docker_static NAME FIELD OPTION...: is `crictl_static` for Docker. NAME is a pattern, and FIELD part of a Go template.
 docker_static() (
     name=$1
     format="{{$2}} {{.Label \"io.kubernetes.pod.uid\"}}"

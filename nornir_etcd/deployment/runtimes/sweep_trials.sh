@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Removes the containers of trial starts that a power failure has ended. One that is still in use has a folder in /run.
+# Removes the trial containers that a power failure has left behind. A container in use still has its folder in /run.
 : "${prefix?}"
 
 for left in $(ctr --namespace=k8s.io containers list --quiet "id~=^$prefix"); do

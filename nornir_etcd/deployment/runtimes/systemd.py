@@ -1,4 +1,4 @@
-"""Runs etcd as a service of systemd. Its runs count as containers, and the releases of its programs as images.
+"""systemd as a runtime: each invocation of etcd's service counts as a container, and each release as an image.
 
 The Pods on the same host, such as an API server, are those of the host's container runtime.
 """
@@ -15,19 +15,19 @@ from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 ETCD = "etcd"
 PROGRAMS = "/usr/local/lib/etcd"
-"""The folder on a host with a folder for each release: its programs, and the file `image` with the image's name."""
-_PODS = "\n### pods\n"
-"""Separates the service from the Pods in the output."""
-_SILENT = "### silent"
-"""Stands in place of the Pods if their runtime does not answer. The service does not depend on it."""
+"""The folder on a host with one subfolder for each etcd release: its binaries, and its image's name in `image`."""
+_PODS_SEPARATOR = "\n### pods\n"
+"""The line that separates the service from the Pods in the output of `list_containers`."""
+_NO_ANSWER = "### silent"
+"""The line that replaces the list of Pods if the container runtime does not answer. etcd's service does not need it."""
 NO_APISERVER = "### no apiserver"
-"""Follows that line if no process even has the name of an API server. Containers outlive a stopped runtime."""
-_RUN_ID = 32
-"""Length of a run's ID. IDs of containers have 64 digits, or 13 and more of another kind."""
+"""The line that follows `_NO_ANSWER` if no process is called kube-apiserver. Containers outlive a stopped runtime."""
+_INVOCATION_ID_CHARS = 32
+"""The length of a systemd invocation ID. It tells them from container IDs, whose full length is 64 digits."""
 
 
 class Systemd(Runtime):
-    """The service `etcd`, and the host's container runtime for everything else.
+    """The runtime that asks systemd about etcd, and delegates Pods to the host's container runtime.
 
     Args:
         unit: name of the unit.
@@ -47,17 +47,17 @@ class Systemd(Runtime):
 
     def list_containers(self) -> str:
         """Return a script that shows the service, and lists the containers of an API server."""
-        silent = f"echo '{_SILENT}'; may_run kube-apiserver || echo '{NO_APISERVER}'"
+        silent = f"echo '{_NO_ANSWER}'; may_run kube-apiserver || echo '{NO_APISERVER}'"
         listing = f"(\n{self.pods.list_containers()}\n) || {{ {silent}; }}"
         pods = f"{{ ! command -v {self.pods.client} >/dev/null || {listing}; }}"
-        return f"{self._query('show_run')} && printf '{_PODS.encode('unicode_escape').decode()}' && {pods}"
+        return f"{self._query('show_run')} && printf '{_PODS_SEPARATOR.encode('unicode_escape').decode()}' && {pods}"
 
     def list_images(self) -> str:
-        """Return a command that lists the releases whose programs are on the host."""
+        """Return a command that lists the etcd releases whose binaries are on the host."""
         return self._query("show_releases", PROGRAMS)
 
     def pull(self, image: str) -> str:
-        """Return `list_images`: programs are uploaded from the controller, see `nornir_etcd.images.provide`."""
+        """Return a command that only lists the releases, because `nornir_etcd.images.provide` uploads the binaries."""
         del image
         return self.list_images()
 
@@ -66,7 +66,7 @@ class Systemd(Runtime):
         return self.pods.load(path)
 
     def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
-        """Return a command that runs a program of a release on the host, in the last of the folders."""
+        """Return a command that runs a binary of the image's release as a transient unit, in the last of `folders`."""
         tag = image.rpartition(":")[2]
         values = {"releases": PROGRAMS, "tag": tag, "release": parse_version(tag), "unit": self.unit}
         find = load_scripts(*IDENTITY, "deployment/runtimes/program.sh", **values)
@@ -81,7 +81,7 @@ class Systemd(Runtime):
         return shlex.join(["systemctl", "kill", f"--signal={signal}", name])
 
     def await_container(self, known_ids: Sequence[str], seconds: int, name: str = ETCD) -> str:
-        """Return a script that waits for a new run of the service, or for a new container."""
+        """Return a script that waits for a new invocation of etcd's service or, for another `name`, a new container."""
         return (
             super().await_container(known_ids, seconds)
             if name == ETCD
@@ -98,26 +98,26 @@ class Systemd(Runtime):
         return f"journalctl --unit={self.unit}"
 
     def last_lines(self, container: str, lines: int) -> str:
-        """Return a command that prints the last lines of a run's log, or of a container's log."""
-        if len(container) != _RUN_ID:
+        """Return a command that prints the end of the log of a service invocation, or of a container."""
+        if len(container) != _INVOCATION_ID_CHARS:
             return self.pods.last_lines(container, lines)
         return f"journalctl --quiet --output=cat --lines={lines} _SYSTEMD_INVOCATION_ID={container}"
 
     def containers(self, text: str, name: str) -> Iterable[Container]:
-        """Return the service's present run, or the containers with this name."""
-        service, _, pods = text.partition(_PODS)
+        """Parse the current invocation of etcd's service from a listing or, for another `name`, the containers."""
+        service, _, pods = text.partition(_PODS_SEPARATOR)
         if name != ETCD:
-            if _SILENT in pods.splitlines():
+            if _NO_ANSWER in pods.splitlines():
                 runtime = self.pods.name
                 raise ValueError(f"{runtime} does not answer; if it is stopped, run `systemctl start {runtime}`")
             return self.pods.containers(pods, name) if pods.strip() else ()
         properties = dict(line.partition("=")[::2] for line in service.splitlines() if "=" in line)
         if missing := [key for key in ("InvocationID", "ActiveState", "SubState") if key not in properties]:
             raise ValueError(f"a service without {missing[0]}")
-        return [self._present_run(properties)] if properties["InvocationID"] else []
+        return [self._current_invocation(properties)] if properties["InvocationID"] else []
 
     def images(self, text: str) -> Iterator[tuple[str, str, frozenset[str]]]:
-        """Return each release on the host under its image's name, with the SHA-256 of its program `etcd`.
+        """Yield each release on the host as (image name, SHA-256 of its `etcd` binary, set of its digests).
 
         The digest of the image's tag is the same for all architectures.
         """
@@ -140,8 +140,8 @@ class Systemd(Runtime):
     def _script(self, function: str, *arguments: str) -> str:
         return "\n".join([load_scripts("deployment/runtimes/await.sh"), self._query(function, *arguments)])
 
-    def _present_run(self, properties: Mapping[str, str]) -> Container:
-        """Return a run of the service in the form of a container."""
+    def _current_invocation(self, properties: Mapping[str, str]) -> Container:
+        """Convert the output of `systemctl show` for the service's current invocation to a `Container`."""
         if properties["SubState"] == "auto-restart":
             state = "CONTAINER_CREATED"
         else:

@@ -1,10 +1,10 @@
 # shellcheck shell=sh
-# The functions for await.sh, for a service of systemd, and those that show it.
+# The functions that await.sh needs for a systemd service, and the functions that print the service's state.
 : "${unit?}"
 
 property() { systemctl show --property="$1" --value "$unit"; }
 
-# ids: prints the ID of the service's present run.
+# ids: prints the ID of the service's current invocation.
 ids() { property InvocationID; }
 
 # find_startable: stores in `still` why the service runs or can start again. Exits with 2 if systemd does not answer.
@@ -16,14 +16,14 @@ find_startable() {
     case $state in inactive | failed) ;; *) still="$unit is $state" ;; esac
 }
 
-# show_run: prints the properties of the service's present run, and the SHA-256 of its program. If the program was replaced
-# on disk, it also prints the release that still runs. It needs identity.sh and rights.sh.
+# show_run: prints the properties of the service's current invocation, and the SHA-256 of its binary. If the binary was
+# replaced on disk, it also prints the release that still runs. It needs identity.sh and rights.sh.
 show_run() {
     shown=InvocationID,ActiveState,SubState,NRestarts,ExecMainStartTimestamp,MainPID
     run=$(TZ=UTC systemctl show --property="$shown" "$unit") || return
     pid=${run##*MainPID=}
     pid=${pid%%[!0-9]*}
-    # A shell that has started etcd may wait for it.
+    # The main process may be a shell that has started etcd and waits for it.
     case $(readlink "/proc/$pid/exe") in */etcd* | '') ;; *) pid=$(unit_etcd "$unit" || echo "$pid") ;; esac
     exe=/proc/$pid/exe
     program=$(sha256sum "$exe" 2>/dev/null)
