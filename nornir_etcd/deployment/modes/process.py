@@ -8,12 +8,10 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 
 class PlainProcess(Form):
-    """A process without a file that this program knows. It is read, and never stopped. `Form` describes the methods."""
+    """The read-only deploy mode: nornir-etcd does not know what starts etcd, so it never stops the member."""
 
     mode = "process"
     other_mode = "process"
-    can_start = False
-    takes_new_members = False
     is_in_container = True
 
     title = "a process"

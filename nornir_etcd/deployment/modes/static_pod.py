@@ -16,7 +16,7 @@ from nornir_etcd.deployment.files.pod import (
     words_of,
     wrapper_of,
 )
-from nornir_etcd.deployment.modes.base import Form
+from nornir_etcd.deployment.modes.base import ChangeableMode
 from nornir_etcd.deployment.runtimes import Runtime, runtime
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.util import yaml_writer
@@ -30,13 +30,14 @@ _DAEMONS = {"docker": ("dockerd", "docker.service"), "containerd": ("containerd"
 """The process and the usual unit of each container runtime."""
 
 
-class StaticPod(Form):
-    """A static Pod. The container runtime has its image, and the kubelet restarts it. `Form` describes the methods."""
+class StaticPod(ChangeableMode):
+    """The deploy mode in which the kubelet runs etcd as a static Pod. The base classes describe the methods."""
 
     mode = "manifest"
     other_mode = "systemd"
     template = "etcd.yaml.j2"
     noun = "manifest"
+    run_noun = "container"
     is_watched = True
 
     title = "a static Pod"
@@ -83,7 +84,7 @@ class StaticPod(Form):
     def start_command(self) -> str:
         return f"mv {self.stopped_file} {self.file}"
 
-    def release_remedy(self, text: str) -> str:  # noqa: ARG002 - as in Form
+    def release_remedy(self, text: str) -> str:  # noqa: ARG002 - as in the base class
         return f"set `image: {self.settings.etcd_image}` in {self.file}"
 
     @property
@@ -132,12 +133,12 @@ class StaticPod(Form):
 
     @staticmethod
     def content(text: str) -> object:
-        """A kubelet compares Pods, not files."""
+        """Return the parsed Pod, because the kubelet compares Pods, not the text of their files."""
         return content(text)
 
     @staticmethod
     def flag_word(value: object, name: str) -> str:
-        """`$` is doubled, because the kubelet expands `$(NAME)` in a Pod's command."""
+        """Return the flag as a YAML string. `$` is doubled, because the kubelet expands `$(NAME)` in a command."""
         return yaml_writer.quoted(f"--{name}={value}".replace("$", "$$"))
 
     def missing_safeguard(self, text: str, fingerprint: str) -> str:
@@ -153,7 +154,10 @@ class StaticPod(Form):
 
     @staticmethod
     def edited(text: str, flags: Mapping[str, str | None], image: str) -> str:
-        """A variable is not edited, and etcd does not start if it also gets its flag."""
+        """Return the edited manifest, but refuse to change a flag that an environment variable sets.
+
+        Variables are not edited, and etcd does not start if it gets both a variable and its flag.
+        """
         present = StaticPod.flags(text)
         names = {flag_name(str(variable.get("name"))) for variable in mappings_in(container(pod(text), "etcd"), "env")}
         if differing := [name for name in flags if name in names and flags[name] != present.get(name)]:
@@ -163,13 +167,13 @@ class StaticPod(Form):
         flags = {name: value for name, value in flags.items() if name not in names}
         return pod_edit.edited_manifest(text, flags=flags, annotations={}, image=image, name="etcd")
 
-    def by_hand(self, text: str) -> str:  # noqa: ARG002 - as in Form
-        """The kubelet must not read an incomplete manifest, so it is renamed into place."""
+    def by_hand(self, text: str) -> str:  # noqa: ARG002 - as in the base class
+        """Return the rollback command. It renames a copy into place, so the kubelet never reads half a manifest."""
         copy = f"{self.staging}/etcd.yaml"
         return f"cp {self.kept('former')} {copy} && mv {copy} {self.file}"
 
 
 def _variables(text: str) -> list[str]:
-    """Return the variables of etcd's container, each as NAME=VALUE. One without a value overrides earlier ones too."""
+    """Return the variables of etcd's container as NAME=VALUE. Empty variables count, as they override earlier ones."""
     variables = mappings_in(container(pod(text), "etcd"), "env")
     return [f"{variable.get('name')}={variable.get('value') or ''}" for variable in variables]
