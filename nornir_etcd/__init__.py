@@ -7,7 +7,10 @@ report = deploy(load_workspace("~/etcd"))
 
 from __future__ import annotations
 
+import ast
+from functools import cache
 from importlib import import_module
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from nornir_etcd import earlier_names
@@ -117,43 +120,20 @@ __all__ = [
     "verify",
 ]
 
-_MODULES = {
-    "adoption.adopt": ("adopt",),
-    "checks.kinds": ("Check", "MemberState"),
-    "checks.plugins": ("check",),
-    "report.model": (
-        "BackupReport",
-        "CertificateReport",
-        "ClusterReport",
-        "Finding",
-        "MemberReport",
-        "Outcome",
-        "Report",
-        "Severity",
-        "StepReport",
-        "StepStatus",
-    ),
-    "report.news": ("news",),
-    "report.outputs": ("output",),
-    "report.table": ("Table",),
-    "report.usage.model": ("UsageReport",),
-    "engine.interruption": ("RunInterrupted", "interrupt"),
-    "engine.inventory": ("WholeInventory", "clusters_in"),
-    "runbooks.commands.member_log": ("MemberLog", "member_log"),
-    "engine.nornir_config": ("load_workspace",),
-    "runbooks.commands.safe_to_stop": ("StopAnswer", "release_hold", "safe_to_stop"),
-    "runbooks.custom.decorator": ("runbook",),
-    "runbooks.custom.run": ("Member", "Plan", "PlannedMember", "Run"),
-}
-_HOMES = dict.fromkeys(__all__, "runbooks") | {name: module for module, names in _MODULES.items() for name in names}
+
+@cache
+def _modules_by_name() -> dict[str, str]:
+    """Return the module of each name that this file imports. Reading the imports above saves a second list of them."""
+    nodes = ast.walk(ast.parse(Path(__file__).read_bytes()))
+    return {alias.name: str(node.module) for node in nodes if isinstance(node, ast.ImportFrom) for alias in node.names}
 
 
 if not TYPE_CHECKING:  # a type checker uses only the names above
 
     def __getattr__(name: str) -> object:
         """Import a public name on first use, so that importing pure modules does not load Nornir and SSH."""
-        if name in _HOMES:
-            return getattr(import_module(f"{__name__}.{_HOMES[name]}"), name)
+        if name in __all__:
+            return getattr(import_module(_modules_by_name()[name]), name)
         if (earlier := f"{__name__}.{name}") in earlier_names.MODULES or name in earlier_names.TYPES:
             return import_module(earlier)
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

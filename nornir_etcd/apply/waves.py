@@ -176,7 +176,7 @@ def _restore_former_state(context: Context, applied: Applied, before: ClusterObs
     """
     failed = len(applied.steps) - 1
     observation, state = observe_again(context)
-    lost_hosts = context.desired.get(Recovery).lost
+    lost_hosts = context.desired.get(Recovery, default=Recovery()).lost
     unread = [
         member.name for member in state.members if member.host.error is not None and member.name not in lost_hosts
     ]

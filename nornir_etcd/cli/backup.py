@@ -20,7 +20,7 @@ from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import ConfigOption, SettingsOption, read_inventory, split_pairs
 from nornir_etcd.exceptions import BackupDamaged, InventoryError, NornirEtcdError
 from nornir_etcd.report.exit_codes import NOT_CHECKED, USAGE
-from nornir_etcd.runbooks.usage import names_backup
+from nornir_etcd.runbooks.arguments import names_backup
 
 if TYPE_CHECKING:
     from nornir.core import Nornir

@@ -15,8 +15,7 @@ from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.exit_codes import ExitStyle
-from nornir_etcd.runbooks.arguments import Option
-from nornir_etcd.runbooks.usage import names_backup
+from nornir_etcd.runbooks.arguments import Option, names_backup
 from nornir_etcd.util.lists import items_in
 
 if TYPE_CHECKING:

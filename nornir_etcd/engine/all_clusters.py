@@ -1,10 +1,9 @@
 """Runs a command on all selected clusters, and combines their reports."""
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from datetime import datetime, timezone
-from typing import Any
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
@@ -15,12 +14,14 @@ from nornir_etcd.engine.backup_ages import IdleStores
 from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext, tool
-from nornir_etcd.engine.fleet import QUEUED, Fleet, Threads, Workers, schedule_as_batch, side_by_side, threads_for
+from nornir_etcd.engine.dask import Sites
+from nornir_etcd.engine.fleet import QUEUED, Threads, Workers, rollout_for, schedule_as_batch, side_by_side, threads_for
 from nornir_etcd.engine.interruption import RunInterrupted, interruptible
 from nornir_etcd.engine.inventory import check_selection, clusters_in, host_names, whole_inventory
 from nornir_etcd.engine.machines import shared_machines
 from nornir_etcd.engine.mistakes import check_access, common_refusal
-from nornir_etcd.engine.options import Options, filled
+from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.workers import OtherProcesses
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Announcer, to_all
@@ -32,7 +33,7 @@ from nornir_etcd.util.threads import ThreadPool
 from nornir_etcd.workspace import templates, workspace_folder
 
 
-def run_clusters(command: Command, nr: Nornir, arguments: Mapping[str, Any]) -> Report:
+def run_clusters(command: Command, nr: Nornir, options: Options) -> Report:
     """Run a command on every cluster that has one of the selected hosts.
 
     A run always observes and plans whole clusters. The selection only limits what may change.
@@ -40,26 +41,24 @@ def run_clusters(command: Command, nr: Nornir, arguments: Mapping[str, Any]) -> 
     Args:
         command: what to run.
         nr: Nornir; if it is filtered, its hosts are the selection.
-        arguments: those of the command's call. `Options` and `Fleet` take the ones that have the names of their fields.
+        options: the options that the caller has passed. `Command.implies` overrides them.
 
     Raises:
         InventoryError: with every problem in the inventory, or if all hosts refuse the operator for the same reason;
             nothing was changed.
         RunInterrupted: the run was interrupted.
     """
-    options = Options().with_arguments(arguments).with_arguments(command.implies)
-    fleet = filled(Fleet(), {**arguments, **command.implies})
+    options = options.with_arguments(command.implies)
     with interruptible() as interrupted:
-        report = _run_clusters(command, nr, options, fleet, interrupted.is_set)
+        report = _run_clusters(command, nr, options, interrupted.is_set)
     if interrupted.is_set():
         raise RunInterrupted(report)
     return report
 
 
-def _run_clusters(
-    command: Command, nr: Nornir, options: Options, fleet: Fleet, interrupted: Callable[[], bool]
-) -> Report:
+def _run_clusters(command: Command, nr: Nornir, options: Options, interrupted: Callable[[], bool]) -> Report:
     started = datetime.now(tz=timezone.utc)
+    fleet = options.fleet
     users_kinds = added_kinds()
     selection = selection_for(options)
     inventory = whole_inventory(nr)
@@ -103,7 +102,7 @@ def _run_clusters(
         tool=tool(), runbook=command.name, dry_run=dry_run, started_at=started, finished_at=started, clusters=[]
     )
     kept: dict[str, ClusterReport] = {}
-    for result in _results(command, nr, inventory, selected, run, fleet):
+    for result in _results(command, nr, inventory, selected, run):
         if fleet.results:
             fleet.results(_finished(report, [result]))
         kept[result.name] = brief(result) if fleet.results and len(selected) > FLEET else result
@@ -147,11 +146,12 @@ def _is_here(fleet: Fleet) -> bool:
     return fleet.executor is None or isinstance(fleet.executor, ThreadPoolExecutor)
 
 
-def _results(  # noqa: PLR0913, PLR0917 - what runs, and where
-    command: Command, nr: Nornir, inventory: Inventory, clusters: list[Cluster], run: RunContext, fleet: Fleet
+def _results(
+    command: Command, nr: Nornir, inventory: Inventory, clusters: list[Cluster], run: RunContext
 ) -> Iterator[ClusterReport]:
     """Run the clusters, and yield their reports as they finish."""
-    rollout = fleet.rollout(run)
+    fleet = run.options.fleet
+    rollout = rollout_for(run)
     executor = fleet.executor
     # An executor runs what it has got. So none may wait there, if a bad cluster must keep the others from starting.
     at_once = getattr(executor, "_max_workers", threads_for(clusters))
@@ -164,9 +164,6 @@ def _results(  # noqa: PLR0913, PLR0917 - what runs, and where
             stack.callback(executor.shutdown, wait=False)
         workers: Workers = Threads(executor, command, nr, inventory, run)
         if not _is_here(fleet):
-            from nornir_etcd.engine.dask import Sites  # noqa: PLC0415 - most runs stay in this process
-            from nornir_etcd.engine.workers import OtherProcesses  # noqa: PLC0415 - as above
-
             if type(executor).__module__.startswith("distributed."):
                 executor = stack.enter_context(Sites(executor._client))  # type: ignore[attr-defined] # noqa: SLF001 - no other way to it
             workers = OtherProcesses(executor, command, inventory, run)

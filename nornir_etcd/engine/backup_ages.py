@@ -8,6 +8,7 @@ from pathlib import Path
 from queue import Empty, SimpleQueue
 from threading import Condition, Thread
 
+from nornir_etcd.backups.catalogue import newest
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.local import is_local
 from nornir_etcd.backups.store import Store, backup_store
@@ -83,8 +84,6 @@ def reading(
     answers: SimpleQueue[Maybe[Newest] | None] = SimpleQueue()
 
     def read() -> Maybe[Newest] | None:
-        from nornir_etcd.backups.catalogue import newest  # noqa: PLC0415 - only verify needs it
-
         try:
             with (stores or IdleStores()).lent(settings, cluster.name) as store:
                 return newest(store, cluster.name, (member.peer_url for member in cluster.members))

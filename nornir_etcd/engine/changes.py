@@ -16,6 +16,7 @@ from nornir_etcd.apply.turns import Turn, finished, list_in_turns
 from nornir_etcd.apply.waves import JOINS, apply_in_turns, undo
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.instructions import instructing_refusal
 from nornir_etcd.engine.lineage import guarded, record_start
 from nornir_etcd.engine.preflight import Preflight, preflighted
 from nornir_etcd.engine.reading import read_again, read_cluster
@@ -121,8 +122,6 @@ class Change:
     def _with_instructions(self, planned: Plan, situation: Situation) -> Plan:
         if not planned.refusals:
             return planned
-        from nornir_etcd.engine.instructions import instructing_refusal  # noqa: PLC0415 - it loads other planners
-
         refusals = (instructing_refusal(refusal, self.command, situation) for refusal in planned.refusals)
         return planned._replace(refusals=tuple(refusals))
 

@@ -41,7 +41,7 @@ def added_kinds() -> tuple[Kind, ...]:
 
 def catalogue() -> list[CheckDescription]:
     """Return every kind of finding, in the order of the checks."""
-    from nornir_etcd.report.catalogue import CheckDescription  # noqa: PLC0415 - runs do not need it
+    from nornir_etcd.report.catalogue import CheckDescription  # noqa: PLC0415 - loads rich
 
     return [
         CheckDescription(kind.code, kind.asks, tuple(sorted(kind.reads)), kind.worst, _defaults(kind), kind.rule)

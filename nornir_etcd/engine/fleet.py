@@ -2,7 +2,7 @@
 
 import os
 from collections import deque
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Executor, Future, wait
 from contextlib import suppress
 from itertools import islice
@@ -19,7 +19,7 @@ from nornir_etcd.engine.one_cluster import run_command, unfinished
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.rollout import Rollout, Tally
-from nornir_etcd.report.model import ClusterReport, Outcome, Report
+from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.util.threads import in_this_context
 
 MAX_SESSIONS = 50
@@ -29,26 +29,18 @@ QUEUED = 1000
 AGAIN = "run the same command again"
 
 
-class Fleet(NamedTuple):
-    """Where the clusters of a run are processed, in which order, and who gets their reports. See `runbooks`."""
+def rollout_for(run: RunContext) -> Rollout:
+    """Return how a run spreads. If it changes no host, it covers all clusters.
 
-    executor: Executor | None = None
-    results: Callable[[Report], None] | None = None
-    canary: int = 0
-    batch: int = 0
-    max_failures: int = 0
-
-    def rollout(self, run: RunContext) -> Rollout:
-        """Return how a run spreads. If it changes no host, it covers all clusters.
-
-        Raises:
-            InventoryError: a number is invalid.
-        """
-        numbers = {name: getattr(self, name) for name in Rollout._fields}
-        if wrong := [name for name, number in numbers.items() if not isinstance(number, int) or number < 0]:
-            expected = "expected a whole number of 0 or more"
-            raise InventoryError(*(f"{argument(name)}: {expected}, found {numbers[name]!r}" for name in wrong))
-        return Rollout(**numbers) if run.changes_hosts else Rollout()
+    Raises:
+        InventoryError: a number is invalid.
+    """
+    fleet = run.options.fleet
+    numbers = {"canary": fleet.canary, "batch": fleet.batch, "max_failures": fleet.max_failures}
+    if wrong := [name for name, number in numbers.items() if not isinstance(number, int) or number < 0]:
+        expected = "expected a whole number of 0 or more"
+        raise InventoryError(*(f"{argument(name)}: {expected}, found {numbers[name]!r}" for name in wrong))
+    return Rollout(**numbers) if run.changes_hosts else Rollout()
 
 
 class Workers(Protocol):

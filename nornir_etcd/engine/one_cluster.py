@@ -57,7 +57,8 @@ def nornir_of(
 def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext) -> ClusterReport:
     """Run a command with Nornir that has exactly the hosts of the cluster, and return its report."""
     if command.plans is not None:
-        from nornir_etcd.engine.changes import Change  # noqa: PLC0415 - 50 modules that verify does without
+        # `verify` does without the planners and actions, whose import would add a third to its start.
+        from nornir_etcd.engine.changes import Change  # noqa: PLC0415 - see above
 
         progress = Change(command, command.plans).run(nr, cluster, run)
     else:

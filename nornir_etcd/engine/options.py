@@ -1,14 +1,21 @@
 """The options that mean the same for every command. A command's own ones are its inputs: see `Command`."""
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple, TypeVar
+from __future__ import annotations
 
-from nornir_etcd.checks.selection import MinSeverity
-from nornir_etcd.etcd.answers import Scrape
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.plan.step import Consent
 from nornir_etcd.report.events import Events
+
+if TYPE_CHECKING:  # `--help` loads this module, and must not wait for these.
+    from concurrent.futures import Executor
+
+    from nornir_etcd.checks.selection import MinSeverity
+    from nornir_etcd.etcd.answers import Scrape
+    from nornir_etcd.plan.step import Consent
+    from nornir_etcd.report.model import Report
 
 _Record = TypeVar("_Record", bound=NamedTuple)
 
@@ -70,6 +77,16 @@ class FindingFilter(NamedTuple):
     min_severity: MinSeverity | None = None
 
 
+class Fleet(NamedTuple):
+    """Where the clusters of a run are processed, in which order, and who gets their reports. See `runbooks`."""
+
+    executor: Executor | None = None
+    results: Callable[[Report], None] | None = None
+    canary: int = 0
+    batch: int = 0
+    max_failures: int = 0
+
+
 class Options(NamedTuple):
     """The options of a run. Each is set by the command's argument of the same name, if it has one.
 
@@ -85,6 +102,7 @@ class Options(NamedTuple):
         lock_seconds: how long to wait if another run has locked a cluster.
         confirmations: what the operator has confirmed, and how to ask.
         findings: the findings to report.
+        fleet: how several clusters are run.
     """
 
     hosts: object = None
@@ -98,16 +116,18 @@ class Options(NamedTuple):
     lock_seconds: float = 0
     confirmations: Confirmations = Confirmations()
     findings: FindingFilter = FindingFilter()
+    fleet: Fleet = Fleet()
 
-    def with_arguments(self, arguments: Mapping[str, Any]) -> "Options":
+    def with_arguments(self, arguments: Mapping[str, Any]) -> Options:
         """Return the options with these arguments of a command. Overrides are added to the present ones."""
-        return filled(self, arguments)._replace(
+        return _with_fields(self, arguments)._replace(
             overrides={**(self.overrides or {}), **(arguments.get("overrides") or {})},
-            confirmations=filled(self.confirmations, arguments),
-            findings=filled(self.findings, arguments),
+            confirmations=_with_fields(self.confirmations, arguments),
+            findings=_with_fields(self.findings, arguments),
+            fleet=_with_fields(self.fleet, arguments),
         )
 
 
-def filled(record: _Record, arguments: Mapping[str, Any]) -> _Record:
+def _with_fields(record: _Record, arguments: Mapping[str, Any]) -> _Record:
     """Return a record with the arguments that have the names of its fields."""
     return record._replace(**{name: arguments[name] for name in record._fields if name in arguments})

@@ -13,6 +13,10 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
+from nornir_etcd.observe.containers import observe_crash_logs
+from nornir_etcd.observe.encryption import observe_encryption
+from nornir_etcd.observe.exposure import observe_exposures
+from nornir_etcd.observe.logs import observe_milestones
 from nornir_etcd.observe.peers import observe_unlisted
 from nornir_etcd.signers.store import store_of
 
@@ -62,8 +66,6 @@ def with_encryption(command: Command, situation: Situation) -> Situation:
     has_apiserver = any(isinstance(host.apiserver, ApiServerState) for host in situation.observation.hosts.values())
     if encryption.check not in command.checks or not is_selected or not has_apiserver:
         return situation
-    from nornir_etcd.observe.encryption import observe_encryption  # noqa: PLC0415 - only with an API server
-
     counts = encryption.counts_of(situation.backups)
     return replace(situation, encryption=observe_encryption(situation.nr, situation.state, counts))
 
@@ -86,16 +88,10 @@ def _observed(command: Command, nr: Nornir, cluster: Cluster, run: RunContext, *
     if has_former:
         observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
     if (deep or has_former) and any(host.has_crashed for host in observation.hosts.values()):
-        from nornir_etcd.observe.containers import observe_crash_logs  # noqa: PLC0415 - only if a member is down
-
         observation = replace(observation, crash_logs=observe_crash_logs(nr, cluster, observation))
     if deep and only_reads and observation.witnesses:
-        from nornir_etcd.observe.logs import observe_milestones  # noqa: PLC0415 - only if there is trouble
-
         observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
     if exposes:
-        from nornir_etcd.observe.exposure import observe_exposures  # noqa: PLC0415 - only verify needs it
-
         exposures = observe_exposures(nr, cluster_state(cluster, observation), ssh=ssh)
         observation = replace(observation, exposures=exposures)
     return observation

@@ -28,7 +28,7 @@ from nornir_etcd.engine.inventory import EndpointInventory, clusters_in
 from nornir_etcd.engine.mistakes import check_access
 from nornir_etcd.engine.nornir_config import load_workspace
 from nornir_etcd.engine.one_cluster import run_command, unfinished
-from nornir_etcd.engine.options import Confirmations
+from nornir_etcd.engine.options import Confirmations, Fleet
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Event
@@ -133,6 +133,7 @@ class OtherProcesses:
             ),
             scrapes={name: scrapes[name] for name in names if name in scrapes},
             lock_seconds=LOCK_SECONDS,
+            fleet=Fleet(),
         )
         plain = run._replace(
             options=options,

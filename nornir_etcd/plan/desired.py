@@ -62,10 +62,18 @@ class Desired(NamedTuple):
         """Return the input of this type; None if the command has none."""
         return next((value for value in self.inputs if isinstance(value, kind)), None)
 
-    def get(self, kind: type[_Input]) -> _Input:
-        """Return the input of this type; one with its defaults if the command has none."""
+    def get(self, kind: type[_Input], *, default: _Input | None = None) -> _Input:
+        """Return the input of this type. Pass `default` if the input is optional.
+
+        Raises:
+            RuntimeError: the command lacks the input, and there is no default. That is a bug in the command.
+        """
         value = self.find(kind)
-        return kind() if value is None else value
+        if value is not None:
+            return value
+        if default is None:
+            raise RuntimeError(f"the command has no input {kind.__name__}; add one to its `Command.inputs`")
+        return default
 
     def with_inputs(self, *values: object) -> Desired:
         """Return it with these inputs, in the place of those that have the same types."""

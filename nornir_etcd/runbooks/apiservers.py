@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import (
     Batch,
     Canary,
@@ -14,15 +15,15 @@ from nornir_etcd.runbooks.arguments import (
     Overrides,
     Results,
 )
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def apiservers(
     nr: "Nornir",
     *,
@@ -41,28 +42,22 @@ def apiservers(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Point the Kubernetes API servers at all etcd members.
 
     They then keep answering while a member restarts. Each API server on the members' hosts gets its own host's member
     first, then the others. They restart one at a time, each after the previous one is ready. One that does not start
     gets its previous manifest back. To continue an interrupted run, run the same command again.
     """
-    from nornir_etcd.checks.deployment import apiserver
-    from nornir_etcd.engine.command import Command
-    from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
-    from nornir_etcd.plan.apiserver.planner import KubeadmConfig, plan_apiservers, with_kubeadm_servers
-    from nornir_etcd.plan.data.backup import backed_up
-    from nornir_etcd.plan.instructions.deployment import change_apiservers
-    from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_servers
+    from nornir_etcd.runbooks.commands.apiservers import apiservers_command  # noqa: PLC0415 - loads Nornir
 
-    return Command(
-        "apiservers",
-        inputs=(EndpointOptions(all_members=True), KubeadmConfig(gets_servers=update_kubeadm_config)),
-        deep="never",
-        reads=(backups_of_others, kubeadm_servers),
-        plans=Planner(plan_apiservers, completes=(with_kubeadm_servers, backed_up)),
-        checks=(apiserver.check,),
-        instead=change_apiservers,
+    command = apiservers_command(update_kubeadm_config=update_kubeadm_config)
+    options = Options(
+        hosts=hosts,
+        overrides=overrides,
+        dry_run=dry_run,
+        accept_downtime=accept_downtime,
+        events=events,
+        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
+    return run(command, nr, options)

@@ -3,6 +3,7 @@
 An argument is described once, in its annotation: for `help()`, notebooks and `--help`.
 """
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
@@ -125,6 +126,11 @@ Ssh = Annotated[
         python="Also read the hosts. If not, `nr` may be from `nornir_etcd.cli.endpoints.nornir_for`.",
     ),
 ]
+
+
+def names_backup(source: str | Path) -> bool:
+    """Whether a source is a backup in the store, and not a file."""
+    return isinstance(source, str) and bool(re.fullmatch("newest|[0-9]{8}T[0-9]{6}Z", source))
 
 
 def option_of(annotation: Any) -> Option | None:

@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import (
     DryRun,
     EventListener,
@@ -12,15 +13,15 @@ from nornir_etcd.runbooks.arguments import (
     Results,
     Ssh,
 )
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def backup(
     nr: "Nornir",
     *,
@@ -34,7 +35,7 @@ def backup(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Save a backup of each cluster. Changes nothing on the hosts.
 
     Streams a follower's database to the store (etcd_backup_store). Works with every cluster that has a quorum, even if
@@ -42,16 +43,15 @@ def backup(
     their keys, manifests and the API servers' encryption configuration. Afterwards, old backups are removed
     (etcd_backup_keep_*).
     """
-    from nornir_etcd.engine.command import Command
-    from nornir_etcd.engine.preflight import Preflight
-    from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
-    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.runbooks.commands.backup import backup_command  # noqa: PLC0415 - loads Nornir
 
-    return Command(
-        "backup create",
-        inputs=(BackupOptions(accept_new_line),),
-        deep="never",
-        plans=Planner(plan_backup, refuses=(), needs_hosts=False),
-        preflight=Preflight(without_tls=None, checks=()),
-        locks=None,  # two backups at once are harmless: the store never replaces one by another
+    command = backup_command(accept_new_line=accept_new_line)
+    options = Options(
+        hosts=hosts,
+        overrides=overrides,
+        dry_run=dry_run,
+        ssh=ssh,
+        events=events,
+        fleet=Fleet(executor=executor, results=results),
     )
+    return run(command, nr, options)

@@ -2,9 +2,11 @@
 
 from collections.abc import Callable, Collection
 from functools import wraps
+from importlib import import_module
 from inspect import cleandoc, signature
 from typing import TYPE_CHECKING, Any, ParamSpec, get_args
 
+from nornir_etcd.engine.options import Options
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks.arguments import option_of
 
@@ -23,46 +25,46 @@ Raises:
 _Arguments = ParamSpec("_Arguments")
 
 
-def command(describe: Callable[_Arguments, "Command"]) -> Callable[_Arguments, "Report"]:
-    """Return the function that runs a command, for the function that describes it.
+def builtin_command(function: Callable[_Arguments, "Report"]) -> Callable[_Arguments, "Report"]:
+    """Apply `with_arguments` to a command, and mark the command as one that users' runbooks can run."""
+    function.command_name = function.__name__  # type: ignore[attr-defined]  # `described` reads it
+    return with_arguments(function)
 
-    The run itself takes the arguments that mean the same everywhere, by their names: see `engine.options.Options` and
-    `engine.fleet.Fleet`. So `describe` only uses the command's own.
-    """
 
-    @wraps(describe)
-    def run(*nornir: Any, **arguments: Any) -> "Report":
-        from nornir_etcd.engine.all_clusters import run_clusters
+def run(command: "Command", nr: "Nornir", options: Options) -> "Report":
+    """Load the engine, and run a command on the selected clusters."""
+    from nornir_etcd.engine.all_clusters import run_clusters  # noqa: PLC0415 - loads Nornir
 
-        description = describe(*nornir, **arguments)
-        return run_clusters(description, nornir[0] if nornir else arguments["nr"], arguments)
-
-    run.__annotations__ = {**describe.__annotations__, "return": "Report"}
-    run.__signature__ = signature(describe).replace(return_annotation="Report")  # type: ignore[attr-defined]  # help() reads it
-    run.describe = describe  # type: ignore[attr-defined]  # for `described`
-    return with_arguments(run)
+    return run_clusters(command, nr, options)
 
 
 def described(function: Callable[..., "Report"], nr: "Nornir", /, **arguments: Any) -> "Command":
-    """Return what a command would do with these arguments.
+    """Return the `Command` that `function(nr, **arguments)` would run, without running it.
+
+    Users' runbooks need this for `run.command(deploy, ...)`. The command NAME is built by `NAME_command` in
+    `commands/NAME.py`, whose parameters have the same names as those of the command.
 
     Raises:
-        InventoryError: the function is no command, or an argument is wrong.
+        InventoryError: the function is not a command, or an argument is invalid.
     """
-    describe: Callable[..., Command] | None = getattr(function, "describe", None)
     name = getattr(function, "__name__", repr(function))
-    if describe is None:
+    command_name = getattr(function, "command_name", None)
+    if command_name is None:
         raise InventoryError(f"expected a command of nornir_etcd, such as nornir_etcd.deploy, found {name}")
-    if unknown := sorted(arguments.keys() - signature(describe).parameters.keys()):
+    if unknown := sorted(arguments.keys() - signature(function).parameters.keys()):
         raise InventoryError(f"{name} has no argument {unknown[0]}; help(nornir_etcd.{name}) lists them")
-    return describe(nr, **converted_arguments(function, arguments))
+    call = signature(function).bind(nr, **converted_arguments(function, arguments))
+    call.apply_defaults()
+    module = import_module(f"nornir_etcd.runbooks.commands.{command_name}")
+    build: Callable[..., Command] = getattr(module, f"{command_name}_command")
+    return build(**{parameter: call.arguments[parameter] for parameter in signature(build).parameters})
 
 
 def converted_arguments(
     function: Callable[..., Any], arguments: dict[str, Any], own: Collection[str] = ()
 ) -> dict[str, Any]:
     """Return the arguments of a call with text converted to what it means. Of a user's `own`, only switches are."""
-    from nornir_etcd.runbooks.argument_values import read_arguments
+    from nornir_etcd.runbooks.argument_values import read_arguments  # noqa: PLC0415 - loads pydantic
 
     parameters = signature(function).parameters.values()
     switches = [parameter.name for parameter in parameters if parameter.annotation in (bool, bool | None)]
@@ -89,19 +91,19 @@ def with_arguments(
     function.__doc__ = "\n".join([cleandoc(function.__doc__ or ""), "", *lines, "", _RESULT])
 
     @wraps(function)
-    def run(*nornir: Any, **arguments: Any) -> Any:
+    def call(*nornir: Any, **arguments: Any) -> Any:
         if nornir and hasattr(nornir[0], "nornir"):
             return _no_task(nornir[0], function.__name__)
         return function(*nornir, **converted_arguments(function, arguments, own))
 
     # They hold the options. Since Python 3.14, `wraps` only copies annotations that a `def` has made (PEP 749).
-    run.__annotations__ = function.__annotations__
-    return run
+    call.__annotations__ = function.__annotations__
+    return call
 
 
 def _no_task(task: Any, name: str) -> Any:
     """Return the result of `nr.run(task=verify)`. Nornir would show an exception with its traceback."""
-    from nornir.core.task import Result
+    from nornir.core.task import Result  # noqa: PLC0415 - loads Nornir
 
     line = f"{name} is a runbook for whole clusters, not a task; call `report = {name}(nr)`"
     line += ", then `report.print()` or `print_result(report.results)`"

@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated, cast
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import (
     Batch,
     Canary,
@@ -14,15 +15,15 @@ from nornir_etcd.runbooks.arguments import (
     Overrides,
     Results,
 )
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def certs_renew(
     nr: "Nornir",
     *,
@@ -44,40 +45,22 @@ def certs_renew(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Renew certificates that have expired or expire soon.
 
     Checks that each port serves the new certificate. No member is restarted: etcd reads its certificate at every TLS
     handshake (https://etcd.io/docs/v3.5/op-guide/security/). If the cluster is running, certificates are replaced one
     member at a time.
     """
-    from nornir_etcd.checks.certificates import authorities, served
-    from nornir_etcd.engine.command import Command, Locks
-    from nornir_etcd.engine.preflight import Preflight
-    from nornir_etcd.plan import guards
-    from nornir_etcd.plan.data.backup import backed_up
-    from nornir_etcd.plan.desired import Renewal
-    from nornir_etcd.plan.instructions.deployment import replace_certificates
-    from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.plan.renewal import plan_renewal
-    from nornir_etcd.runbooks.commands.other_tools import backups_of_others
+    from nornir_etcd.runbooks.commands.certs_renew import certs_renew_command  # noqa: PLC0415 - loads Nornir
 
-    days = cast("int | None", within)  # `command` has read them
-    same_options = "" if days is None else f" --within {days}"
-    same_options += " --force" if force else ""
-    return Command(
-        "certs renew",
-        inputs=(Renewal(days, force),),
-        deep="never",
-        reads=(backups_of_others,),
-        plans=Planner(
-            refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
-            decides=plan_renewal,
-            completes=(backed_up,),
-            for_some_hosts="certs renew --hosts {}" + same_options,
-        ),
-        preflight=Preflight(access=None),  # certificates need no answer of etcd, and may be the remedy
-        locks=Locks(respects_hold=False),
-        checks=(served.check, authorities.check),
-        instead=replace_certificates,
+    days = cast("int | None", within)  # The decorator has converted text such as "4w".
+    command = certs_renew_command(within=days, force=force)
+    options = Options(
+        hosts=hosts,
+        overrides=overrides,
+        dry_run=dry_run,
+        events=events,
+        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
+    return run(command, nr, options)

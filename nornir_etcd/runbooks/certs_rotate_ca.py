@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     Batch,
@@ -15,15 +16,15 @@ from nornir_etcd.runbooks.arguments import (
     Overrides,
     Results,
 )
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def certs_rotate_ca(
     nr: "Nornir",
     *,
@@ -40,7 +41,7 @@ def certs_rotate_ca(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Replace the CA of etcd in three phases, without losing quorum.
 
     Phase 1: members trust both CAs (rolling restart). Phase 2: members serve certificates of the new CA. Phase 3:
@@ -48,28 +49,15 @@ def certs_rotate_ca(
     clients need. Confirm that they have it with --clients-trust-new and --clients-use-new. To continue an interrupted
     rotation, run the same command again. If you pass --hosts, name all members of a cluster.
     """
-    from nornir_etcd.checks.certificates import authorities, served
-    from nornir_etcd.engine.command import Command
-    from nornir_etcd.engine.preflight import Preflight, ready_to_start
-    from nornir_etcd.plan import guards
-    from nornir_etcd.plan.certificates.ca_rotation import Rotation
-    from nornir_etcd.plan.data.backup import backed_up
-    from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.plan.renewal import plan_rotation
-    from nornir_etcd.runbooks.commands.other_tools import backups_of_others
+    from nornir_etcd.runbooks.commands.certs_rotate_ca import certs_rotate_ca_command  # noqa: PLC0415 - loads Nornir
 
-    return Command(
-        "certs rotate-ca",
-        inputs=(Rotation(clients_trust_new, clients_use_new, force),),
-        deep="never",
-        reads=(backups_of_others,),
-        plans=Planner(
-            resumes=guards.interrupted_restart,
-            refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
-            decides=plan_rotation,
-            completes=(guards.beside_other_tools, backed_up),
-            rounds=12,  # three phases, each with certificates, members and API servers
-        ),
-        preflight=Preflight(checks=(ready_to_start,)),
-        checks=(served.check, authorities.check),
+    command = certs_rotate_ca_command(clients_trust_new=clients_trust_new, clients_use_new=clients_use_new, force=force)
+    options = Options(
+        hosts=hosts,
+        overrides=overrides,
+        dry_run=dry_run,
+        accept_downtime=accept_downtime,
+        events=events,
+        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
+    return run(command, nr, options)

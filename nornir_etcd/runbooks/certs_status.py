@@ -2,16 +2,17 @@
 
 from typing import TYPE_CHECKING
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def certs_status(
     nr: "Nornir",
     *,
@@ -20,9 +21,10 @@ def certs_status(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Show all certificates and their problems. Covers the members and this machine. Changes nothing."""
-    from nornir_etcd.checks.certificates import authorities, served, transport
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.runbooks.commands.certs_status import certs_status_command  # noqa: PLC0415 - loads Nornir
 
-    return Command("certs status", deep="never", checks=(transport.check, served.check, authorities.check))
+    command = certs_status_command()
+    options = Options(hosts=hosts, overrides=overrides, events=events, fleet=Fleet(executor=executor, results=results))
+    return run(command, nr, options)

@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import (
     Batch,
     Canary,
@@ -14,18 +15,18 @@ from nornir_etcd.runbooks.arguments import (
     Overrides,
     Results,
 )
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 AcceptPause = Annotated[bool, Option("Allow defragmenting in a cluster of one or two members.")]
 AcceptRestart = Annotated[bool, Option("Allow restarting older etcd releases to defragment them, even if not full.")]
 
 
-@command
+@builtin_command
 def maintain(
     nr: "Nornir",
     *,
@@ -40,7 +41,7 @@ def maintain(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Defragment, compact, and repair a full database.
 
     Does only what is due. Members with much free space in their database are defragmented one at a time, the leader
@@ -52,31 +53,15 @@ def maintain(
     Members older than 3.4.38, 3.5.23 or 3.6.5 must be stopped to be defragmented. Without the alarm, that requires
     --accept-restart.
     """
-    from nornir_etcd.checks.data import database
-    from nornir_etcd.checks.members import consensus, data, reachability
-    from nornir_etcd.engine.command import Command, Locks
-    from nornir_etcd.engine.preflight import Preflight
-    from nornir_etcd.plan import guards
-    from nornir_etcd.plan.data.maintenance import Maintenance, plan_maintenance
-    from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.runbooks.commands.leaders import spread_leaders
-    from nornir_etcd.runbooks.commands.maintenance import (
-        accepts_writes,
-        how_members_start,
-        run_maintenance,
-        who_compacts,
-    )
-    from nornir_etcd.runbooks.commands.other_tools import backups_of_others
+    from nornir_etcd.runbooks.commands.maintain import maintain_command  # noqa: PLC0415 - loads Nornir
 
-    return Command(
-        "maintain",
-        inputs=(Maintenance(accept_restart),),
-        surveys=spread_leaders,
-        deep="always",
-        reads=(who_compacts, backups_of_others, how_members_start),
-        plans=Planner(plan_maintenance, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
-        preflight=Preflight(without_tls=None),
-        locks=Locks(etcd=accepts_writes),
-        checks=(reachability.check, data.check, database.check, consensus.check),
-        sequence=run_maintenance,
+    command = maintain_command(accept_restart=accept_restart)
+    options = Options(
+        hosts=hosts,
+        overrides=overrides,
+        dry_run=dry_run,
+        accept_downtime=accept_downtime,
+        events=events,
+        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
+    return run(command, nr, options)

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Confirmations, Fleet, Options
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     AcceptNoMargin,
@@ -17,15 +18,15 @@ from nornir_etcd.runbooks.arguments import (
     Overrides,
     Results,
 )
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def members_apply(
     nr: "Nornir",
     *,
@@ -53,42 +54,23 @@ def members_apply(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Add, remove, replace or repair members to match the inventory.
 
     Makes one change at a time and checks the quorum before each. New members join as learners and are promoted when
     they have caught up. A learner that does not start is removed again. To continue an interrupted run, run the same
     command again.
     """
-    from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.engine.command import Command, Locks
-    from nornir_etcd.plan import guards
-    from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
-    from nornir_etcd.plan.apiserver.planner import with_kubeadm_servers
-    from nornir_etcd.plan.certificates.existing import inventory_lines
-    from nornir_etcd.plan.data.backup import backed_up
-    from nornir_etcd.plan.instructions.members import change_members
-    from nornir_etcd.plan.members.planner import Removal, plan_members
-    from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
-    from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_servers
+    from nornir_etcd.runbooks.commands.members_apply import members_apply_command  # noqa: PLC0415 - loads Nornir
 
-    removal = Removal(frozenset(map(str.lower, remove_joining)), purge)
-    return Command(
-        "members apply",
-        inputs=(removal, EndpointOptions(follow_members=update_apiserver)),
-        hosts="with former",
-        deep="always",
-        reads=(backups_of_others, kubeadm_servers),
-        plans=Planner(
-            resumes=guards.interrupted_restart,
-            refuses=(guards.unknown_start, *guards.UNCLEAR_CLUSTER),
-            decides=plan_members,
-            completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up),
-            needs_hosts=False,  # a host that cannot be read may be the one to replace
-            rounds=MANY_ROUNDS,
-        ),
-        locks=Locks(),
-        checks=SUBJECTS,
-        notes=(apiserver_lines, inventory_lines),
-        instead=change_members,
+    command = members_apply_command(purge=purge, remove_joining=remove_joining, update_apiserver=update_apiserver)
+    options = Options(
+        hosts=hosts,
+        overrides=overrides,
+        dry_run=dry_run,
+        accept_downtime=accept_downtime,
+        events=events,
+        confirmations=Confirmations(accept_no_margin=accept_no_margin, repair=repair, ask=ask),
+        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
+    return run(command, nr, options)

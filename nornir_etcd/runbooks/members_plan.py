@@ -2,17 +2,17 @@
 
 from typing import TYPE_CHECKING
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results
-from nornir_etcd.runbooks.calling import command, described
-from nornir_etcd.runbooks.members_apply import members_apply
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def members_plan(
     nr: "Nornir",
     *,
@@ -21,10 +21,14 @@ def members_plan(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Show the steps that `members apply` would take. Changes nothing.
 
     Simulates the whole sequence and shows for each step how many more members may fail. Steps that would lose the
     quorum are refused.
     """
-    return described(members_apply, nr)._replace(name="members plan", implies={"dry_run": True}, checks=())
+    from nornir_etcd.runbooks.commands.members_plan import members_plan_command  # noqa: PLC0415 - loads Nornir
+
+    command = members_plan_command()
+    options = Options(hosts=hosts, overrides=overrides, events=events, fleet=Fleet(executor=executor, results=results))
+    return run(command, nr, options)

@@ -2,16 +2,17 @@
 
 from typing import TYPE_CHECKING
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def members_status(
     nr: "Nornir",
     *,
@@ -20,13 +21,10 @@ def members_status(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Compare the current members with the inventory. Changes nothing."""
-    from nornir_etcd.checks.members import membership
-    from nornir_etcd.engine.command import Command
-    from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
-    from nornir_etcd.plan.members.planner import member_lines
+    from nornir_etcd.runbooks.commands.members_status import members_status_command  # noqa: PLC0415 - loads Nornir
 
-    return Command(
-        "members status", hosts="with former", checks=(membership.check,), notes=(apiserver_lines, member_lines)
-    )
+    command = members_status_command()
+    options = Options(hosts=hosts, overrides=overrides, events=events, fleet=Fleet(executor=executor, results=results))
+    return run(command, nr, options)

@@ -1,23 +1,20 @@
 """`nightly`: all regular work in one run, for a timer."""
 
-import sys
 from collections.abc import Sequence
-from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, OnExecutor, Option, Overrides, Results
-from nornir_etcd.runbooks.backup import backup
-from nornir_etcd.runbooks.calling import command, described
-from nornir_etcd.runbooks.certs_renew import certs_renew
-from nornir_etcd.runbooks.maintain import AcceptPause, AcceptRestart, maintain
+from nornir_etcd.runbooks.calling import builtin_command, run
+from nornir_etcd.runbooks.maintain import AcceptPause, AcceptRestart
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def nightly(
     nr: "Nornir",
     *,
@@ -33,29 +30,22 @@ def nightly(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Run all routine work in one job, for a timer.
 
     Saves a backup, proves it with a test restore, maintains the database, renews certificates and verifies the cluster,
     with one report. A cluster that has problems, or whose backup has failed, is not changed, except to repair a full
     database and to renew certificates that are about to expire. A failure in one cluster does not stop the others.
     """
-    from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.engine.command import Command, Locks
-    from nornir_etcd.runbooks.commands.nightly import Night, parts_without, run_night
+    from nornir_etcd.runbooks.commands.nightly import nightly_command  # noqa: PLC0415 - loads Nornir
 
-    parts = parts_without(without or ())
-    night = Night(
-        parts,
-        backup=described(backup, nr),
-        maintain=described(maintain, nr, accept_restart=accept_restart)._replace(checks=()),
-        renew=described(certs_renew, nr)._replace(name="nightly", checks=()),
+    command = nightly_command(without=without, accept_restart=accept_restart)
+    options = Options(
+        hosts=hosts,
+        overrides=overrides,
+        dry_run=dry_run,
+        accept_downtime=accept_downtime,
+        events=events,
+        fleet=Fleet(executor=executor, results=results),
     )
-    return Command(
-        "nightly",
-        implies={"max_failures": sys.maxsize},
-        surveys=night.maintain.surveys if "maintain" in parts else None,
-        locks=Locks() if "maintain" in parts or "renew" in parts else None,
-        checks=SUBJECTS,
-        sequence=partial(run_night, night),
-    )
+    return run(command, nr, options)

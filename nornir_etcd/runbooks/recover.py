@@ -1,20 +1,20 @@
 """`recover`: rebuild a cluster that has lost its quorum."""
 
 from collections.abc import Iterable
-from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Confirmations, Options
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
     from nornir.core.inventory import Host
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def recover(
     nr: "Nornir",
     *,
@@ -28,7 +28,7 @@ def recover(
     write_again: Annotated[bool, Option("Repeat writes that may not have been committed.")] = False,
     confirm: Confirm = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Rebuild a cluster that has permanently lost its quorum.
 
     Uses the newest disk that is left, to lose as little as possible. Reads the raft log on every disk, stops all
@@ -38,39 +38,10 @@ def recover(
 
     If enough members still have their data, start them instead: then nothing is lost.
     """
-    from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.engine.command import Command, Locks
-    from nornir_etcd.engine.inventory import host_names
-    from nornir_etcd.engine.preflight import Preflight
-    from nornir_etcd.plan import guards
-    from nornir_etcd.plan.access import access_refusal
-    from nornir_etcd.plan.data.recovery import Recovery, plan_recovery
-    from nornir_etcd.plan.instructions.data import recover_quorum
-    from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
-    from nornir_etcd.runbooks.commands.recover import raft_logs
+    from nornir_etcd.runbooks.commands.recover import recover_command  # noqa: PLC0415 - loads Nornir
 
-    return Command(
-        "recover",
-        implies={"accept_no_margin": True},  # the new cluster grows from one member
-        inputs=(Recovery(frozenset(host_names(lost, "lost")), write_again),),
-        hosts="with former",
-        deep="always",
-        reads=(raft_logs,),
-        plans=Planner(
-            refuses=(
-                guards.unknown_start,
-                guards.only_endpoints,
-                guards.differing_lists,
-                guards.unfinished_restore,
-                guards.newer_data,
-            ),
-            decides=plan_recovery,
-            needs_hosts=False,
-            covers_cluster=True,
-            rounds=MANY_ROUNDS,
-        ),
-        preflight=Preflight(access=partial(access_refusal, replaces_data=True)),
-        locks=Locks(respects_hold=False),
-        checks=SUBJECTS,
-        instead=recover_quorum,
+    command = recover_command(lost=lost, write_again=write_again)
+    options = Options(
+        hosts=hosts, overrides=overrides, dry_run=dry_run, events=events, confirmations=Confirmations(confirm=confirm)
     )
+    return run(command, nr, options)

@@ -1,19 +1,19 @@
 """`restore`: replace the data of a cluster with a backup."""
 
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Confirmations, Options
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def restore(
     nr: "Nornir",
     *,
@@ -38,7 +38,7 @@ def restore(
     from_cluster: Annotated[str | None, Option("Restore a backup of another cluster.", "CLUSTER", "--from")] = None,
     confirm: Confirm = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Replace all data of a cluster with a backup. All later writes are lost.
 
     Verifies the backup and restores it beside the current data on every host. Then stops the API servers and all
@@ -47,31 +47,10 @@ def restore(
     interrupted restore, run the same command again. A restore always covers all members of a cluster, even with
     --hosts.
     """
-    from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.engine.command import Command, Locks
-    from nornir_etcd.engine.preflight import Preflight
-    from nornir_etcd.plan import guards
-    from nornir_etcd.plan.access import access_refusal
-    from nornir_etcd.plan.data.restore import plan_restore
-    from nornir_etcd.plan.instructions.data import restore_data
-    from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.runbooks.commands.restore import RestoreSource, data_to_restore, run_restore
+    from nornir_etcd.runbooks.commands.restore import restore_command  # noqa: PLC0415 - loads Nornir
 
-    return Command(
-        "restore",
-        inputs=(RestoreSource(backup, file, from_cluster),),
-        reads=(data_to_restore,),
-        plans=Planner(
-            refuses=(guards.unknown_start, guards.only_endpoints, guards.differing_lists),
-            decides=plan_restore,
-            covers_cluster=True,
-        ),
-        preflight=Preflight(
-            without_tls="with a backup that can be read, it prints the steps for you to take",
-            access=partial(access_refusal, replaces_data=True),
-        ),
-        locks=Locks(etcd=None, respects_hold=False),  # it stops etcd
-        checks=SUBJECTS,
-        sequence=run_restore,
-        instead=restore_data,
+    command = restore_command(backup=backup, file=file, from_cluster=from_cluster)
+    options = Options(
+        hosts=hosts, overrides=overrides, dry_run=dry_run, events=events, confirmations=Confirmations(confirm=confirm)
     )
+    return run(command, nr, options)

@@ -1,21 +1,21 @@
 """`undelete`: bring back deleted objects of Kubernetes, while the cluster keeps running."""
 
 from collections.abc import Iterable
-from datetime import datetime, timezone
+from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Confirmations, Options
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
-from nornir_etcd.runbooks.calling import command
-from nornir_etcd.runbooks.usage import names_backup
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def undelete(
     nr: "Nornir",
     objects: Annotated[
@@ -75,36 +75,19 @@ def undelete(
     ] = "",
     confirm: Confirm = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Bring back deleted objects of Kubernetes. The cluster keeps running, and keeps all later writes.
 
     Takes them from etcd's history and the backups, as they were before their deletion began, and creates them through
     the API. Overwrites nothing. Names what differs or is still missing afterwards, with what to do. If an object is
     refused, run the same command again to continue. Without objects, only lists what was deleted.
     """
-    from nornir_etcd.engine.command import Command, Locks
-    from nornir_etcd.engine.preflight import Preflight
-    from nornir_etcd.exceptions import InventoryError, argument
-    from nornir_etcd.plan import guards
-    from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.plan.undelete.planner import plan_undelete
-    from nornir_etcd.plan.undelete.request import Request, chosen_time, exclusions_in, targets_in
-    from nornir_etcd.runbooks.commands.undelete import run_undelete
+    from nornir_etcd.runbooks.commands.undelete import undelete_command  # noqa: PLC0415 - loads Nornir
 
-    targets = targets_in(objects, namespace or "")
-    for name, value in {"to_folder": to_folder, "at": at, "exclude": exclude}.items():
-        if value and not targets:
-            raise InventoryError(f"{argument(name)}: name the namespace or the objects to bring back")
-    time = chosen_time(at, datetime.now(timezone.utc))
-    saved = Path(source).expanduser() if source and not names_backup(source) else source or None
-    folder = Path(to_folder).expanduser() if to_folder else None
-    planner = Planner(plan_undelete, refuses=guards.UNCLEAR_CLUSTER, needs_hosts=False)
-    return Command(
-        "undelete",
-        inputs=(Request(targets, namespace or "", saved, folder, via or "", time, exclusions_in(exclude)),),
-        deep="never",
-        plans=planner if targets else None,
-        preflight=Preflight(without_tls=None, access=None, checks=()),
-        locks=Locks(respects_hold=False) if targets and folder is None else None,  # it disturbs no member
-        sequence=run_undelete,
+    command = undelete_command(
+        objects=objects, namespace=namespace, source=source, at=at, exclude=exclude, to_folder=to_folder, via=via
     )
+    options = Options(
+        hosts=hosts, overrides=overrides, dry_run=dry_run, events=events, confirmations=Confirmations(confirm=confirm)
+    )
+    return run(command, nr, options)

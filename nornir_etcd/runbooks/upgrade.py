@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.exceptions import InventoryError, argument
+from nornir_etcd.engine.options import Confirmations, Fleet, Options
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     Batch,
@@ -18,15 +18,15 @@ from nornir_etcd.runbooks.arguments import (
     Pause,
     Results,
 )
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
+    from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def upgrade(
     nr: "Nornir",
     *,
@@ -55,62 +55,26 @@ def upgrade(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Upgrade etcd one member at a time, without losing quorum.
 
     Saves a backup first, starts the new release on a copy of each member's data, and upgrades the leader last. A member
     that does not start is rolled back to its previous version, if etcd allows it. An upgrade over several minor
     versions takes several runs. To continue an interrupted upgrade, run the same command again.
     """
-    from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.engine.command import Command, Locks
-    from nornir_etcd.engine.preflight import Preflight, ready_to_start
-    from nornir_etcd.plan import guards
-    from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
-    from nornir_etcd.plan.data.backup import backed_up
-    from nornir_etcd.plan.deployment.other_tools import with_kubeadm_config
-    from nornir_etcd.plan.instructions.deployment import change_release
-    from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.plan.upgrade.planner import plan_upgrade
-    from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
-    from nornir_etcd.runbooks.commands.apiservers import offer_all_members
-    from nornir_etcd.runbooks.commands.upgrade import (
-        kubeadm_version,
-        next_stage,
-        ready_to_upgrade,
-        recent_backups,
-        running_tags,
-        v2_store,
-    )
+    from nornir_etcd.runbooks.commands.upgrade import upgrade_command  # noqa: PLC0415 - loads Nornir
 
-    if rehearse_only and (skip_rehearsal or update_kubeadm_config):
-        other = argument("skip_rehearsal" if skip_rehearsal else "update_kubeadm_config")
-        raise InventoryError(f"{argument('rehearse_only')}: cannot be used with {other}")
-    planner = Planner(
-        resumes=guards.interrupted_restart,
-        refuses=(guards.uneditable_release, *guards.UNCLEAR_CLUSTER),
-        decides=plan_upgrade,
-        completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up, with_kubeadm_config),
+    command = upgrade_command(
+        to=to, update_kubeadm_config=update_kubeadm_config, rehearse_only=rehearse_only, skip_rehearsal=skip_rehearsal
     )
-    upgrading = Command(
-        "upgrade",
-        implies={} if to is None else {"overrides": {"etcd_version": to}},
-        inputs=(Rehearsal("skip" if skip_rehearsal else "first"), KubeadmConfig(gets_version=update_kubeadm_config)),
-        deep="always",
-        reads=(running_tags, recent_backups, next_stage, kubeadm_version, v2_store),
-        plans=planner,
-        preflight=Preflight(checks=(ready_to_start, ready_to_upgrade)),
-        asks=(offer_all_members,),
-        locks=Locks(),
-        checks=SUBJECTS,
-        instead=change_release,
+    options = Options(
+        hosts=hosts,
+        overrides=overrides,
+        dry_run=dry_run,
+        accept_downtime=accept_downtime,
+        pause=pause,
+        events=events,
+        confirmations=Confirmations(offer=offer),
+        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
-    if not rehearse_only:
-        return upgrading
-    return upgrading._replace(
-        inputs=(Rehearsal("only"),),
-        plans=planner._replace(resumes=None, completes=()),
-        locks=Locks(respects_hold=False),
-        instead=None,
-        checks=(),  # they would report that the members run another release
-    )
+    return run(command, nr, options)

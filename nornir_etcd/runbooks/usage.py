@@ -1,9 +1,9 @@
 """`usage`: show what fills the database. Changes nothing."""
 
-import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
 from nornir_etcd.runbooks.calling import with_arguments
 
@@ -11,11 +11,6 @@ if TYPE_CHECKING:
     from nornir.core import Nornir
 
     from nornir_etcd.report.model import Report
-
-
-def names_backup(source: str | Path) -> bool:
-    """Whether a source is a backup in the store, and not a file."""
-    return isinstance(source, str) and bool(re.fullmatch("newest|[0-9]{8}T[0-9]{6}Z", source))
 
 
 @with_arguments
@@ -55,26 +50,9 @@ def usage(
     Counts resources, namespaces, keys, revisions, leases and watchers. Reads all keys from a follower in small pages,
     or from a backup without contacting any host. Shows the names of keys, never their values.
     """
-    from nornir_etcd.engine.all_clusters import run_clusters
-    from nornir_etcd.exceptions import InventoryError
-    from nornir_etcd.report.usage.growth import with_growth
-    from nornir_etcd.runbooks.commands.saved_usage import counting_backup, file_usage
-    from nornir_etcd.runbooks.commands.usage import counting_live
+    from nornir_etcd.runbooks.commands.usage import report_usage  # noqa: PLC0415 - loads Nornir
 
-    if source and not names_backup(source):  # a file needs no cluster
-        report = with_growth(file_usage(nr, Path(source), overrides or {}, events), last)
-        if results:
-            results(report)
-        return report
-    if nr is None:
-        raise InventoryError("nr: expected Nornir with the inventory, found None; only a file is counted without one")
-    counting = counting_backup("usage", str(source)) if source else counting_live("usage")
-    arguments = {
-        "hosts": hosts,
-        "overrides": overrides,
-        "ssh": ssh,
-        "executor": executor,
-        "results": results and (lambda part: results(with_growth(part, last))),
-        "events": events,
-    }
-    return with_growth(run_clusters(counting, nr, arguments), last)
+    options = Options(
+        hosts=hosts, overrides=overrides, ssh=ssh, events=events, fleet=Fleet(executor=executor, results=results)
+    )
+    return report_usage(nr, options, source=source, last=last)

@@ -3,17 +3,17 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Literal
 
+from nornir_etcd.engine.options import FindingFilter, Fleet, Options
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
-from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.engine.command import Command
     from nornir_etcd.report.model import Report
 
 
-@command
+@builtin_command
 def verify(
     nr: "Nornir",
     *,
@@ -39,13 +39,20 @@ def verify(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Command":
+) -> "Report":
     """Check the health and configuration of etcd clusters. Changes nothing.
 
     Always checks whole clusters: --hosts and --filter select the clusters of these hosts.
     """
-    from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.engine.command import Command
-    from nornir_etcd.report.disk_counters import scrapes_in
+    from nornir_etcd.runbooks.commands.verify import verify_command  # noqa: PLC0415 - loads Nornir
 
-    return Command("verify", implies={"scrapes": scrapes_in(last.members)} if last else {}, checks=SUBJECTS)
+    command = verify_command(last=last)
+    options = Options(
+        hosts=hosts,
+        overrides=overrides,
+        ssh=ssh,
+        events=events,
+        findings=FindingFilter(check=check, skip=skip, min_severity=min_severity),
+        fleet=Fleet(executor=executor, results=results),
+    )
+    return run(command, nr, options)

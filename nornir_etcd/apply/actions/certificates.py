@@ -79,11 +79,12 @@ def _issue_client(work: Work) -> None:
 )
 def _issue(task: Task, work: Work) -> Result:
     """Issue the certificates of a host's member, or the client certificate of its API server."""
+    renewal = work.desired.get(Renewal, default=Renewal())
     if work.step.action is Action.ISSUE_APISERVER:
-        return issue.issue_apiserver(task, work.cluster, renewal=work.desired.get(Renewal))
+        return issue.issue_apiserver(task, work.cluster, renewal=renewal)
     if work.cluster.managed:
-        return issue.issue_certificate(task, work.cluster, renewal=work.desired.get(Renewal))
-    return renew_existing(task, work.cluster, work.observation, work.desired.get(Renewal))
+        return issue.issue_certificate(task, work.cluster, renewal=renewal)
+    return renew_existing(task, work.cluster, work.observation, renewal)
 
 
 @carries_out(

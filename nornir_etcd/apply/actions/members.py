@@ -97,7 +97,8 @@ def _remove_member(task: Task, work: Work) -> Result:
 )
 def _clear_member(task: Task, work: Work) -> Result:
     """Remove static Pod and certificates, and rename the data directory."""
-    return clear_member(task, work.cluster, work.observation, certificates=True, purge=work.desired.get(Removal).purge)
+    purge = work.desired.get(Removal, default=Removal()).purge
+    return clear_member(task, work.cluster, work.observation, certificates=True, purge=purge)
 
 
 @carries_out(
@@ -109,7 +110,8 @@ def _clear_member(task: Task, work: Work) -> Result:
 def _set_data_aside(task: Task, work: Work) -> Result:
     """Remove the static Pod, and rename the data directory."""
     keep_listed_urls(task, cluster_state(work.cluster, work.observation))
-    return clear_member(task, work.cluster, work.observation, purge=work.desired.get(Removal).purge)
+    purge = work.desired.get(Removal, default=Removal()).purge
+    return clear_member(task, work.cluster, work.observation, purge=purge)
 
 
 @carries_out(

@@ -26,7 +26,7 @@ from nornir_etcd.plan.data.backup import BackupOptions
 )
 def _save_backup(task: Task, work: Work) -> Result:
     """Save a backup of the cluster."""
-    accept = work.desired.get(BackupOptions).accept_new_line
+    accept = work.desired.get(BackupOptions, default=BackupOptions()).accept_new_line
     return save_backup(task, work.cluster, work.observation, hosts=work.hosts, tell=work.tell, accept_new_line=accept)
 
 

@@ -62,7 +62,7 @@ def plan_existing(
     notes = []
     due: dict[str, str] = {}  # the reason, by name
     for certificate in certificates:
-        reason = certificate.due(desired.now, desired.get(Renewal))
+        reason = certificate.due(desired.now, desired.get(Renewal, default=Renewal()))
         if not reason or desired.scope.isdisjoint(certificate.hosts):
             continue
         if host := host_not_in_inventory(certificate, state):
@@ -163,7 +163,7 @@ def _client_due(desired: Desired, state: ClusterState, store: StoreContent) -> s
         return "missing"
     info = describe(store.client.certificate)
     until = describe(store.ca.certificate).not_after
-    renewal = desired.get(Renewal)
+    renewal = desired.get(Renewal, default=Renewal())
     days = renewal.days(state.members[0].settings)
     return due_by_date(info, until, now=desired.now, renew_days=days, force=renewal.force)
 

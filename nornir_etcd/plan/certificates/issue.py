@@ -86,7 +86,7 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
     place = list[Step]()
     clients = list[Step]()
     new_ca = ca_to_make(state, store)
-    signer = _Signer(None if new_ca else store.ca.certificate, desired.now, desired.get(Renewal))
+    signer = _Signer(None if new_ca else store.ca.certificate, desired.now, desired.get(Renewal, default=Renewal()))
     if new_ca == "cluster" and not refusals:
         folder = state.members[0].settings.generate_certs_dir
         issue.append(Step("", Action.MAKE_CA, f"{folder} has no CA, and no host has one"))

@@ -49,13 +49,14 @@ def backed_up(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     actions = {step.action for step in planned.steps}
     moves = Action.MOVE_MEMBER in actions
     host = sender(state, {member.name for member in state.members}) if state.life == "live" else ""
-    has_one = any(timedelta() <= desired.now - taken < FRESH for taken in desired.get(OwnBackups).times)
+    backup_times = desired.get(OwnBackups, default=OwnBackups()).times
+    has_one = any(timedelta() <= desired.now - taken < FRESH for taken in backup_times)
     has_one = has_one or any(map(move_has_begun, state.members))
     if (state.cluster.managed and not moves) or not actions or Action.SAVE_BACKUP in actions or not host or has_one:
         return planned
     reason = "etcd_deploy_mode changes" if moves else f"another tool built {state.name}"
     if not state.cluster.managed:  # otherwise, the store was not read
-        reason += f", and {why_no_backup_counts(desired.get(OwnBackups).times, desired.now, FRESH)}"
+        reason += f", and {why_no_backup_counts(backup_times, desired.now, FRESH)}"
     horizon = None if planned.horizon is None else planned.horizon + 1
     return planned._replace(waves=((Step(host, Action.SAVE_BACKUP, reason),), *planned.waves), horizon=horizon)
 

@@ -38,7 +38,9 @@ def change_members(desired: Desired, state: ClusterState) -> str:
     entries = live.entries_of(state)
     hosts = [_without_data(host) if host.name in others else host for host in state.hosts]
     corrupt = corruption.damages(state)
-    differences = member_differences(hosts, entries, state.cluster_id, corrupt, desired.get(Removal).given_up)
+    differences = member_differences(
+        hosts, entries, state.cluster_id, corrupt, desired.get(Removal, default=Removal()).given_up
+    )
     differences = in_scope(state, differences, desired.scope)
     order, stuck = in_safe_order(differences.changes)
     unsafe = [stage.refusal for stage in stages(order, live.margin(entries)) if stage.refusal]

@@ -49,7 +49,7 @@ def leader_steps(desired: Desired, state: ClusterState, *, is_moved: bool = Fals
         state: the cluster's state.
         is_moved: whether an earlier step transfers the leadership.
     """
-    reasons = desired.get(Leaders).reasons
+    reasons = desired.get(Leaders, default=Leaders()).reasons
     return [
         Step(member.name, Action.MAKE_LEADER, reasons[member.name])
         for member in state.on(reasons)

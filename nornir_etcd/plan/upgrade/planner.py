@@ -181,9 +181,10 @@ def _backup(desired: Desired, state: ClusterState, *, started: bool) -> tuple[St
     young, since = (OF_THIS_UPGRADE, now - OF_THIS_UPGRADE) if started else (FRESH, changed)
     host = sender(state, {member.name for member in state.members})
     # Ignore backups from the future, which a wrong clock can cause.
-    if not host or any(since <= taken <= now and now - taken < young for taken in desired.get(OwnBackups).times):
+    backup_times = desired.get(OwnBackups, default=OwnBackups()).times
+    if not host or any(since <= taken <= now and now - taken < young for taken in backup_times):
         return ()
-    return (Step(host, Action.SAVE_BACKUP, why_no_backup_counts(desired.get(OwnBackups).times, now, young)),)
+    return (Step(host, Action.SAVE_BACKUP, why_no_backup_counts(backup_times, now, young)),)
 
 
 def _downgrade(state: ClusterState) -> Iterator[tuple[Step, ...]]:

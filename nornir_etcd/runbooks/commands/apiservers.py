@@ -2,10 +2,29 @@
 
 from dataclasses import replace
 
+from nornir_etcd.checks.deployment import apiserver
+from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
-from nornir_etcd.plan.apiserver.planner import stopping_apiservers
+from nornir_etcd.plan.apiserver.planner import KubeadmConfig, plan_apiservers, stopping_apiservers, with_kubeadm_servers
+from nornir_etcd.plan.data.backup import backed_up
+from nornir_etcd.plan.instructions.deployment import change_apiservers
+from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
+from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_servers
+
+
+def apiservers_command(*, update_kubeadm_config: bool) -> Command:
+    """Return the `Command` that describes `apiservers` with these arguments."""
+    return Command(
+        "apiservers",
+        inputs=(EndpointOptions(all_members=True), KubeadmConfig(gets_servers=update_kubeadm_config)),
+        deep="never",
+        reads=(backups_of_others, kubeadm_servers),
+        plans=Planner(plan_apiservers, completes=(with_kubeadm_servers, backed_up)),
+        checks=(apiserver.check,),
+        instead=change_apiservers,
+    )
 
 
 def offer_all_members(planned: Plan, situation: Situation) -> Situation:

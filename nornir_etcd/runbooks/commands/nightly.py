@@ -1,9 +1,11 @@
 """Runs the parts of the nightly job on one cluster, each like its own command, and decides which ones may change it."""
 
+import sys
 import threading
 import time
 from collections.abc import Sequence
 from datetime import datetime, timezone
+from functools import partial
 from typing import Any, Literal, NamedTuple, get_args
 
 from nornir.core import Nornir
@@ -12,8 +14,9 @@ from nornir.core.inventory import Inventory
 from nornir_etcd.apply.temporary_etcd.restore import proof_line, rehearse
 from nornir_etcd.backups.catalogue import backup_manifest_of, backups
 from nornir_etcd.backups.store import backup_store
+from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.checks.nightly import maintenance, reason_not_to_change, renewal
-from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.isolation import isolated
 from nornir_etcd.engine.one_cluster import run_command
@@ -22,12 +25,34 @@ from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
 from nornir_etcd.report.parts import PROOF, combined
+from nornir_etcd.runbooks.commands.backup import backup_command
+from nornir_etcd.runbooks.commands.certs_renew import certs_renew_command
+from nornir_etcd.runbooks.commands.maintain import maintain_command
 from nornir_etcd.settings import Settings
 
 Part = Literal["backup", "prove", "maintain", "renew", "verify"]
 """The parts of the nightly job, in their order."""
 _PROVING = threading.Lock()
 """One temporary etcd at a time: each needs the memory of a member, and twice its disk."""
+
+
+def nightly_command(*, without: str | Sequence[str] | None, accept_restart: bool) -> Command:
+    """Return the `Command` that describes `nightly` with these arguments."""
+    parts = parts_without(without or ())
+    night = Night(
+        parts,
+        backup=backup_command(accept_new_line=False),
+        maintain=maintain_command(accept_restart=accept_restart)._replace(checks=()),
+        renew=certs_renew_command(within=None, force=False)._replace(name="nightly", checks=()),
+    )
+    return Command(
+        "nightly",
+        implies={"max_failures": sys.maxsize},
+        surveys=night.maintain.surveys if "maintain" in parts else None,
+        locks=Locks() if "maintain" in parts or "renew" in parts else None,
+        checks=SUBJECTS,
+        sequence=partial(run_night, night),
+    )
 
 
 def parts_without(left_out: str | Sequence[str]) -> tuple[Part, ...]:

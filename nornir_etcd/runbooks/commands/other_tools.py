@@ -25,17 +25,17 @@ def kubeadm_servers(situation: Situation) -> Situation:
     is_kubeadms = cluster.members[0].settings.etcd_preset == "kubeadm"
     is_requested = situation.desired.get(KubeadmConfig).gets_servers
     may_change = is_requested or (is_kubeadms and followers(situation.desired, situation.state))
-    return with_kubeadm_config(situation) if may_change and cluster.declared and not cluster.managed else situation
+    return read_kubeadm_config(situation) if may_change and cluster.declared and not cluster.managed else situation
 
 
 def kubeadm_metrics(situation: Situation) -> Situation:
     """Read kubeadm's configuration if the address of the metrics is to be written into it."""
     is_kubeadms = situation.cluster.members[0].settings.etcd_preset == "kubeadm"
     is_requested = situation.desired.get(KubeadmConfig).gets_metrics
-    return with_kubeadm_config(situation) if is_requested and is_kubeadms and situation.cluster.declared else situation
+    return read_kubeadm_config(situation) if is_requested and is_kubeadms and situation.cluster.declared else situation
 
 
-def with_kubeadm_config(situation: Situation) -> Situation:
+def read_kubeadm_config(situation: Situation) -> Situation:
     """Read kubeadm's configuration."""
     text = observe_kubeadm_config(situation.nr, situation.cluster, config_host(situation.state))
     return situation.with_inputs(situation.desired.get(KubeadmConfig)._replace(text=text))

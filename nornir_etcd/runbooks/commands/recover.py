@@ -1,11 +1,54 @@
 """What a recovery reads beyond the usual."""
 
+from collections.abc import Iterable
 from dataclasses import replace
+from functools import partial
 
+from nornir.core.inventory import Host
+
+from nornir_etcd.checks import SUBJECTS
+from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.inventory import host_names
+from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.observe.disks import observe_raft_logs
-from nornir_etcd.plan.data.recovery import Recovery, disk_lines, rebuilt_member, source_of
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.access import access_refusal
+from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
+from nornir_etcd.plan.data.recovery import Recovery, disk_lines, plan_recovery, rebuilt_member, source_of
 from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.instructions.data import recover_quorum
+from nornir_etcd.plan.members.planner import Removal
+from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
+
+
+def recover_command(*, lost: str | Host | Iterable[str | Host], write_again: bool) -> Command:
+    """Return the `Command` that describes `recover` with these arguments."""
+    return Command(
+        "recover",
+        implies={"accept_no_margin": True},  # the new cluster grows from one member
+        inputs=(Recovery(frozenset(host_names(lost, "lost")), write_again), EndpointOptions(), Removal()),
+        hosts="with former",
+        deep="always",
+        reads=(raft_logs,),
+        plans=Planner(
+            refuses=(
+                guards.unknown_start,
+                guards.only_endpoints,
+                guards.differing_lists,
+                guards.unfinished_restore,
+                guards.newer_data,
+            ),
+            decides=plan_recovery,
+            needs_hosts=False,
+            covers_cluster=True,
+            rounds=MANY_ROUNDS,
+        ),
+        preflight=Preflight(access=partial(access_refusal, replaces_data=True)),
+        locks=Locks(respects_hold=False),
+        checks=SUBJECTS,
+        instead=recover_quorum,
+    )
 
 
 def raft_logs(situation: Situation) -> Situation:

@@ -17,9 +17,11 @@ from nornir_etcd.backups.catalogue import backup_manifest_of, backups, history_o
 from nornir_etcd.backups.encryption import identities_in
 from nornir_etcd.backups.snapshot import Snapshot, open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
-from nornir_etcd.engine.command import Command
+from nornir_etcd.checks import SUBJECTS
+from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import run_alone
+from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, StepFailed, argument
 from nornir_etcd.images.provide import platform_of
@@ -28,9 +30,13 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.lineage import History, break_text, lines_of
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.data.progress import source_in_progress
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.data.restore import age_of, restore_token
+from nornir_etcd.plan.data.restore import age_of, plan_restore, restore_token
+from nornir_etcd.plan.instructions.data import restore_data
+from nornir_etcd.plan.planner import Planner
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.runbooks.commands.restore_keys import with_key_warnings
@@ -50,6 +56,28 @@ class RestoreSource(NamedTuple):
     file: str | Path | None = None
     cluster: str | None = None
     opened: ExitStack | None = None
+
+
+def restore_command(*, backup: str | None, file: str | Path | None, from_cluster: str | None) -> Command:
+    """Return the `Command` that describes `restore` with these arguments."""
+    return Command(
+        "restore",
+        inputs=(RestoreSource(backup, file, from_cluster),),
+        reads=(data_to_restore,),
+        plans=Planner(
+            refuses=(guards.unknown_start, guards.only_endpoints, guards.differing_lists),
+            decides=plan_restore,
+            covers_cluster=True,
+        ),
+        preflight=Preflight(
+            without_tls="with a backup that can be read, it prints the steps for you to take",
+            access=partial(access_refusal, replaces_data=True),
+        ),
+        locks=Locks(etcd=None, respects_hold=False),  # it stops etcd
+        checks=SUBJECTS,
+        sequence=run_restore,
+        instead=restore_data,
+    )
 
 
 def run_restore(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:

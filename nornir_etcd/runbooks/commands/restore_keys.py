@@ -16,7 +16,7 @@ from nornir_etcd.observe.encryption import read_keys
 from nornir_etcd.plan.data.progress import interrupted_hosts
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore_keys import key_warnings
-from nornir_etcd.runbooks.commands.usage import progress_callback
+from nornir_etcd.runbooks.commands.live_usage import progress_callback
 
 
 def with_key_warnings(situation: Situation, restoration: Restoration) -> Restoration:

@@ -27,7 +27,7 @@ from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.tally import Tally
-from nornir_etcd.runbooks.commands.usage import progress_callback
+from nornir_etcd.runbooks.commands.live_usage import progress_callback
 from nornir_etcd.util.escape import harmless
 
 _Teller = Callable[[int], Callable[[int], None]]

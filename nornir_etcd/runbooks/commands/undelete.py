@@ -1,8 +1,10 @@
 """What `undelete` reads: the deleted objects, and what the cluster has of those that they refer to."""
 
-from collections.abc import Sequence
+import shutil
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, suppress
 from dataclasses import dataclass, field, replace
+from datetime import datetime, timezone
 from functools import cache, partial
 from pathlib import Path
 
@@ -24,27 +26,32 @@ from nornir_etcd.apply.undelete.search.source import Source
 from nornir_etcd.apply.undelete.search.terminating import terminating_namespaces
 from nornir_etcd.apply.undelete.search.timeline import Opener
 from nornir_etcd.apply.undelete.undeletion import Undeletion
-from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.isolation import isolated
 from nornir_etcd.engine.one_cluster import run_alone
+from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.etcd_client.rpc import linearizable_read
-from nornir_etcd.exceptions import NornirEtcdError, StepFailed, argument
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, StepFailed, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.objects import NAMESPACES, ObjectId, metadata
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import no_quorum
 from nornir_etcd.observe.apiserver import with_readiness
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.undelete.exclusion import apply_exclusions
-from nornir_etcd.plan.undelete.planner import Choice
-from nornir_etcd.plan.undelete.request import Request
+from nornir_etcd.plan.undelete.planner import Choice, plan_undelete
+from nornir_etcd.plan.undelete.request import Request, chosen_time, exclusions_in, targets_in
 from nornir_etcd.report.advised_commands import UNDELETE_COMMAND, with_options
-from nornir_etcd.report.data.objects import ObjectReport
-from nornir_etcd.report.model import ClusterReport
-from nornir_etcd.runbooks.commands.objects_question import with_plan_in_question
-from nornir_etcd.runbooks.commands.usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
+from nornir_etcd.report.commands import WIDTH
+from nornir_etcd.report.model import ClusterReport, ObjectReport, Outcome
+from nornir_etcd.report.undelete.console import question_text
+from nornir_etcd.runbooks.arguments import names_backup
+from nornir_etcd.runbooks.commands.live_usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
 from nornir_etcd.ssh.tunnel import Tunnel
 
 KEEP_HISTORY = "API servers compact etcd's history every 5 minutes; `nornir-etcd backup create` keeps it"
@@ -76,6 +83,36 @@ class Session:
         return self.listed
 
 
+def undelete_command(
+    *,
+    objects: str | Iterable[str] | None,
+    namespace: str,
+    source: str | Path | None,
+    at: str | datetime | None,
+    exclude: str | Iterable[str] | None,
+    to_folder: str | Path | None,
+    via: str,
+) -> Command:
+    """Return the `Command` that describes `undelete` with these arguments."""
+    targets = targets_in(objects, namespace or "")
+    for name, value in {"to_folder": to_folder, "at": at, "exclude": exclude}.items():
+        if value and not targets:
+            raise InventoryError(f"{argument(name)}: name the namespace or the objects to bring back")
+    time = chosen_time(at, datetime.now(timezone.utc))
+    saved = Path(source).expanduser() if source and not names_backup(source) else source or None
+    folder = Path(to_folder).expanduser() if to_folder else None
+    planner = Planner(plan_undelete, refuses=guards.UNCLEAR_CLUSTER, needs_hosts=False)
+    return Command(
+        "undelete",
+        inputs=(Request(targets, namespace or "", saved, folder, via or "", time, exclusions_in(exclude)),),
+        deep="never",
+        plans=planner if targets else None,
+        preflight=Preflight(without_tls=None, access=None, checks=()),
+        locks=Locks(respects_hold=False) if targets and folder is None else None,  # it disturbs no member
+        sequence=run_undelete,
+    )
+
+
 def run_undelete(
     command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
@@ -95,6 +132,35 @@ def run_undelete(
         report = run_alone(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
     report = report.model_copy(update={"objects": session.rows()})
     return with_options(report, UNDELETE_COMMAND, _options(request, inventory, cluster))
+
+
+def with_plan_in_question(
+    command: Command, run: RunContext, rows: Callable[[], list[ObjectReport]]
+) -> tuple[Command, RunContext]:
+    """Return copies whose question for the cluster's name begins with the objects and the notes.
+
+    It is all one question, so that the plan of another cluster cannot come between a plan and its prompt.
+
+    Args:
+        command: of one cluster.
+        run: stays as it is if nobody is asked.
+        rows: returns the objects, once they are read.
+    """
+    confirm = run.options.confirmations.confirm
+    if not callable(confirm):
+        return command, run
+    notes: list[str] = []
+
+    def keep_notes(plan: Plan, situation: Situation) -> Situation:
+        notes[:] = [*situation.notes, *plan.notes]
+        return situation
+
+    def ask(question: str) -> str:
+        planned = ClusterReport(name="", outcome=Outcome.PLANNED, members=[], objects=rows(), notes=notes)
+        return confirm(question_text(planned, question, shutil.get_terminal_size((WIDTH, 0)).columns or WIDTH))
+
+    options = run.options._replace(confirmations=run.options.confirmations._replace(confirm=ask))
+    return command._replace(asks=(*command.asks, keep_notes)), run._replace(options=options)
 
 
 def _options(request: Request, inventory: Inventory, cluster: Cluster) -> list[str]:

@@ -2,25 +2,76 @@
 
 from dataclasses import replace
 
+from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.upgrade import upgrade_findings, upgrade_refusals
+from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.lineage import own_backups
-from nornir_etcd.engine.preflight import Readiness
+from nornir_etcd.engine.preflight import Preflight, Readiness, ready_to_start
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd.versions import known_bad
-from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.disks import observe_v2store
-from nornir_etcd.plan.apiserver.planner import KubeadmConfig
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
+from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
+from nornir_etcd.plan.data.backup import backed_up
 from nornir_etcd.plan.data.backup_reason import OwnBackups
+from nornir_etcd.plan.deployment.other_tools import with_kubeadm_config
 from nornir_etcd.plan.deployment.releases import tag_of
 from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.instructions.deployment import change_release
+from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.upgrade.facts import path_text
-from nornir_etcd.plan.upgrade.planner import judge_upgrade, unasked_downgrade, unfinished
+from nornir_etcd.plan.upgrade.planner import judge_upgrade, plan_upgrade, unasked_downgrade, unfinished
+from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
 from nornir_etcd.plan.upgrade.tags import with_running_tags
-from nornir_etcd.runbooks.commands.other_tools import with_kubeadm_config
+from nornir_etcd.runbooks.commands.apiservers import offer_all_members
+from nornir_etcd.runbooks.commands.other_tools import read_kubeadm_config
+
+
+def upgrade_command(
+    *, to: str | None, update_kubeadm_config: bool, rehearse_only: bool, skip_rehearsal: bool
+) -> Command:
+    """Return the `Command` that describes `upgrade` with these arguments."""
+    if rehearse_only and (skip_rehearsal or update_kubeadm_config):
+        other = argument("skip_rehearsal" if skip_rehearsal else "update_kubeadm_config")
+        raise InventoryError(f"{argument('rehearse_only')}: cannot be used with {other}")
+    planner = Planner(
+        resumes=guards.interrupted_restart,
+        refuses=(guards.uneditable_release, *guards.UNCLEAR_CLUSTER),
+        decides=plan_upgrade,
+        completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up, with_kubeadm_config),
+    )
+    upgrading = Command(
+        "upgrade",
+        implies={} if to is None else {"overrides": {"etcd_version": to}},
+        inputs=(
+            Rehearsal("skip" if skip_rehearsal else "first"),
+            KubeadmConfig(gets_version=update_kubeadm_config),
+            EndpointOptions(),
+        ),
+        deep="always",
+        reads=(running_tags, recent_backups, next_stage, kubeadm_version, v2_store),
+        plans=planner,
+        preflight=Preflight(checks=(ready_to_start, ready_to_upgrade)),
+        asks=(offer_all_members,),
+        locks=Locks(),
+        checks=SUBJECTS,
+        instead=change_release,
+    )
+    if not rehearse_only:
+        return upgrading
+    return upgrading._replace(
+        inputs=(Rehearsal("only"), KubeadmConfig(), EndpointOptions()),
+        plans=planner._replace(resumes=None, completes=()),
+        locks=Locks(respects_hold=False),
+        instead=None,
+        checks=(),  # they would report that the members run another release
+    )
 
 
 def running_tags(situation: Situation) -> Situation:
@@ -65,7 +116,7 @@ def recent_backups(situation: Situation) -> Situation:
 
 def kubeadm_version(situation: Situation) -> Situation:
     """Read kubeadm's configuration if the operator wants the version written into it."""
-    return with_kubeadm_config(situation) if situation.desired.get(KubeadmConfig).gets_version else situation
+    return read_kubeadm_config(situation) if situation.desired.get(KubeadmConfig).gets_version else situation
 
 
 def v2_store(situation: Situation) -> Situation:

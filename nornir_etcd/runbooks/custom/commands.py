@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Generator, Mapping
 from inspect import signature
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from nornir.core.inventory import Hosts, Inventory
 
@@ -24,9 +24,6 @@ from nornir_etcd.runbooks.calling import converted_arguments, described
 from nornir_etcd.runbooks.custom.session import Session
 from nornir_etcd.runbooks.custom.turns import MemberTurn
 
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-
 _OF_THE_CALL = ("dry_run", "events", "executor", "results", "canary", "batch", "max_failures")
 """Arguments that apply to a whole run."""
 
@@ -47,7 +44,8 @@ def _part(session: Session, function: Callable[..., Report], arguments: Mapping[
     """
     if misplaced := [name for name in _OF_THE_CALL if name in arguments]:
         raise InventoryError(f"{misplaced[0]} applies to the whole runbook; pass it to the runbook's call")
-    known = signature(function).parameters if hasattr(function, "describe") else ()  # `described` refuses the others
+    # `described` refuses a function that is not a command.
+    known = signature(function).parameters if hasattr(function, "command_name") else ()
     inherited = {name: value for name, value in session.shared.items() if name in known}
     command = described(function, session.nr, **{**inherited, **arguments})
     run = session.run
@@ -114,7 +112,7 @@ class PlannedCommand:
         command, cluster, run = _part(session, function, arguments)
         if command.plans is None or command.sequence is not None:
             raise InventoryError(f"{command.name} only runs as a whole; use run.command({function.__name__})")
-        nr: Nornir = session.resources.enter_context(nornir_of(command, session.nr, session.inventory, cluster, run))
+        nr = session.resources.enter_context(nornir_of(command, session.nr, session.inventory, cluster, run))
         self._session = session
         self._change = Change(command, command.plans)
         self._prepared = self._change.prepare(nr, cluster, run)

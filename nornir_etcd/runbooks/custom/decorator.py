@@ -2,7 +2,6 @@
 
 import sys
 from collections.abc import Callable
-from functools import partial
 from inspect import Parameter, Signature, isasyncgenfunction, iscoroutinefunction, isgeneratorfunction, signature
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Annotated, Any, get_args, get_origin, get_type_hints, overload
@@ -21,7 +20,7 @@ from nornir_etcd.runbooks.arguments import (
     Pause,
     Results,
 )
-from nornir_etcd.runbooks.calling import described, with_arguments
+from nornir_etcd.runbooks.calling import with_arguments
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -106,26 +105,14 @@ def _runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> R
     parameters = Signature([*common.values(), *own.values()], return_annotation="Report")
 
     def run(nr: "Nornir", **arguments: Any) -> "Report":
-        from nornir_etcd.engine.all_clusters import run_clusters
-        from nornir_etcd.engine.command import Command, Locks
-        from nornir_etcd.runbooks.custom.sequence import Call, for_commands, run_steps
+        from nornir_etcd.runbooks.custom.sequence import run_runbook  # noqa: PLC0415 - loads Nornir
 
         parameters.bind(nr, **arguments)  # a TypeError, as for any function
         shared = {name: value for name, value in arguments.items() if name not in own}
-        call = Call(
-            result,
-            own={name: value for name, value in arguments.items() if name in own},
-            shared=for_commands(shared),
-            reads_only=reads_only,
+        own_values = {name: value for name, value in arguments.items() if name in own}
+        return run_runbook(
+            result, steps.__name__, nr, own=own_values, shared=shared, reads_only=reads_only, options_of=options_of
         )
-        of_command = {name: value for name, value in shared.items() if name != "accept_unknown"}
-        command = Command(
-            steps.__name__,
-            implies=described(options_of, nr, **of_command).implies if options_of else {},
-            locks=None if reads_only else Locks(),
-            sequence=partial(run_steps, call),
-        )
-        return run_clusters(command, nr, shared)
 
     # With these, another process finds the runbook by its name.
     for name in ("__module__", "__name__", "__qualname__", "__doc__"):
@@ -167,7 +154,7 @@ def _own_parameters(steps: Steps, taken: set[str]) -> dict[str, Parameter]:
 def _signature(steps: Steps) -> Signature:
     """Return the signature of a user's function, even if a name in it is only imported for the type checker."""
     if sys.version_info >= (3, 14):
-        from annotationlib import Format
+        from annotationlib import Format  # noqa: PLC0415 - new in Python 3.14
 
         try:
             return signature(steps)

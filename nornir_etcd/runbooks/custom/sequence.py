@@ -5,26 +5,28 @@ import traceback
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from datetime import datetime, timezone
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
+from nornir_etcd.engine.all_clusters import run_clusters
 from nornir_etcd.engine.changes import STOPPED, settled
-from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.fleet import Fleet
 from nornir_etcd.engine.one_cluster import nornir_of
-from nornir_etcd.engine.options import Options
+from nornir_etcd.engine.options import Fleet, Options
 from nornir_etcd.engine.outcome import with_harm
 from nornir_etcd.exceptions import NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.outcome import harm
 from nornir_etcd.plan.setbacks import setbacks
 from nornir_etcd.report.members import member_reports
-from nornir_etcd.report.model import ClusterReport, Outcome
+from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.parts import in_sequence
+from nornir_etcd.runbooks.calling import described
 from nornir_etcd.runbooks.custom.hosts import read_members
 from nornir_etcd.runbooks.custom.run import Run
 from nornir_etcd.runbooks.custom.session import Ended, Session
@@ -46,6 +48,38 @@ class Call(NamedTuple):
     own: Mapping[str, Any]
     shared: Mapping[str, Any]
     reads_only: bool
+
+
+def run_runbook(
+    runbook: Callable[..., Report],
+    runbook_name: str,
+    nr: Nornir,
+    *,
+    own: Mapping[str, Any],
+    shared: Mapping[str, Any],
+    reads_only: bool,
+    options_of: Callable[..., Report] | None,
+) -> Report:
+    """Run a user's runbook on the selected clusters, as a `Command` whose sequence calls the user's function.
+
+    Args:
+        runbook: the function that `@runbook` has returned.
+        runbook_name: the name for reports, events and locks.
+        nr: Nornir with the inventory.
+        own: the arguments that the user's function declares.
+        shared: all other arguments, such as `hosts`.
+        reads_only: whether the runbook has promised to change nothing.
+        options_of: the command whose arguments the runbook takes, if any.
+    """
+    call = Call(runbook, own, for_commands(shared), reads_only)
+    command_arguments = {name: value for name, value in shared.items() if name != "accept_unknown"}
+    command = Command(
+        runbook_name,
+        implies=described(options_of, nr, **command_arguments).implies if options_of else {},
+        locks=None if reads_only else Locks(),
+        sequence=partial(run_steps, call),
+    )
+    return run_clusters(command, nr, Options().with_arguments(shared))
 
 
 def for_commands(arguments: Mapping[str, Any]) -> dict[str, Any]:

@@ -25,7 +25,7 @@ from nornir_etcd.report.document import from_json
 from nornir_etcd.report.fleet import Standing
 from nornir_etcd.report.html import to_html
 from nornir_etcd.report.model import ClusterReport, Outcome, Severity
-from nornir_etcd.runbooks.commands import usage
+from nornir_etcd.runbooks.commands import live_usage
 from tests.unit.program import PROGRAM, full_device, run
 from tests.unit.report import samples
 from tests.unreachable_fleet import PASSWORD, write_fleet
@@ -66,9 +66,9 @@ def clusters(monkeypatch: pytest.MonkeyPatch) -> Clusters:
     found = Clusters()
     monkeypatch.setattr(one_cluster, "run_cluster", found.run)
     # `usage` has a sequence of its own, in which the report takes the place of the situation.
-    monkeypatch.setattr(usage, "read_cluster", lambda *arguments, **_: found.run(*arguments))
-    monkeypatch.setattr(usage, "cluster_report", lambda _, progress: progress.situation)
-    monkeypatch.setattr(usage, "_live_usage", lambda _: None)
+    monkeypatch.setattr(live_usage, "read_cluster", lambda *arguments, **_: found.run(*arguments))
+    monkeypatch.setattr(live_usage, "cluster_report", lambda _, progress: progress.situation)
+    monkeypatch.setattr(live_usage, "_live_usage", lambda _: None)
     return found
 
 

@@ -12,7 +12,7 @@ from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.options import Confirmations, Options
 from nornir_etcd.plan.step import Consent, Plan
-from nornir_etcd.runbooks.commands.objects_question import with_plan_in_question
+from nornir_etcd.runbooks.commands.undelete import with_plan_in_question
 from tests.unit.report.undeleted import accident
 
 

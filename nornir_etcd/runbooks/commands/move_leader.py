@@ -3,17 +3,42 @@
 from collections.abc import Sequence
 
 from nornir.core import Nornir
-from nornir.core.inventory import Inventory
+from nornir.core.inventory import Host, Inventory
 
+from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.inventory import check_selection, host_names, whole_inventory
 from nornir_etcd.engine.isolation import isolated
 from nornir_etcd.engine.machines import AT_ONCE, Machine, machine_of, shared_machines
+from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.cluster import observe
-from nornir_etcd.plan.members.leaders import Leaders, spread
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.members.leaders import Leaders, plan_leader, spread
+from nornir_etcd.plan.planner import Planner
 from nornir_etcd.util.threads import ThreadPool
 
 SPREAD = "spreads the leaders of the clusters on these hosts"
+
+
+def move_leader_command(*, nr: Nornir, leader: str | Host | None, hosts: object) -> Command:
+    """Return the `Command` that describes `move-leader` with these arguments."""
+    spreading = Command(
+        "move-leader",
+        surveys=spread_leaders,
+        deep="never",
+        plans=Planner(plan_leader, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
+        preflight=Preflight(without_tls=None),
+        locks=Locks(),
+    )
+    if leader is None:
+        return spreading
+    names = host_names(leader, "leader")
+    if hosts is not None or len(names) != 1:
+        raise InventoryError(f"{argument('leader')}: expected one host, and no other selection: it selects its cluster")
+    check_selection(whole_inventory(nr), names, "leader")
+    return spreading._replace(implies={"hosts": names}, inputs=(Leaders({names[0]: "as requested"}),), surveys=None)
 
 
 def spread_leaders(

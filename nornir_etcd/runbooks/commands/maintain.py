@@ -8,25 +8,48 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.apply.trial_start.run import try_starts
+from nornir_etcd.checks.data import database
 from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.engine.command import Command, has_quorum
+from nornir_etcd.checks.members import consensus, data, reachability
+from nornir_etcd.engine.command import Command, Locks, has_quorum
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import run_alone, run_command
+from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.offline_tool import find_tool
+from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.compaction import is_crowded
-from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop
+from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, plan_maintenance
 from nornir_etcd.plan.data.space import nospace_alarms
+from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.start.verdict import needed_trial
 from nornir_etcd.report.model import ClusterReport, Finding
 from nornir_etcd.report.usage.text import usage_sentence
+from nornir_etcd.runbooks.commands.live_usage import counting_live
+from nornir_etcd.runbooks.commands.move_leader import spread_leaders
+from nornir_etcd.runbooks.commands.other_tools import backups_of_others
 from nornir_etcd.runbooks.commands.saved_usage import counting_backup
-from nornir_etcd.runbooks.commands.usage import counting_live
+
+
+def maintain_command(*, accept_restart: bool) -> Command:
+    """Return the `Command` that describes `maintain` with these arguments."""
+    return Command(
+        "maintain",
+        inputs=(Maintenance(accept_restart),),
+        surveys=spread_leaders,
+        deep="always",
+        reads=(who_compacts, backups_of_others, how_members_start),
+        plans=Planner(plan_maintenance, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
+        preflight=Preflight(without_tls=None),
+        locks=Locks(etcd=accepts_writes),
+        checks=(reachability.check, data.check, database.check, consensus.check),
+        sequence=run_maintenance,
+    )
 
 
 def who_compacts(situation: Situation) -> Situation:

@@ -1,0 +1,18 @@
+"""Describes `backup create` to the engine."""
+
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
+from nornir_etcd.plan.planner import Planner
+
+
+def backup_command(*, accept_new_line: bool) -> Command:
+    """Return the `Command` that describes `backup create` with these arguments."""
+    return Command(
+        "backup create",
+        inputs=(BackupOptions(accept_new_line),),
+        deep="never",
+        plans=Planner(plan_backup, refuses=(), needs_hosts=False),
+        preflight=Preflight(without_tls=None, checks=()),
+        locks=None,  # two backups at once are harmless: the store never replaces one by another
+    )

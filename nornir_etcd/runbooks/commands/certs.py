@@ -1,0 +1,32 @@
+"""Describes `certs` to the engine."""
+
+from nornir_etcd.checks.certificates import authorities, served
+from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.data.backup import backed_up
+from nornir_etcd.plan.desired import Renewal
+from nornir_etcd.plan.instructions.deployment import replace_certificates
+from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.renewal import plan_renewal
+from nornir_etcd.runbooks.commands.other_tools import backups_of_others
+
+
+def certs_command() -> Command:
+    """Return the `Command` that describes `certs`."""
+    return Command(
+        "certs",
+        inputs=(Renewal(),),
+        deep="never",
+        reads=(backups_of_others,),
+        plans=Planner(
+            refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
+            decides=plan_renewal,
+            completes=(backed_up,),
+            for_some_hosts="certs renew --hosts {}",
+        ),
+        preflight=Preflight(access=None),  # certificates need no answer of etcd, and may be the remedy
+        locks=Locks(respects_hold=False),
+        checks=(served.check, authorities.check),
+        instead=replace_certificates,
+    )

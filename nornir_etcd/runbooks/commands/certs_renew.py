@@ -1,0 +1,35 @@
+"""Describes `certs renew` to the engine."""
+
+from nornir_etcd.checks.certificates import authorities, served
+from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.data.backup import backed_up
+from nornir_etcd.plan.desired import Renewal
+from nornir_etcd.plan.instructions.deployment import replace_certificates
+from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.renewal import plan_renewal
+from nornir_etcd.runbooks.commands.other_tools import backups_of_others
+
+
+def certs_renew_command(*, within: int | None, force: bool) -> Command:
+    """Return the `Command` that describes `certs renew` with these arguments."""
+    same_options = "" if within is None else f" --within {within}"
+    if force:
+        same_options += " --force"
+    return Command(
+        "certs renew",
+        inputs=(Renewal(within, force),),
+        deep="never",
+        reads=(backups_of_others,),
+        plans=Planner(
+            refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
+            decides=plan_renewal,
+            completes=(backed_up,),
+            for_some_hosts="certs renew --hosts {}" + same_options,
+        ),
+        preflight=Preflight(access=None),  # certificates need no answer of etcd, and may be the remedy
+        locks=Locks(respects_hold=False),
+        checks=(served.check, authorities.check),
+        instead=replace_certificates,
+    )

@@ -1,0 +1,136 @@
+"""Counts what fills the database of a running cluster."""
+
+import time
+from collections.abc import Callable
+from datetime import datetime, timezone
+
+from nornir.core import Nornir
+from nornir.core.inventory import Inventory
+from nornir.core.task import Task
+
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.one_cluster import nornir_of
+from nornir_etcd.engine.outcome import cluster_report
+from nornir_etcd.engine.reading import read_cluster
+from nornir_etcd.engine.situation import Progress, Situation
+from nornir_etcd.etcd.answers import Scrape
+from nornir_etcd.etcd_client.lease import count_leases
+from nornir_etcd.etcd_client.route import Route, etcd_client
+from nornir_etcd.etcd_client.rpc import member_status
+from nornir_etcd.etcd_client.scan import Scan
+from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, NornirEtcdError, StepFailed
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState, hiding_refusal
+from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.metrics import scrape
+from nornir_etcd.plan.data.backup import sender
+from nornir_etcd.report.events import Announcer
+from nornir_etcd.report.model import ClusterReport, Outcome
+from nornir_etcd.report.usage.advice import with_advice
+from nornir_etcd.report.usage.clients import member_usage
+from nornir_etcd.report.usage.model import MemberUsage, UsageReport
+from nornir_etcd.report.usage.tally import Tally
+from nornir_etcd.ssh.tunnel import opened_tunnel
+from nornir_etcd.unknown import Maybe, Unknown, maybe
+
+PAGE_TIMEOUT_FACTOR = 10
+"""A page may take this many times etcd_timeout: the member may have to read large values from its disk."""
+
+
+def count_live(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
+    """Return the cluster's report with what fills its database, or with the reason why that is unknown."""
+    with nornir_of(command, nr, inventory, cluster, run) as limited:
+        situation = read_cluster(command, limited, cluster, run, deep=False)
+        report = cluster_report(command, Progress(situation))
+        try:
+            return report.model_copy(update={"usage": _live_usage(situation)})
+        except NornirEtcdError as error:
+            return report.model_copy(update={"outcome": Outcome.FAILED, "error": str(error)})
+
+
+def counting_live(name: str) -> Command:
+    """Return the command that counts the keys of a running cluster."""
+    return Command(name, deep="never", locks=None, sequence=count_live)
+
+
+def _live_usage(situation: Situation) -> UsageReport:
+    """Read all keys from one of the selected members, a follower if possible, and return what fills its database.
+
+    Raises:
+        EtcdError: no member answers, or the one that is read stops answering or refuses.
+        StepFailed: the run was interrupted.
+        PkiError: the controller has no client certificate.
+        RemoteError: the tunnel to the member cannot be opened.
+    """
+    member = reading_member(situation.state, situation.run.scope)
+    now = datetime.now(tz=timezone.utc)
+    client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
+    timeout = member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR
+    status = member_status(client, timeout=timeout)
+    tell = progress_callback(situation.announce, member.name, status.db_size_in_use, situation.run.interrupted)
+    # Before the keys are read, which takes memory of that member.
+    members = _member_usages(situation)
+    leases = maybe(lambda: count_leases(client, timeout=member.settings.etcd_timeout))
+    lease_count, is_estimated = (None, False) if isinstance(leases, Unknown) else leases
+    scan = Scan(client, timeout=timeout, tell=tell)
+    compact_revision = scan.compact_revision
+    usage = Tally(scan, scan.prefixes).report(
+        source=f"member {member.name}",
+        live=True,
+        taken_at=now,
+        revision=scan.revision,
+        last_revision=scan.last_revision,
+        compact_revision=compact_revision,
+        db_size=status.db_size,
+        db_size_in_use=status.db_size_in_use,
+        lease_count=lease_count,
+        is_lease_count_estimated=is_estimated,
+        members=members,
+    )
+    return with_advice(usage)
+
+
+def _member_usages(situation: Situation) -> list[MemberUsage]:
+    """Return the watchers and the memory of each member. Those that gave no status are not asked again."""
+
+    def read(task: Task) -> Maybe[Scrape]:
+        route = Route(task.host, task.nornir.config, situation.cluster.member(task.host.name), opened_tunnel(task.host))
+        return maybe(lambda: scrape(route))
+
+    answering = [member.name for member in situation.state.members if member.status]
+    scrapes = run_on_hosts(situation.nr, read, hosts=answering)
+    known = {name: result for name, result in scrapes.items() if isinstance(result, Scrape)}
+    return [member_usage(member.name, known.get(member.name)) for member in situation.state.members]
+
+
+def progress_callback(
+    announce: Announcer, host: str, total: int, interrupted: Callable[[], bool], step: str = "count-keys"
+) -> Callable[[int], None]:
+    """Return a function that announces the bytes that were read, at most once a second, and ends an interrupted run."""
+    announced = time.monotonic()
+
+    def tell(done: int) -> None:
+        nonlocal announced
+        if interrupted():
+            raise StepFailed("interrupted while the keys were read", host=host, remedy="run the same command again")
+        if time.monotonic() - announced >= 1:
+            announced = time.monotonic()
+            announce("step-progress", host=host, step=f"{host}/{step}", done=min(done, total), total=total)
+
+    return tell
+
+
+def reading_member(state: ClusterState, scope: frozenset[str]) -> MemberState:
+    """Return the member to read. Without a quorum, any that answers still has its keys."""
+    selected = state.on(scope)
+    # The observation is not deep, so it only has a refusal of the user if a key or the status was denied.
+    if refusal := state.user_refusal or hiding_refusal(state):
+        raise EtcdRefused(refusal.fault.reason, host=state.name, remedy=refusal.fault.remedy)
+    if name := sender(state, scope) or next((member.name for member in selected if member.status), ""):
+        return state.member(name)
+    reasons = (member.endpoint.status.reason for member in selected if isinstance(member.endpoint.status, Unknown))
+    problem = f"no member answers ({next(reasons, 'none is selected')})"
+    remedy = "start one, or count a backup"
+    raise EtcdUnreachable(problem, host=state.name, remedy=remedy)

@@ -1,0 +1,39 @@
+"""Describes `members apply` to the engine."""
+
+from collections.abc import Collection
+
+from nornir_etcd.checks import SUBJECTS
+from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
+from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
+from nornir_etcd.plan.certificates.existing import inventory_lines
+from nornir_etcd.plan.data.backup import backed_up
+from nornir_etcd.plan.instructions.members import change_members
+from nornir_etcd.plan.members.planner import Removal, plan_members
+from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
+from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_servers
+
+
+def members_apply_command(*, purge: bool, remove_joining: Collection[str], update_apiserver: bool) -> Command:
+    """Return the `Command` that describes `members apply` with these arguments."""
+    removal = Removal(frozenset(map(str.lower, remove_joining)), purge)
+    return Command(
+        "members apply",
+        inputs=(removal, EndpointOptions(follow_members=update_apiserver), KubeadmConfig()),
+        hosts="with former",
+        deep="always",
+        reads=(backups_of_others, kubeadm_servers),
+        plans=Planner(
+            resumes=guards.interrupted_restart,
+            refuses=(guards.unknown_start, *guards.UNCLEAR_CLUSTER),
+            decides=plan_members,
+            completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up),
+            needs_hosts=False,  # a host that cannot be read may be the one to replace
+            rounds=MANY_ROUNDS,
+        ),
+        locks=Locks(),
+        checks=SUBJECTS,
+        notes=(apiserver_lines, inventory_lines),
+        instead=change_members,
+    )
