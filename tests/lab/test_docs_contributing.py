@@ -22,12 +22,13 @@ pytestmark = pytest.mark.lab
 DATABASE = "/var/lib/etcd/member/snap/db"
 
 
-def test_three_files_add_a_command_that_changes_hosts(fresh_lab: Lab, tmp_path: Path) -> None:
-    command, row, function = examples("Add a command")
+def test_four_files_add_a_command_that_changes_hosts(fresh_lab: Lab, tmp_path: Path) -> None:
+    command, description, row, function = examples("Add a command")
     package = tmp_path / "copy" / "nornir_etcd"
     shutil.copytree(ROOT / "nornir_etcd", package)
     shutil.copytree(ROOT / "templates", package.parent / "templates")
     (package / "runbooks" / "warm.py").write_text(command)
+    (package / "runbooks" / "commands" / "warm.py").write_text(description)
     actions = package / "plan" / "actions.py"
     actions.write_text(actions.read_text().replace("    COMPACT =", f"    {row}    COMPACT ="))
     with (package / "apply" / "actions" / "maintenance.py").open("a") as module:
