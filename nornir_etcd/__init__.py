@@ -128,7 +128,7 @@ def _modules_by_name() -> dict[str, str]:
     return {alias.name: str(node.module) for node in nodes if isinstance(node, ast.ImportFrom) for alias in node.names}
 
 
-if not TYPE_CHECKING:  # a type checker uses only the names above
+if not TYPE_CHECKING:  # A type checker must not see `__getattr__`, or it would accept any name.
 
     def __getattr__(name: str) -> object:
         """Import a public name on first use, so that importing pure modules does not load Nornir and SSH."""

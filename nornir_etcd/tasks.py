@@ -1,9 +1,9 @@
-"""Nornir tasks. Each also works alone.
+"""The public Nornir tasks. Each also works outside a command.
 
 Tasks whose names begin with `etcd_` only read, and run on any selection of hosts: `nr.run(task=etcd_status)`.
 `shell` runs your own command on any selection: `nr.run(task=shell, command="uptime", changes=False)`.
 
-The others carry out steps: `nr.run(task=..., cluster=cluster)`. They need the host's `Cluster`, because a filtered
+Other tasks carry out steps: `nr.run(task=..., cluster=cluster)`. They need the host's `Cluster`, because a filtered
 Nornir object does not have the other hosts. Otherwise, a member could be configured for a cluster that has only the
 selected hosts.
 """

@@ -39,7 +39,7 @@ def run_clusters(command: Command, nr: Nornir, options: Options) -> Report:
     A run always observes and plans whole clusters. The selection only limits what may change.
 
     Args:
-        command: what to run.
+        command: the description of the command.
         nr: Nornir; if it is filtered, its hosts are the selection.
         options: the options that the caller has passed. `Command.implies` overrides them.
 
@@ -68,7 +68,7 @@ def _run_clusters(command: Command, nr: Nornir, options: Options, interrupted: C
     hosts = host_names(every_member if options.hosts is None else options.hosts)
     check_selection(inventory, hosts)
     dry_run = bool(nr.data.dry_run) if options.dry_run is None else options.dry_run
-    # A progress display is a processor. It counts the steps of the plan, which it cannot see in Nornir's tasks.
+    # A progress display is a Nornir processor. It also needs the events, because tasks do not show a plan's steps.
     listeners = (getattr(processor, "show_event", None) for processor in nr.processors)
     options = options._replace(events=to_all(options.events, *listeners))
     workspace = workspace_folder(inventory.defaults.data)
@@ -90,7 +90,7 @@ def _run_clusters(command: Command, nr: Nornir, options: Options, interrupted: C
     members_by_host = {
         inventory.hosts[member.name]: member for cluster in selected for member in command.hosts_in(cluster)
     }
-    if _is_here(fleet):  # workers have their own keys
+    if _runs_in_process(fleet):  # Workers in other processes check their own key files.
         check_access(members_by_host, nr.config, ssh=options.ssh and all(cluster.declared for cluster in selected))
     if command.surveys:
         run = run._replace(surveyed=command.surveys(nr, inventory, clusters, run.scope))
@@ -101,59 +101,67 @@ def _run_clusters(command: Command, nr: Nornir, options: Options, interrupted: C
     report = Report(
         tool=tool(), runbook=command.name, dry_run=dry_run, started_at=started, finished_at=started, clusters=[]
     )
-    kept: dict[str, ClusterReport] = {}
-    for result in _results(command, nr, inventory, selected, run):
+    reports: dict[str, ClusterReport] = {}
+    for result in _run_on_executor(command, nr, inventory, selected, run):
         if fleet.results:
-            fleet.results(_finished(report, [result]))
-        kept[result.name] = brief(result) if fleet.results and len(selected) > FLEET else result
-    report = _finished(report, [kept[cluster.name] for cluster in selected], warnings)
-    begun = any(step.started_at for step in report.plan)
-    sick = report.count(Severity.CRITICAL) and any(member.member_id for member in report.members)  # etcd itself answers
-    refusal = "" if begun or sick else common_refusal(run.refused, members_by_host)
-    code = INTERRUPTED if interrupted() else USAGE if refusal else report.exit_code
+            fleet.results(_final_report(report, [result]))
+        reports[result.name] = brief(result) if fleet.results and len(selected) > FLEET else result
+    report = _final_report(report, [reports[cluster.name] for cluster in selected], warnings)
+    has_begun = any(step.started_at for step in report.plan)
+    # A member ID shows that etcd has answered.
+    is_unhealthy = report.count(Severity.CRITICAL) and any(member.member_id for member in report.members)
+    refusal = "" if has_begun or is_unhealthy else common_refusal(run.refused, members_by_host)
+    if interrupted():
+        code = INTERRUPTED
+    elif refusal:
+        code = USAGE
+    else:
+        code = report.exit_code
     announce("run-finished", status=str(code))
     if refusal and not interrupted():
         raise InventoryError(refusal)
-    for processor in nr.processors:  # that of an earlier release adapts the report to its programs
+    # The processor of an earlier release converts the report for that release's scripts.
+    for processor in nr.processors:
         if hasattr(processor, "adapted"):
             report = processor.adapted(report)
     return report
 
 
 def selection_for(options: Options) -> Selection:
-    """Return the findings to report.
+    """Return the selection of findings that the options `check`, `skip`, `min_severity` and `ssh` ask for.
 
     Raises:
         InventoryError: a pattern matches no check.
     """
     check, skip, min_severity = options.findings
     kinds = (*VERIFY_KINDS, *added_kinds())
-    return select(kinds, check=_listed(check), skip=_listed(skip), min_severity=min_severity, ssh=options.ssh)
+    return select(kinds, check=_as_list(check), skip=_as_list(skip), min_severity=min_severity, ssh=options.ssh)
 
 
-def _listed(names: str | Collection[str]) -> list[str]:
-    """Return names as a list. A single one may be a string."""
+def _as_list(names: str | Collection[str]) -> list[str]:
+    """Return a single name or a collection of names as a list."""
     return [names] if isinstance(names, str) else list(names)
 
 
-def _finished(report: Report, clusters: list[ClusterReport], warnings: Collection[str] = ()) -> Report:
+def _final_report(report: Report, clusters: list[ClusterReport], warnings: Collection[str] = ()) -> Report:
     now = datetime.now(tz=timezone.utc)
     return report.model_copy(update={"clusters": clusters, "warnings": list(warnings), "finished_at": now})
 
 
-def _is_here(fleet: Fleet) -> bool:
+def _runs_in_process(fleet: Fleet) -> bool:
     """Whether the clusters run in this process."""
     return fleet.executor is None or isinstance(fleet.executor, ThreadPoolExecutor)
 
 
-def _results(
+def _run_on_executor(
     command: Command, nr: Nornir, inventory: Inventory, clusters: list[Cluster], run: RunContext
 ) -> Iterator[ClusterReport]:
     """Run the clusters, and yield their reports as they finish."""
     fleet = run.options.fleet
     rollout = rollout_for(run)
     executor = fleet.executor
-    # An executor runs what it has got. So none may wait there, if a bad cluster must keep the others from starting.
+    # An executor starts every job in its queue. So a run that changes hosts queues nothing, because a failed cluster
+    # must be able to keep further clusters from starting.
     at_once = getattr(executor, "_max_workers", threads_for(clusters))
     if executor is not None and not run.changes_hosts:
         at_once = QUEUED
@@ -163,7 +171,7 @@ def _results(
             executor = ThreadPool(max(at_once, rollout.batch), "cluster", initializer)
             stack.callback(executor.shutdown, wait=False)
         workers: Workers = Threads(executor, command, nr, inventory, run)
-        if not _is_here(fleet):
+        if not _runs_in_process(fleet):
             if type(executor).__module__.startswith("distributed."):
                 executor = stack.enter_context(Sites(executor._client))  # type: ignore[attr-defined] # noqa: SLF001 - no other way to it
             workers = OtherProcesses(executor, command, inventory, run)

@@ -24,17 +24,19 @@ from nornir_etcd.settings.backups import S3
 from nornir_etcd.unknown import Maybe, Unknown
 
 STORE_WAIT_SECONDS = 5.0
-"""Seconds to wait for the store after the hosts have answered."""
+"""Seconds to wait for the backup store after the hosts have answered."""
 MOST_IDLE = 16
 TURN_SECONDS = 1.0
-"""Seconds for which a cluster waits for a store that another one is reading, before it opens its own."""
+"""Seconds for which a cluster waits for a store that is in use, before the cluster opens the store a second time."""
 
 
 class IdleStores:
-    """Stores that clusters of a run have finished reading. A folder has a process, which takes 60 ms to start.
+    """A pool of open backup stores, which the clusters of a run reuse.
+
+    A store in a folder is read by a child process, which takes 60 ms to start.
 
     Args:
-        workspace: a folder on its own disk is read without such a process.
+        workspace: the workspace's folder. A store on the same local disk is read without a child process.
     """
 
     def __init__(self, workspace: Path | None = None) -> None:
@@ -45,7 +47,7 @@ class IdleStores:
 
     @contextmanager
     def lent(self, settings: Settings, cluster: str) -> Iterator[Store]:
-        """Yield a store that no other cluster is reading. If it works, it is kept for the next one."""
+        """Yield a store for the exclusive use of one cluster. Unless the block raises, the pool keeps the store."""
         root = Path(settings.etcd_backup_store).absolute()
         is_folder = not settings.etcd_backup_store.startswith(S3)
         if is_folder and self._workspace and is_local(root / cluster, self._workspace):
@@ -75,10 +77,10 @@ class IdleStores:
 def reading(
     cluster: Cluster, stores: IdleStores | None = None, *, needed: bool = False
 ) -> Callable[[], Maybe[Newest] | None]:
-    """Start to read the cluster's store. Return a function that returns the result, and waits for it if necessary.
+    """Start reading the cluster's newest backups in a thread. Return a function that waits for the result.
 
-    The result is None if the store is a folder that this user may not read: such a user only verifies. If the
-    backups are `needed`, it is unknown.
+    If the store is a folder that this user may not read, the result is None, because such a user only verifies. With
+    `needed`, the result is `Unknown` in that case.
     """
     settings = cluster.members[0].settings
     answers: SimpleQueue[Maybe[Newest] | None] = SimpleQueue()
@@ -98,13 +100,13 @@ def reading(
                 f"{settings.etcd_backup_store}: the backup store did not answer within {STORE_WAIT_SECONDS:g} s"
             )
 
-    # A thread of a pool would keep the program from ending, if the store hangs.
+    # The thread is a daemon, because a pool's thread would keep the program from exiting if the store hangs.
     Thread(target=lambda: answers.put(read()), daemon=True, name="backups").start()
     return answer
 
 
 def backup_report(newest: Maybe[Newest] | None) -> BackupReport | None:
-    """Return what the report shows of the backups."""
+    """Return the report on the newest backup and the last test restore, or None if no backup is known."""
     if newest is None or isinstance(newest, Unknown) or newest.begun is None:
         return None
     counts = newest.proof.encryption if newest.proof else None
@@ -132,7 +134,7 @@ def backup_line(report: BackupReport, now: datetime) -> str:
 
 
 def backup_lines(report: BackupReport, now: datetime) -> Iterator[str]:
-    """Yield `backup_line`, and how Secrets are stored if the last test restore has found any."""
+    """Yield the report's notes on backups: their age, and how the last test restore found Secrets to be stored."""
     yield backup_line(report, now)
     if secrets := secrets_text(report.encryption):
         yield f"the last test restore counted {secrets}"

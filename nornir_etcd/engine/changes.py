@@ -1,4 +1,23 @@
-"""Plans the changes of a command on one cluster, and carries them out. Commands that change nothing do not load it."""
+"""Plans the changes of a command on one cluster, and carries them out.
+
+A plan is only right for the observation from which it was made. The operator may take minutes to confirm it, and
+another run may change the cluster meanwhile. Also, some steps cannot be planned before others are done: a learner has
+no member ID until it has been added.
+
+So a command that takes locks applies only plans that it has made while holding them. The first plan is made without
+locks, to refuse early, to ask the operator, and to show a dry run. Under the locks, the run then works in rounds:
+observe, plan, apply. It ends when a plan needs no further round, when a step fails, or when a plan would repeat an
+earlier one.
+
+For example, the inventory has a new host master-4:
+
+1. `prepare` plans the join of master-4, and finds no reason to refuse.
+2. `carry_out` takes the locks, and observes again. If another run has added master-4 by now, nothing is left to do.
+3. One round adds the learner, and later rounds start and promote it. If their plan is refused, the learner is removed.
+4. The last observation is compared with the first. If a member was healthy and no longer is, the run fails.
+
+The methods are generators that yield around each member's turn, so that a user's runbook can run its tasks there.
+"""
 
 import time
 from collections.abc import Callable, Generator, Iterable
@@ -37,21 +56,21 @@ from nornir_etcd.plan.upgrade.rollback import by_hand
 from nornir_etcd.report.model import Finding, StepStatus
 
 LOCK_PAUSE = 3.0
-"""Seconds between two attempts of a run that waits for locks."""
+"""Seconds between two attempts to take the locks."""
 SETTLES = 3.0
-"""Seconds after which the effect of a step shows, or an election is over."""
+"""Seconds to wait until the effect of a step is visible, or a leader election is over."""
 STOPPED = "stopped between two steps, as requested; run the same command again to continue"
 
 
 @dataclass
 class Change:
-    """The run of a command that plans, on one cluster: first `prepare`, then `carry_out`.
+    """Drives a command that has a planner through its run on one cluster: first `prepare`, then `carry_out`.
 
     Attributes:
-        command: what runs.
-        planner: its planner.
-        locks: those that it holds now.
-        confirmed: kind and subject of what the operator has confirmed, which is not asked again.
+        command: the description of the command.
+        planner: the command's planner.
+        locks: the locks that the run has taken.
+        confirmed: the kind and subject of each confirmation that the operator has given, so that none is asked twice.
     """
 
     command: Command
@@ -60,7 +79,7 @@ class Change:
     confirmed: set[tuple[str, str]] = field(default_factory=set)
 
     def run(self, nr: Nornir, cluster: Cluster, run: RunContext) -> Progress:
-        """Prepare, and carry out without a break. Unless this is a dry run, the result has all that the checks need."""
+        """Prepare and carry out the command without pausing between members. Return the input for the report."""
         return finished(self.carry_out(self.prepare(nr, cluster, run)))
 
     def prepare(self, nr: Nornir, cluster: Cluster, run: RunContext) -> Progress:
@@ -77,15 +96,16 @@ class Change:
             situation = read_cluster(command, nr, cluster, run, deep=command.deep == "always")
             refused = Plan(refusals=(refusal, *situation.blocked), final=True)
             return Progress(situation, self._with_instructions(refused, situation), is_unsupported=True)
-        # A dry run does not check at its end.
+        # A dry run has no final checks, so it needs no deep observation for them.
         deep = command.deep == "always" or (command.deep == "for checks" and not run.dry_run)
         situation = read_cluster(command, nr, cluster, run, deep=deep)
         planned, findings = self.planned_for(situation)
-        if planned.steps and command.locks and (refusal := held(situation, command.locks)):  # also in a dry run
+        # A hold of `safe-to-stop` refuses a dry run too.
+        if planned.steps and command.locks and (refusal := held(situation, command.locks)):
             planned = Plan(refusals=(refusal,))
         for ask in command.asks:
             situation = ask(planned, situation)
-        return Progress(situation, planned if run.dry_run else self._with_consent(run, planned), findings)
+        return Progress(situation, planned if run.dry_run else self._confirm(run, planned), findings)
 
     def carry_out(self, prepared: Progress) -> Generator[Turn, None, Progress]:
         """Lock, plan again and apply; in a dry run, list the steps. Yield before and after each member's turn."""
@@ -93,15 +113,15 @@ class Change:
         run = situation.run
         if run.dry_run:
             return replace(prepared, applied=(yield from list_in_turns(situation.cluster, prepared.plan)))
-        end = time.monotonic() + run.options.lock_seconds
-        progress = yield from self._attempt(prepared)
-        while progress.is_locked_out and time.monotonic() < end and not run.interrupted():
+        deadline = time.monotonic() + run.options.lock_seconds
+        progress = yield from self._lock_and_apply(prepared)
+        while progress.is_locked_out and time.monotonic() < deadline and not run.interrupted():
             time.sleep(LOCK_PAUSE)
-            progress = yield from self._attempt(self.prepare(situation.nr, situation.given, run))
+            progress = yield from self._lock_and_apply(self.prepare(situation.nr, situation.given, run))
         return progress
 
     def planned_for(self, situation: Situation) -> tuple[Plan, list[Finding]]:
-        """Return the plan for an observed cluster, and the findings of preflight."""
+        """Plan for an observed cluster and run the preflight checks. Return the plan and their findings."""
         desired = situation.desired
         observation = situation.observation
         if situation.blocked:
@@ -125,8 +145,8 @@ class Change:
         refusals = (instructing_refusal(refusal, self.command, situation) for refusal in planned.refusals)
         return planned._replace(refusals=tuple(refusals))
 
-    def _with_consent(self, run: RunContext, planned: Plan) -> Plan:
-        """Return the plan. It is refused if the operator does not confirm it."""
+    def _confirm(self, run: RunContext, planned: Plan) -> Plan:
+        """Ask for the confirmations that the plan needs. Return the plan, or a refused plan if one is not given."""
         refusals = []
         for consent in planned.consents if planned.steps else ():
             if (consent.kind, consent.subject) in self.confirmed:
@@ -137,26 +157,30 @@ class Change:
                 self.confirmed.add((consent.kind, consent.subject))
         return Plan(refusals=tuple(refusals), notes=planned.notes) if refusals else planned
 
-    def _attempt(self, prepared: Progress) -> Generator[Turn, None, Progress]:
+    def _lock_and_apply(self, prepared: Progress) -> Generator[Turn, None, Progress]:
         situation = prepared.situation
         if not prepared.plan.steps:
             return prepared
         if self.command.locks is None:
             applied = yield from apply_in_turns(self._context(situation), prepared.plan, situation.observation)
-            return self._with_setbacks(replace(prepared, applied=applied, notes=applied.notes))
+            return self._read_incidents(replace(prepared, applied=applied, notes=applied.notes))
         try:
             with locked(situation, self.command.locks) as self.locks:
                 situation.announce("locked")
-                progress = yield from self._rounds(situation)
+                progress = yield from self._apply_rounds(situation)
         except LocksRefused as error:
             return replace(prepared, plan=Plan(refusals=Refusal.all_of("lock.failed", error)), is_locked_out=True)
         progress = replace(progress, notes=(*self.locks.notes, *progress.notes))
-        if self._checks_deeply and not progress.situation.deep:  # another run has made the changes in the meantime
+        # No step was applied, for example because another run was faster. The checks still need a deep observation.
+        if self._checks_deeply and not progress.situation.deep:
             progress = replace(progress, situation=read_again(self.command, progress.situation, deep=True))
         return _with_rollback_note(progress)
 
-    def _with_setbacks(self, done: Progress) -> Progress:
-        """Read the cluster after a run without locks. Its work, such as a backup, stays done if that fails."""
+    def _read_incidents(self, done: Progress) -> Progress:
+        """Observe the cluster after a run without locks, and add the incidents that happened during the run.
+
+        If the cluster cannot be read, only a note is added, because the work, such as a backup, is already done.
+        """
         before = done.situation
         if before.run.interrupted():
             return done
@@ -173,7 +197,7 @@ class Change:
     def _context(self, situation: Situation) -> Context:
         return step_context(situation, self.locks.lost)
 
-    def _rounds(self, before: Situation) -> Generator[Turn, None, Progress]:
+    def _apply_rounds(self, before: Situation) -> Generator[Turn, None, Progress]:
         """Plan and apply until there are no differences, a step fails or the operator stops the run."""
         deep = self._checks_deeply
         situation = read_again(self.command, before, deep=self.command.deep == "always")
@@ -186,7 +210,7 @@ class Change:
         for _ in range(self.planner.rounds):
             last_steps = planned.steps
             situation, planned, findings = self._next_plan(situation, history)
-            planned = self._with_consent(situation.run, planned)
+            planned = self._confirm(situation.run, planned)
             if planned.steps:
                 history.append((planned, situation.content))
                 applied.notes += tuple(note for note in record_start(planned, situation) if note not in applied.notes)
@@ -197,7 +221,8 @@ class Change:
                 break
         notes = [*applied.notes, *lasting_notes([earlier for earlier, _ in history], planned, applied)]
         joins = [step for step in last_steps if step.host == applied.learner and step.action in JOINS]
-        if planned.refusals and joins:  # the learner that this run has added may not start, or may not become a voter
+        # The learner that this run has added must not start or become a voter, so it is removed again.
+        if planned.refusals and joins:
             if reason := self.locks.lost() or undo(self._context(situation), joins[0], applied):
                 notes.append(f"{applied.learner}: its learner was not removed: {reason}")
             situation = read_again(self.command, situation, deep=deep)
@@ -205,14 +230,14 @@ class Change:
             notes.append(STOPPED)
         if applied.steps and not applied.failed:
             situation = settled(self.command, first_state, situation)
-        worse = harm(first_state, situation.state) if applied.steps else ""
-        troubles = setbacks(first_state, situation.state)
-        return Progress(situation, planned, findings, applied, tuple(notes), harm=worse, setbacks=troubles)
+        degradation = harm(first_state, situation.state) if applied.steps else ""
+        incidents = setbacks(first_state, situation.state)
+        return Progress(situation, planned, findings, applied, tuple(notes), harm=degradation, setbacks=incidents)
 
     def _next_plan(
         self, situation: Situation, history: list[tuple[Plan, StoreContent]]
     ) -> tuple[Situation, Plan, list[Finding]]:
-        """Plan the next round. If the run has carried out this plan before, also after a second reading, refuse it."""
+        """Plan the next round. Refuse a plan that repeats an earlier round, unless a second reading changes it."""
         planned, findings = self.planned_for(situation)
         if is_repeated(planned, situation.content, history):
             time.sleep(SETTLES)
@@ -224,21 +249,21 @@ class Change:
 
 
 def lasting_notes(plans: Iterable[Plan], last: Plan, applied: Applied) -> list[str]:
-    """Return the notes of a run's plans about the steps that are done, without those that its last plan has."""
+    """Return the notes that earlier plans attached to completed steps, except notes that the last plan repeats."""
     done = {(step.host, step.action) for step in applied.steps if step.status is StepStatus.DONE}
     notes = [note for planned in plans for step, note in planned.lasting if (step.host, step.action) in done]
     return [note for note in dict.fromkeys(notes) if note not in last.notes]
 
 
 def held(situation: Situation, locks: Locks) -> Refusal | None:
-    """Return why a hold of `safe-to-stop` forbids the run; None if none does."""
+    """Return the refusal if a hold of `safe-to-stop` forbids the run, or else None."""
     if not locks.respects_hold or situation.state.life != "live":
         return None
     return hold_refusal(situation.nr, situation.cluster, situation.state.healthy)
 
 
 def locked(situation: Situation, locks: Locks) -> AbstractContextManager[ClusterLocks]:
-    """Return a block that holds the cluster's locks. It raises LocksRefused if they cannot be taken."""
+    """Return a context manager that holds the cluster's locks. It raises LocksRefused if they cannot be taken."""
     return cluster_locks(
         situation.nr,
         situation.cluster,
@@ -250,7 +275,7 @@ def locked(situation: Situation, locks: Locks) -> AbstractContextManager[Cluster
 
 
 def step_context(situation: Situation, lost: Callable[[], str]) -> Context:
-    """Return what steps need. `lost` returns why a lock may be lost."""
+    """Return the context in which a plan's steps are applied. `lost` returns why a lock may have been lost."""
     run = situation.run
     return Context(
         situation.nr,
@@ -264,7 +289,7 @@ def step_context(situation: Situation, lost: Callable[[], str]) -> Context:
 
 
 def settled(command: Command, first_state: ClusterState, situation: Situation) -> Situation:
-    """Return the last situation of a run. If the cluster seems worse off, read it again: it may be electing."""
+    """Return the situation, or wait and read a new one if the cluster seems degraded: it may be in an election."""
     if not harm(first_state, situation.state):
         return situation
     time.sleep(SETTLES)
@@ -272,7 +297,7 @@ def settled(command: Command, first_state: ClusterState, situation: Situation) -
 
 
 def _with_rollback_note(progress: Progress) -> Progress:
-    """Return the progress with a note on how to take its restarts back by hand, if that needs one."""
+    """Add a note on how to roll back the restarted members by hand, if the operator would need one."""
     steps = progress.applied.steps
     restarted = [step.host for step in steps if step.action in RESTARTS and step.status is StepStatus.DONE]
     if restarted and not progress.applied.failed and (rollback := by_hand(progress.situation.state, restarted)):

@@ -1,4 +1,4 @@
-"""The kinds of findings, including those of other packages, and their list for `nornir-etcd checks`."""
+"""Loads the checks that other packages add, and lists all checks for `nornir-etcd checks`."""
 
 from __future__ import annotations
 

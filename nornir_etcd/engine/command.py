@@ -1,4 +1,4 @@
-"""What a command says about itself. A run knows nothing else about it."""
+"""The description of a command. It is all that the engine knows about the command."""
 
 from __future__ import annotations
 
@@ -22,16 +22,21 @@ if TYPE_CHECKING:
 
 
 def has_quorum(state: ClusterState) -> bool:
-    """Whether etcd can hold a lock. A replaced cluster must not answer for it."""
+    """Whether the cluster has a quorum, and so can store the lock.
+
+    The result is False while any host still runs a member of a previous cluster that this one has replaced, because the
+    lock might be written to the wrong cluster.
+    """
     return state.life == "live" and not any(member.endpoint.replaced_cluster for member in state.members)
 
 
 class Locks(NamedTuple):
-    """How a command keeps other runs away. It always locks the hosts.
+    """The locks with which a command excludes other runs. The hosts are always locked.
 
     Attributes:
-        etcd: whether it also takes the lock in etcd; None if it never does.
-        respects_hold: whether a hold of `safe-to-stop` refuses it: true if it may stop a member or choose a leader.
+        etcd: a function that returns whether to take the lock in etcd too; None if the command never takes it.
+        respects_hold: whether a hold of `safe-to-stop` refuses the command. Set it if the command may stop a member or
+            choose a leader.
     """
 
     etcd: Callable[[ClusterState], bool] | None = has_quorum
@@ -39,24 +44,28 @@ class Locks(NamedTuple):
 
 
 class Command(NamedTuple):
-    """A command, in the order of its run: read, plan, lock, apply, check, report.
+    """The description of a command. Its fields follow the order of a run: read, plan, lock, apply, check, report.
 
     Attributes:
-        name: as on the command line.
-        implies: arguments that it sets itself, for `Options` and `Fleet`.
-        inputs: its own options. Planners and actions get each by its type: see `Desired.inputs`.
-        surveys: reads across all clusters before the first one starts, and returns one more input for some of them.
-        hosts: those that it reads. "with former": also hosts that leave, and members that are not in the inventory.
-        deep: when it reads all that hosts and members report, which includes hashes and handshakes.
-        reads: what it reads beyond the usual. Each function returns the situation with more in it.
-        plans: how it plans; None if it changes nothing.
-        preflight: what hosts and members must be fit for; None: `Preflight()`.
-        asks: each gets the first plan and may ask the operator. It returns the situation for the next plan.
-        locks: None if it changes no host.
-        checks: its final checks.
-        notes: each returns further lines for the report.
-        sequence: works on a cluster instead of `one_cluster.run_alone`, whose arguments it takes.
-        instead: returns what an operator types if it cannot change the cluster, from `plan.instructions`.
+        name: the command's name on the command line.
+        implies: values that the command sets in `RunOptions`, by argument name. They override the caller's.
+        inputs: the command's own options, and all other values that its planners and actions require. See
+            `DesiredState.get`.
+        surveys: a function that reads across all clusters before any of them starts. It returns an additional input for
+            some clusters, by their names.
+        hosts: the hosts to read. "with former" adds hosts that leave the cluster, and unlisted members.
+        deep: when to make a deep observation, which includes hashes and TLS handshakes.
+        reads: functions that read more after each observation. Each returns the situation with its results added.
+        plans: the planner; None if the command changes nothing.
+        preflight: the checks before a change; None for the defaults of `Preflight`.
+        asks: functions that get the first plan and may ask the operator. Each returns the situation for the next plan.
+        locks: the locks to take; None if the command changes no host.
+        checks: the checks to run at the end.
+        notes: functions that return further lines for the report.
+        sequence: a function that processes each cluster in place of `one_cluster.run_default_sequence`, with the same
+            arguments.
+        instead: a function from `plan.instructions` that returns manual steps, for a cluster that the command cannot
+            change.
     """
 
     name: str
@@ -77,9 +86,9 @@ class Command(NamedTuple):
 
     @property
     def changes_hosts(self) -> bool:
-        """Whether it may change a host."""
+        """Whether the command may change a host."""
         return self.locks is not None and (self.plans is not None or self.sequence is not None)
 
     def hosts_in(self, cluster: Cluster) -> tuple[Member, ...]:
-        """Return the members whose hosts it reads."""
+        """Return the members whose hosts the command reads."""
         return {"members": cluster.members, "with former": cluster.hosts, "none": ()}[self.hosts]

@@ -1,4 +1,4 @@
-"""What all clusters of a run share."""
+"""The data that all clusters of a run share."""
 
 from collections.abc import Callable, Mapping
 from functools import cache
@@ -20,25 +20,25 @@ def tool() -> str:
 
 
 def never() -> bool:
-    """Return False: nothing interrupts."""
+    """Return False. This is the `interrupted` callback of a run that cannot be interrupted."""
     return False
 
 
 class RunContext(NamedTuple):
-    """The data that the clusters of one run share.
+    """The data that the clusters of one run share: the options, resolved against the inventory and the workspace.
 
     Attributes:
-        name: of the command or the runbook, for events, locks and messages.
-        options: those that every command may have.
-        scope: the hosts that may change.
-        dry_run: whether it only plans.
-        templates: of manifests and units, by file name.
+        name: the name of the command or the runbook, for events, locks and messages.
+        options: the options that all commands have in common.
+        scope: the names of the hosts that may change.
+        dry_run: whether the run only plans.
+        templates: the templates of manifests and units, by file name.
         selection: the findings to report.
-        refused: why hosts refuse the operator, as the clusters find out.
-        interrupted: whether no further step may start.
-        changes_hosts: whether it may change a host. A backup does not.
-        stores: of backups.
-        surveyed: one more input for some clusters, by their names: see `Command.surveys`.
+        refused: the error of each host that has denied access. Each cluster adds its hosts when it ends.
+        interrupted: a function that returns True once no further step may start.
+        changes_hosts: whether the run may change a host. A backup does not.
+        stores: the pool of open backup stores.
+        surveyed: the result of `Command.surveys`: an additional input for some clusters, by their names.
         clusters: all clusters of the inventory; empty on a worker.
     """
 
@@ -56,5 +56,5 @@ class RunContext(NamedTuple):
     clusters: tuple[Cluster, ...] = ()
 
     def announcer(self, cluster: Cluster) -> Announcer:
-        """Return the function that reports the stages of a cluster's run."""
+        """Return the function that sends the progress events of a cluster."""
         return Announcer(self.options.events, self.name, cluster.name)

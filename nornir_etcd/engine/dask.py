@@ -1,6 +1,6 @@
-"""Runs clusters on the workers of a Dask scheduler. It needs the extra `dask`.
+"""Runs clusters on the workers of a Dask scheduler. This requires the extra `dask`.
 
-A cluster goes to a worker of its site. If that worker is lost, the scheduler gives it to another one.
+A cluster goes to a worker at its own site. If that worker is lost, the scheduler sends the cluster to another worker.
 """
 
 import threading
@@ -16,21 +16,23 @@ from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, on
 from nornir_etcd.settings.addresses import is_loopback
 
 SITE = "site-"
-"""A worker names its site as a resource, with the clusters that it runs at once: `--resources site-berlin=16`."""
+"""Prefix of the Dask resource that names a worker's site. `--resources site-berlin=16` allows 16 clusters at once."""
 CONNECT_SECONDS = 10
 WORKER_SECONDS = 30.0
-"""How long a cluster waits if no worker can take it. One that has crashed is back by then."""
+"""Seconds that a cluster waits if no worker can take it. A crashed worker has restarted within this time."""
 POLL_SECONDS = 1.0
 
-_TLS = "use tls:// addresses, and set distributed.comm.tls in Dask's configuration (ca-file, client.cert, client.key)"
+_TLS_REMEDY = (
+    "use tls:// addresses, and set distributed.comm.tls in Dask's configuration (ca-file, client.cert, client.key)"
+)
 
 
 @contextmanager
 def connected(address: str) -> Iterator[Executor]:
-    """Yield the executor of a scheduler.
+    """Connect to a Dask scheduler, and yield its executor.
 
     Raises:
-        InventoryError: Dask is missing, the scheduler does not answer, or anyone could reach it.
+        InventoryError: Dask is missing, or the scheduler does not answer or is exposed without TLS.
     """
     _require_tls(address)
     try:
@@ -43,27 +45,33 @@ def connected(address: str) -> Iterator[Executor]:
         security = Security(require_encryption=address.startswith("tls://"))
         client = Client(address, security=security, timeout=CONNECT_SECONDS, set_as_default=False)
     except (OSError, TypeError, ValueError, RuntimeError) as error:
-        remedy = f"check the address; {_TLS}" if address.startswith("tls://") else "check the address"
-        found = one_line(cause if isinstance(cause := error.__cause__, OSError) else error)
-        raise InventoryError(f"--dask: cannot connect to a scheduler at {address}: {found}; {remedy}") from error
+        remedy = f"check the address; {_TLS_REMEDY}" if address.startswith("tls://") else "check the address"
+        reason = one_line(cause if isinstance(cause := error.__cause__, OSError) else error)
+        raise InventoryError(f"--dask: cannot connect to a scheduler at {address}: {reason}; {remedy}") from error
     with client:
         yield client.get_executor()
 
 
 def _require_tls(address: str) -> None:
-    """Anyone who reaches a scheduler or worker runs code beside SSH keys. Dask's TLS always verifies both sides."""
+    """Raise InventoryError unless an address uses TLS or is local.
+
+    Anyone who reaches a scheduler or a worker can run code on a machine with SSH keys. Dask's TLS always verifies both
+    sides.
+    """
     try:
         parts = urlsplit(address if "://" in address else f"tcp://{address}")
         is_safe = parts.scheme in {"tls", "wss", "inproc"} or is_loopback(parts.hostname or "")
     except ValueError:
         is_safe = False
     if not is_safe:
-        found = f"found {address}, where anyone could run code beside the SSH keys"
-        raise InventoryError(f"{argument('executor')}: expected mutual TLS or a loopback address, {found}; {_TLS}")
+        problem = f"found {address}, where anyone could run code beside the SSH keys"
+        raise InventoryError(
+            f"{argument('executor')}: expected mutual TLS or a loopback address, {problem}; {_TLS_REMEDY}"
+        )
 
 
-class _Sent(NamedTuple):
-    """A job that the scheduler has."""
+class _SubmittedJob(NamedTuple):
+    """A job that was submitted to the scheduler."""
 
     answer: Future[Any]
     task: Any
@@ -73,20 +81,20 @@ class _Sent(NamedTuple):
     def withdraw(self) -> None:
         """Tell the scheduler to forget the job.
 
-        Dask would do so whenever the garbage collector runs. If the client is closing then, it prints a traceback.
+        Otherwise, Dask does so when the garbage collector runs, and prints a traceback if the client is just closing.
         """
         self.answer.cancel()
         self.task.release()
 
 
 class Sites(Executor):
-    """Submits each job to the workers of its site. If no worker has a site, all take every job.
+    """An executor that submits each job to the workers of its site, or to any worker if no worker has a site.
 
     Args:
         client: Dask's client.
 
     Raises:
-        InventoryError: anyone could reach the scheduler or a worker.
+        InventoryError: the scheduler or a worker is exposed without TLS.
     """
 
     def __init__(self, client: Any) -> None:
@@ -96,20 +104,20 @@ class Sites(Executor):
         for address in (cluster["address"], *cluster["workers"]):
             _require_tls(address)
         self._has_sites = any(resource.startswith(SITE) for resource in self._resources())
-        self._pending: dict[Future[Any], _Sent] = {}
+        self._pending: dict[Future[Any], _SubmittedJob] = {}
         self._ended = threading.Event()
         threading.Thread(target=self._watch, daemon=True, name="sites").start()
 
     def submit(self, function: Callable[..., Any], /, *arguments: Any, **_: Any) -> Future[Any]:
-        """Submit a function with its job."""
+        """Submit a function whose only argument is a `Job`, and return the future of its result."""
         (job,) = arguments
         resource = f"{SITE}{job.site}" if job.site and self._has_sites else ""
         executor = self._client.get_executor(pure=False, resources={resource: 1} if resource else None)
         answer = executor.submit(function, job)
         (task,) = executor._futures  # noqa: SLF001 - no other way to it
         result = Future[Any]()
-        self._pending[result] = _Sent(answer, task, resource)
-        if job.run.changes_hosts:  # Dask does not stop a job that is cancelled. It would only lose its report.
+        self._pending[result] = _SubmittedJob(answer, task, resource)
+        if job.run.changes_hosts:  # Dask does not stop a cancelled job, so cancelling would only lose the report.
             result.set_running_or_notify_cancel()
         result.add_done_callback(lambda _: answer.cancel())
         answer.add_done_callback(lambda _: self._end(result, answer))
@@ -120,11 +128,11 @@ class Sites(Executor):
         self._ended.set()
 
     def _end(self, result: Future[Any], outcome: Future[Any] | str) -> None:
-        """Pass on what a worker has answered, or why none will."""
+        """Complete the future `result` with a worker's answer, or with the reason why no worker will answer."""
         sent = self._pending.pop(result, None)
         if sent is None:
             return
-        sent.withdraw()  # first, because the caller may close the client as soon as it has the result
+        sent.withdraw()  # This comes first, because the caller may close the client as soon as it has the result.
         if not (result.running() or result.set_running_or_notify_cancel()):
             return
         if isinstance(outcome, str):
@@ -137,16 +145,16 @@ class Sites(Executor):
             result.set_result(outcome.result())
 
     def _resources(self) -> set[str]:
-        """Return what the workers offer. All of them offer the empty name."""
+        """Return the names of the workers' resources. The empty name is included if there is any worker."""
         workers = self._client.scheduler_info(n_workers=-1)["workers"].values()
         return {resource for worker in workers for resource in ("", *worker["resources"])}
 
     def _watch(self) -> None:
-        """End jobs that no worker can take. The scheduler would keep them for ever."""
+        """Fail the jobs that no worker can take for `WORKER_SECONDS`. The scheduler would queue them forever."""
         offered_at: dict[str, float] = {}
         while not self._ended.wait(POLL_SECONDS):
             now = time.monotonic()
-            with suppress(Exception):  # the scheduler is gone, and with it the workers
+            with suppress(Exception):  # If the scheduler is gone, no worker counts as available.
                 offered_at |= dict.fromkeys(self._resources(), now)
             for result, (_, _, resource) in self._pending.copy().items():
                 if now - offered_at.setdefault(resource, now) > WORKER_SECONDS:

@@ -25,15 +25,15 @@ from nornir_etcd.util.threads import in_this_context
 MAX_SESSIONS = 50
 """Maximum SSH sessions at the same time for all clusters (30 hosts take 0.42 s with 20 sessions, 0.37 s with 50)."""
 QUEUED = 1000
-"""Clusters that an executor gets at once, if nothing stops the run. It decides itself how many of them run."""
+"""Maximum number of clusters that a read-only run queues in an executor. The executor decides how many run at once."""
 AGAIN = "run the same command again"
 
 
 def rollout_for(run: RunContext) -> Rollout:
-    """Return how a run spreads. If it changes no host, it covers all clusters.
+    """Return the canary, batch and failure limits of a run. A run that changes no host has no such limits.
 
     Raises:
-        InventoryError: a number is invalid.
+        InventoryError: a limit is not a whole number of 0 or more.
     """
     fleet = run.options.fleet
     numbers = {"canary": fleet.canary, "batch": fleet.batch, "max_failures": fleet.max_failures}
@@ -44,17 +44,17 @@ def rollout_for(run: RunContext) -> Rollout:
 
 
 class Workers(Protocol):
-    """What processes the clusters of a run."""
+    """The interface of the threads or processes that run a command on clusters."""
 
     def start(self, cluster: Cluster) -> Future[Any]:
-        """Start a cluster."""
+        """Start the command on a cluster, and return its future."""
 
     def report(self, cluster: Cluster, future: Future[Any], /) -> ClusterReport:
         """Return the report of a cluster that has ended."""
 
 
 class Threads(NamedTuple):
-    """Threads of this process."""
+    """Workers that run each cluster in a thread of this process."""
 
     pool: Executor
     command: Command
@@ -63,8 +63,8 @@ class Threads(NamedTuple):
     run: RunContext
 
     def start(self, cluster: Cluster) -> Future[ClusterReport]:
-        """Start a cluster."""
-        work = in_this_context(run_command)  # the pool may be the caller's
+        """Start the command on a cluster, and return its future."""
+        work = in_this_context(run_command)  # The caller's own pool would not pass on the context variables.
         return self.pool.submit(work, self.command, self.nr, self.inventory, cluster, self.run)
 
     def report(self, _cluster: Cluster, future: Future[ClusterReport], /) -> ClusterReport:
@@ -97,9 +97,10 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
     *,
     machines: Mapping[str, frozenset[Hashable]] = {},
 ) -> Iterator[ClusterReport]:
-    """Start the clusters in their order, and yield a report for each of them, also for those that do not start.
+    """Run the command on the clusters in parallel, and yield a report for each, even if it was not started.
 
-    Clusters with one of the same `machines`, by their names, do not run together: each would lock the other out.
+    Clusters start in their given order. `machines` has the shared machines by cluster name. Two clusters that share a
+    machine never run at the same time, because each would lock the other out.
     """
     waiting = deque(clusters)
     tally = Tally()
@@ -112,16 +113,16 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
                 running[workers.start(cluster)] = cluster
             if not running:
                 break
-            # Python handles a signal that arrives just before a wait only after it, which may be long after Ctrl-C.
+            # The wait has a timeout, because Python handles a signal that arrives just before a wait only afterwards.
             wait(running, timeout=0.5, return_when=FIRST_COMPLETED)
             if run.interrupted():
                 waiting.extend(running.pop(future) for future in list(running) if future.cancel())
             for future in [future for future in running if future.done()]:
                 report = workers.report(running[future], future)
                 del running[future]
-                tally = _counted(tally, report)
+                tally = _add_to_tally(tally, report)
                 yield report
-    except KeyboardInterrupt:  # the second one: it no longer waits for the running steps
+    except KeyboardInterrupt:  # After a second Ctrl-C, the run no longer waits for steps in progress.
         interrupt()
     for cluster in running.values():
         yield unfinished(cluster, f"{cluster.name}: interrupted while it was running; {AGAIN}")
@@ -138,15 +139,15 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
 def _without_shared_machines(
     waiting: Iterable[Cluster], running: Iterable[Cluster], machines: Mapping[str, frozenset[Hashable]]
 ) -> Iterator[Cluster]:
-    """Yield the clusters that share no machine with a running one, or with each other."""
+    """Yield the waiting clusters that share no machine with a running cluster, or with each other."""
     busy = {machine for cluster in running for machine in machines.get(cluster.name, ())}
     for cluster in waiting:
-        if busy.isdisjoint(own := machines.get(cluster.name, ())):
-            busy.update(own)
+        if busy.isdisjoint(needed := machines.get(cluster.name, ())):
+            busy.update(needed)
             yield cluster
 
 
-def _counted(tally: Tally, report: ClusterReport) -> Tally:
+def _add_to_tally(tally: Tally, report: ClusterReport) -> Tally:
     if without_security(report).exit_code:
         return tally._replace(bad=(*tally.bad, report.name))
     return tally._replace(changed=tally.changed + report.changed)

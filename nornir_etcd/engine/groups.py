@@ -1,7 +1,7 @@
-"""Limits for the groups of an inventory, from whichever plugin it comes.
+"""Limits the nesting of an inventory's groups, whichever plugin has loaded the inventory.
 
-For each value of a host, Nornir follows every path through its groups, recursively. A cycle or a long chain exhausts
-the stack, and with two parents on each level, the number of paths doubles with each.
+To look up a host's variable, Nornir recursively follows every path through the host's groups. A cycle or a long chain
+exhausts the stack. If each group has two parents, the number of paths doubles with every level.
 """
 
 from collections.abc import Mapping, Sequence
@@ -13,17 +13,17 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings.problems import shown_name
 
 MAX_CHAIN = 100
-"""Groups, of which each is in the next."""
+"""Maximum depth to which groups may be nested."""
 MAX_PATHS = 2000
-"""Groups from which a host or a group inherits. One that it reaches on several paths counts for each."""
-_MOST_NAMES = 10
+"""Maximum number of groups from which a host or a group inherits. A group counts once for each path to it."""
+_MAX_SHOWN_NAMES = 10
 
 
 def check_groups(inventory: Inventory) -> None:
-    """Check the groups of the hosts of an inventory.
+    """Check that Nornir can resolve the groups of all hosts.
 
     Raises:
-        InventoryError: they have a cycle, or exceed a limit.
+        InventoryError: the groups form a cycle, or exceed a limit.
     """
     parents: dict[str, list[str]] = {}
     waiting = [group for host in inventory.hosts.values() for group in host.groups]
@@ -38,17 +38,17 @@ def check_groups(inventory: Inventory) -> None:
 
 
 def group_problem(hosts: Mapping[str, Sequence[str]], groups: Mapping[str, Sequence[str]]) -> str:
-    """Return the first cycle or exceeded limit; empty if there is none.
+    """Return a message about the first cycle or exceeded limit, or an empty string if there is none.
 
     Args:
         hosts: the groups of each host.
-        groups: the groups of each group.
+        groups: the parent groups of each group.
     """
     try:
         parents_first = list(TopologicalSorter(groups).static_order())
     except CycleError as error:
         cycle = error.args[1][::-1]
-        shown = cycle if len(cycle) <= _MOST_NAMES else [*cycle[: _MOST_NAMES - 2], "...", cycle[-1]]
+        shown = cycle if len(cycle) <= _MAX_SHOWN_NAMES else [*cycle[: _MAX_SHOWN_NAMES - 2], "...", cycle[-1]]
         return f"groups: expected no cycle, found {' in '.join(map(shown_name, shown))}"
     too_many = f"groups: expected to inherit from at most {MAX_PATHS:,} groups, counting each path, found more"
     chains: dict[str, int] = {}

@@ -1,4 +1,4 @@
-"""Gives the findings and refusals of a cluster that cannot be changed the commands to type."""
+"""Adds manual steps to findings and refusals, for clusters that this program cannot change."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -21,13 +21,13 @@ from nornir_etcd.report.model import Finding
 
 
 def instructing_findings(findings: Sequence[Finding], situation: Situation) -> list[Finding]:
-    """Return the findings with complete remedies."""
+    """Return the findings with remedies that spell out the commands for the operator to type."""
     desired = _with_controller_files(situation)
     return [with_commands(finding, desired, situation.state) if finding.remedy else finding for finding in findings]
 
 
 def instructing_refusal(refusal: Refusal, command: Command, situation: Situation) -> Refusal:
-    """Return a refusal with the steps that do the command's work, if only this program cannot take them."""
+    """Return the refusal with manual steps as its remedy, if the operator can do what this program cannot."""
     instead = command.instead if refusal.code in {"tls.not_mutual", "member.read_only"} else None
     if refusal.remedy == JOIN and command.instead in {change_members, change_flags}:
         instead = change_members
@@ -39,7 +39,7 @@ def instructing_refusal(refusal: Refusal, command: Command, situation: Situation
 def _with_controller_files(situation: Situation) -> Desired:
     paths = {}
     for member in situation.state.hosts:
-        with suppress(PkiError, KeyError):  # errors are reported when the controller connects
+        with suppress(PkiError, KeyError):  # These errors are reported when the controller connects.
             extras = connection_extras(situation.nr.inventory.hosts[member.name], member)
             files = {name: Path(str(extras[name])).expanduser() for name in FILE_EXTRAS if extras.get(name)}
             paths[member.name] = {name: str(path.absolute()) for name, path in files.items()}

@@ -1,4 +1,4 @@
-"""What Ctrl-C does to runs: their running steps are finished or taken back, and no other step starts."""
+"""Handles Ctrl-C: the steps in progress are finished or rolled back, and no further step starts."""
 
 import logging
 import signal
@@ -26,15 +26,15 @@ class RunInterrupted(KeyboardInterrupt):
         super().__init__(f"{report.runbook} was interrupted; run it again to continue")
 
     def _render_traceback_(self) -> list[str]:
-        """Show one line in a notebook: IPython's name for this method."""
+        """Return the single line that a notebook shows instead of a traceback. IPython calls this method."""
         return [f"{type(self).__name__}: {self}; sys.last_value.report shows what was done"]
 
 
 def interrupt() -> None:
     """Interrupt all runs of this process, as Ctrl-C does.
 
-    Python only tells the main thread of Ctrl-C. Runs in other threads need this function. They raise RunInterrupted,
-    too.
+    Python delivers Ctrl-C only to the main thread, so use this function for runs in other threads. These runs then
+    raise RunInterrupted too.
     """
     for interrupted in tuple(_RUNNING):
         interrupted.set()
@@ -42,7 +42,7 @@ def interrupt() -> None:
 
 @contextmanager
 def interruptible() -> Iterator[threading.Event]:
-    """Yield an event that is set if the block is interrupted. Only a second Ctrl-C raises KeyboardInterrupt in it."""
+    """Yield an event that the first Ctrl-C sets. Only a second Ctrl-C raises KeyboardInterrupt in the block."""
     interrupted = threading.Event()
 
     def handle(number: int, frame: FrameType | None) -> None:
@@ -52,14 +52,14 @@ def interruptible() -> Iterator[threading.Event]:
         logger.warning("interrupted: the running steps are finished first; interrupt again to stop waiting")
 
     before = signal.getsignal(signal.SIGINT)
-    # The program may have a handler of its own, such as the command line.
+    # If the program has its own handler, as the command line does, that handler stays.
     is_default = before is signal.default_int_handler and threading.current_thread() is threading.main_thread()
     _RUNNING.add(interrupted)
     try:
         if is_default:
             signal.signal(signal.SIGINT, handle)
         yield interrupted
-    except BaseException:  # also of the program's own handler
+    except BaseException:  # This includes an exception from the program's own signal handler.
         interrupted.set()
         raise
     finally:

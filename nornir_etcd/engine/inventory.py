@@ -24,25 +24,25 @@ from nornir_etcd.workspace import workspace_folder
 
 GROUP = "etcd"
 """Hosts in this group are members."""
-_MOST_NAMES = 30
+_MAX_SHOWN_NAMES = 30
 
 
-class _KnownInventory(Inventory):
-    """An inventory whose filtered copies know all hosts."""
+class _TrackedInventory(Inventory):
+    """An inventory whose filtered copies keep a reference to the unfiltered inventory."""
 
     unfiltered: Inventory | None = None
     config_file: Path | None = None
-    """The configuration from which it was loaded."""
+    """The configuration file from which the inventory was loaded."""
 
     def filter(self, *rules: Any, **values: Any) -> Inventory:
-        """Return some of the hosts, as Nornir does."""
-        part = _KnownInventory(super().filter(*rules, **values).hosts, self.groups, self.defaults)
+        """Filter the hosts as Nornir does, and let the result remember the unfiltered inventory."""
+        part = _TrackedInventory(super().filter(*rules, **values).hosts, self.groups, self.defaults)
         part.config_file = self.config_file
         part.unfiltered = self if self.unfiltered is None else self.unfiltered
         return part
 
 
-class WholeInventory(_KnownInventory):
+class WholeInventory(_TrackedInventory):
     """An inventory that is known to be complete, so it is not loaded again, not even after a filter.
 
     Use it for an inventory created in memory: `nr.inventory = WholeInventory(hosts, groups, defaults)`.
@@ -69,7 +69,7 @@ def whole_inventory(nr: Nornir) -> Inventory:
         return nr.inventory
     try:
         loaded = getattr(nr.inventory, "unfiltered", None) or load_inventory(nr.config)
-    except Exception as error:  # an inventory plugin may raise anything
+    except Exception as error:  # An inventory plugin may raise anything.
         raise InventoryError(
             "a Nornir filter may have removed hosts, and the whole inventory cannot be loaded again: "
             f"{one_line(error)}; make its source readable, or use nornir_etcd.WholeInventory as nr.inventory if you "
@@ -78,7 +78,7 @@ def whole_inventory(nr: Nornir) -> Inventory:
     if loaded.hosts.keys() <= nr.inventory.hosts.keys():
         return nr.inventory
     ordered = {**loaded.hosts, **nr.inventory.hosts}
-    whole = _KnownInventory(Hosts(ordered), nr.inventory.groups, nr.inventory.defaults)
+    whole = _TrackedInventory(Hosts(ordered), nr.inventory.groups, nr.inventory.defaults)
     whole.config_file = getattr(nr.inventory, "config_file", None)
     return whole
 
@@ -86,12 +86,12 @@ def whole_inventory(nr: Nornir) -> Inventory:
 def clusters_in(
     inventory: Inventory, overrides: Mapping[str, str] | None = None
 ) -> tuple[tuple[Cluster, ...], tuple[str, ...]]:
-    """Return the clusters of an inventory, and warnings. From then on, Git ignores their secrets in the workspace.
+    """Return the clusters of an inventory, and warnings. Also make Git ignore their secrets in the workspace.
 
     Raises:
         InventoryError: with every problem in the inventory.
     """
-    log.shorten_our_tasks()  # every runbook, and every task that gets a cluster, begins here
+    log.shorten_our_tasks()  # Every runbook calls this function first, and so does the caller of a cluster's tasks.
     if isinstance(inventory, EndpointInventory):
         # Here, a member's name is its address and port, which an inventory does not allow as a host name.
         hosts = []
@@ -105,13 +105,13 @@ def clusters_in(
     members = [variables_of(host) for host in inventory.hosts.values() if host.has_parent_group(GROUP)]
     clusters, warnings = load_clusters(members, overrides or {})
     for cluster in clusters:
-        with suppress(PkiError):  # a user who may not write there only reads the workspace
+        with suppress(PkiError):  # A user without write access can still read the workspace.
             _ignore_secrets(cluster, workspace_folder(inventory.defaults.data))
     return tuple(replace(cluster, ca=_trusted_ca(inventory, cluster)) for cluster in clusters), warnings
 
 
 def _ignore_secrets(cluster: Cluster, workspace: Path) -> None:
-    """Add the rules that workspaces of 927b9dc lack. Otherwise `git add` takes the CA's key, and snapshots."""
+    """Add the .gitignore rules for the CA's key and for snapshots, which workspaces of release 927b9dc lack."""
     settings = cluster.members[0].settings
     ignore(Path(settings.generate_certs_dir))
     for folder in (Path(settings.etcd_backup_store), workspace / "snapshots" / cluster.name):
@@ -120,31 +120,32 @@ def _ignore_secrets(cluster: Cluster, workspace: Path) -> None:
 
 
 def named_ca(inventory: Inventory, cluster: Cluster) -> Path | None:
-    """Return the CA file in the inventory with which the controller verifies the members, if there is one."""
+    """Return the CA file that the inventory names for connections to the members, or None if it names none."""
     extras = inventory.hosts[cluster.members[0].name].get_connection_parameters(CONNECTION_NAME).extras or {}
     return Path(str(extras["cacert"])).expanduser() if "cacert" in extras else None
 
 
 def _trusted_ca(inventory: Inventory, cluster: Cluster) -> bytes | None:
-    """Return the CAs with which the controller verifies the members. Errors are reported when it connects."""
+    """Return the CAs with which the controller verifies members, or None. The connection reports a bad file later."""
     with suppress(PkiError):
         return load_pem_file("", str(named_ca(inventory, cluster) or store_of(cluster).cacert()), only_certificates)
     return None
 
 
 def host_names(hosts: object, name: str = "hosts") -> list[str]:
-    """Return the names of hosts: one or several, each a name or a host of Nornir; or those of a Nornir object.
+    """Convert a selection of hosts to a list of unique names.
 
     Args:
-        hosts: what the user has passed.
-        name: the argument, for errors.
+        hosts: a name, a Nornir host, an iterable of these, or a Nornir object.
+        name: the name of the user's argument, for error messages.
 
     Raises:
-        InventoryError: it is something else.
+        InventoryError: the selection has another type.
     """
     if isinstance(hosts, Nornir):
         hosts = hosts.inventory.hosts
-    is_several = isinstance(hosts, Iterable) and not isinstance(hosts, str | bytes | Host)  # a host iterates its data
+    # A Nornir host is iterable too, over its variables.
+    is_several = isinstance(hosts, Iterable) and not isinstance(hosts, str | bytes | Host)
     names = [host.name if isinstance(host, Host) else host for host in (hosts if is_several else [hosts])]  # type: ignore[attr-defined]  # as just tested
     if wrong := [type(host).__name__ for host in names if not isinstance(host, str)]:
         expected = "a host's name, a host of Nornir, an iterable of these, or a Nornir object"
@@ -153,17 +154,17 @@ def host_names(hosts: object, name: str = "hosts") -> list[str]:
 
 
 def check_selection(inventory: Inventory, hosts: Collection[str], option: str = "hosts") -> None:
-    """Check that the hosts that an argument has selected exist, and that there is at least one.
+    """Check that the selection is not empty, and that all selected hosts are in the group `etcd`.
 
     Raises:
         InventoryError: lists every name that is not a member.
     """
     check_groups(inventory)
     members = [name for name, host in inventory.hosts.items() if host.has_parent_group(GROUP)]
-    some = f"{', '.join(members[:_MOST_NAMES])}{', ...' if len(members) > _MOST_NAMES else ''}"
-    known = f"in the group {GROUP}; it contains {some}"
+    shown_members = f"{', '.join(members[:_MAX_SHOWN_NAMES])}{', ...' if len(members) > _MAX_SHOWN_NAMES else ''}"
+    group_text = f"in the group {GROUP}; it contains {shown_members}"
     names = set(members)
     if unknown := [name for name in hosts if name not in names]:
-        raise InventoryError(*(f"{argument(option)}: {name} is not {known}" for name in unknown))
+        raise InventoryError(*(f"{argument(option)}: {name} is not {group_text}" for name in unknown))
     if not hosts:
-        raise InventoryError(f"the selection matches no host {known}")
+        raise InventoryError(f"the selection matches no host {group_text}")

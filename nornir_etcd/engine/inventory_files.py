@@ -18,10 +18,10 @@ from nornir_etcd.settings.problems import shown_name
 from nornir_etcd.util import textfile
 
 
-class _Place(BaseModel):
-    """The connection keys that SimpleInventory reads everywhere."""
+class _LoginKeys(BaseModel):
+    """The login keys that SimpleInventory reads for hosts, groups, defaults and connection options."""
 
-    model_config = ConfigDict(extra="forbid", defer_build=True)  # only _Files is used by itself
+    model_config = ConfigDict(extra="forbid", defer_build=True)  # Only `_Files` needs its own validator.
 
     hostname: StrictStr | None = None
     port: StrictInt | None = None
@@ -30,20 +30,20 @@ class _Place(BaseModel):
     platform: StrictStr | None = None
 
 
-class _Connection(_Place):
+class _Connection(_LoginKeys):
     """The keys of an entry in connection_options that SimpleInventory reads."""
 
     extras: dict[Any, Any] | None = None
 
 
-class _Defaults(_Place):
+class _Defaults(_LoginKeys):
     """The keys of the defaults that SimpleInventory reads."""
 
     data: dict[Any, Any] | None = None
     connection_options: dict[StrictStr, _Connection] = {}
 
 
-class _Element(_Defaults):
+class _HostOrGroup(_Defaults):
     """The keys of a host or group that SimpleInventory reads."""
 
     groups: list[StrictStr] | None = None
@@ -52,8 +52,8 @@ class _Element(_Defaults):
 class _Files(BaseModel):
     """The files of a SimpleInventory, by the names of its options."""
 
-    host_file: dict[StrictStr, _Element]
-    group_file: dict[StrictStr, _Element]
+    host_file: dict[StrictStr, _HostOrGroup]
+    group_file: dict[StrictStr, _HostOrGroup]
     defaults_file: _Defaults
 
 
@@ -83,12 +83,12 @@ _REMEDIES = {
         (("string_type", kind) for kind in ("int", "float", "bool", "date", "datetime")), "; put it in quotes"
     ),
 }
-"""What to do about a value, by pydantic's problem and the value's type."""
-_MOST_NAMES = 30
+"""The remedy for a value of the wrong type, by pydantic's error type and the value's type."""
+_MAX_SHOWN_NAMES = 30
 
 
 def check_files(options: Mapping[str, Any], folder: Path, warn: Callable[[str], None]) -> None:
-    """Check the files of a SimpleInventory. Their paths are relative to a folder.
+    """Check the files that the options of a SimpleInventory name. Their paths are relative to `folder`.
 
     Raises:
         InventoryError: with every problem in them.
@@ -98,15 +98,15 @@ def check_files(options: Mapping[str, Any], folder: Path, warn: Callable[[str], 
     content: dict[str, object] = {option: {} for option in paths}
     problems: list[str] = []
     for option, path in paths.items():
-        if not path.exists() and option != "host_file":  # Nornir then has no groups or defaults
+        if not path.exists() and option != "host_file":  # Nornir works without groups and defaults.
             missing = f"{path}: this file ({option}) does not exist"
             if option in options and (similar := textfile.nearest(path)):
                 problems.append(f"{missing}{similar}")
-            elif option in options:  # Nornir's own examples name files that need not exist
+            elif option in options:  # This is only a warning, because Nornir's own examples name missing files.
                 warn(f"{missing}; create it, or remove {option} from the configuration")
             continue
         try:
-            content[option] = _content(path, encoding)
+            content[option] = _read_content(path, encoding)
         except InventoryError as error:
             problems += error.problems
     try:
@@ -118,9 +118,9 @@ def check_files(options: Mapping[str, Any], folder: Path, warn: Callable[[str], 
         raise InventoryError(*problems)
 
 
-def _content(path: Path, encoding: str) -> object:
-    """Return the content of a file, if Nornir can read it too."""
-    if textfile.is_device(path) and not path.is_char_device():  # /dev/null is an empty file each time
+def _read_content(path: Path, encoding: str) -> object:
+    """Return the parsed content of a YAML file. Raise InventoryError if Nornir could not read the file."""
+    if textfile.is_device(path) and not path.is_char_device():  # /dev/null can be read more than once.
         raise InventoryError(f"{path}: expected a file, found a pipe, which can only be read once; save it in a file")
     content = textfile.read_yaml(path, encoding)
     try:
@@ -131,7 +131,7 @@ def _content(path: Path, encoding: str) -> object:
 
 
 def _fault(paths: Mapping[str, Path], error: ErrorDetails) -> str:
-    """Return a description of a problem. It shows only the type of the value, which may be a password."""
+    """Return the message for a validation error. It shows only the type of the value, which may be a password."""
     option, *keys = (shown_name(str(part)) for part in error["loc"] if part != "[key]")
     place = ": ".join([str(paths[option]), *keys])
     if error["type"] == "extra_forbidden":
@@ -142,11 +142,11 @@ def _fault(paths: Mapping[str, Path], error: ErrorDetails) -> str:
 
 
 def _group_faults(
-    hosts: Mapping[str, _Element], groups: Mapping[str, _Element], paths: Mapping[str, Path]
+    hosts: Mapping[str, _HostOrGroup], groups: Mapping[str, _HostOrGroup], paths: Mapping[str, Path]
 ) -> Iterator[str]:
-    """Yield groups that do not exist, and groups that Nornir cannot follow to their end."""
-    names = ", ".join(map(shown_name, islice(groups, _MOST_NAMES)))
-    existing = names + (", ..." if len(groups) > _MOST_NAMES else "") or "none"
+    """Yield a message for each group that does not exist, and for a cycle or excessive nesting of groups."""
+    names = ", ".join(map(shown_name, islice(groups, _MAX_SHOWN_NAMES)))
+    existing = names + (", ..." if len(groups) > _MAX_SHOWN_NAMES else "") or "none"
     expected = f"expected a group of the inventory ({existing})"
     for kind, elements in (("host", hosts), ("group", groups)):
         for name, element in elements.items():

@@ -1,4 +1,4 @@
-"""Separates a run from what the caller's tasks have left in Nornir, and the other way round."""
+"""Gives a run its own Nornir object, so that the run and the caller's tasks do not affect each other's state."""
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -16,7 +16,7 @@ from nornir_etcd.util.threads import in_this_context
 
 
 class _ContextRunner:
-    """The caller's runner, whose threads get the context variables of the run."""
+    """A wrapper for the caller's Nornir runner that passes the run's context variables to the runner's threads."""
 
     def __init__(self, runner: RunnerPlugin) -> None:
         self._runner = runner
@@ -31,8 +31,8 @@ class _ContextRunner:
 def isolated(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False) -> Iterator[Nornir]:
     """Yield a Nornir object with copies of these hosts, and a state of its own.
 
-    An earlier task may have left failed hosts, a tunnel or a dead session, each of which would change what a run
-    sees. So it only borrows SSH sessions that work. It closes its own connections at the end; the caller's stay open.
+    An earlier task may have left failed hosts, a tunnel or a dead session, each of which would change what a run sees.
+    So the copies borrow only working SSH sessions. New connections are closed at the end, and the caller's stay open.
     """
     copies = Hosts()
     borrowed = {}
@@ -45,7 +45,7 @@ def isolated(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False) -> Ite
     inventory = Inventory(copies, nr.inventory.groups, nr.inventory.defaults)
     config = copy(nr.config)
     config.core = copy(config.core)
-    config.core.raise_on_error = False  # a host that fails is a result, for the report
+    config.core.raise_on_error = False  # A failed host belongs in the report, and must not end the run.
     try:
         yield Nornir(inventory, config, GlobalState(dry_run=dry_run), nr.processors, _ContextRunner(nr.runner))
     finally:

@@ -1,4 +1,4 @@
-"""Reads and continues the line of a cluster's backups, for runs that change the cluster."""
+"""Reads and records the lineage of a cluster's backups, for runs that change the cluster."""
 
 from datetime import datetime
 
@@ -14,10 +14,10 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 
 def own_backups(state: ClusterState, stores: IdleStores | None = None) -> tuple[datetime, ...]:
-    """Return the times of a cluster's backups; none if they are those of a cluster that it has replaced.
+    """Return the times of a cluster's backups, or no times if the backups belong to a previous cluster.
 
     Raises:
-        BackupError: the store does not work.
+        BackupError: the backup store cannot be read.
     """
     stores = stores or IdleStores()
     with stores.lent(state.members[0].settings, state.name) as store:
@@ -25,23 +25,23 @@ def own_backups(state: ClusterState, stores: IdleStores | None = None) -> tuple[
     present = present_of(state)
     if not times or present is None:
         return times
-    history = _history(state, stores)
+    history = _read_history(state, stores)
     # An account may be allowed to save and list backups, but not to read them.
     return times if isinstance(history, Unknown) or not history.manifests or history.is_backed_up(present) else ()
 
 
 def guarded(planned: Plan, situation: Situation) -> Plan:
-    """Return the plan. If it starts an empty cluster where backups may exist, it must be confirmed."""
+    """Return the plan, which requires a confirmation if it starts an empty cluster although backups may exist."""
     if not starts_empty(planned, situation.desired, situation.state):
         return planned
-    history = _history(situation.state, situation.run.stores or IdleStores())
+    history = _read_history(situation.state, situation.run.stores or IdleStores())
     return asking_first(planned, situation.state, history, dry_run=situation.run.dry_run)
 
 
 def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
-    """Record beside the backups that a plan starts a cluster, if it does. Return a note if that has failed.
+    """If the plan starts a cluster, record that in the backup store. Return a note if the record cannot be saved.
 
-    A store that does not work must not prevent a restore or a recovery.
+    No error is raised, because a broken store must not prevent a restore or a recovery.
     """
     state = situation.state
     if not starts_cluster(planned, situation.desired, state):
@@ -56,7 +56,7 @@ def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
     return ()
 
 
-def _history(state: ClusterState, stores: IdleStores) -> Maybe[History]:
+def _read_history(state: ClusterState, stores: IdleStores) -> Maybe[History]:
     try:
         with stores.lent(state.members[0].settings, state.name) as store:
             history = history_of(store, state.name, (member.peer_url for member in state.members))

@@ -12,8 +12,8 @@ from nornir_etcd.util.escape import harmless
 _FAILED_LOGS: set[str] = set()
 
 
-class _HarmlessFormatter(logging.Formatter):
-    """Escapes text from hosts, so that it cannot control the terminal that shows the log."""
+class _EscapingFormatter(logging.Formatter):
+    """A formatter that escapes control characters, so that text from hosts cannot control a reader's terminal."""
 
     def __init__(self, formatter: logging.Formatter) -> None:
         super().__init__()
@@ -24,7 +24,7 @@ class _HarmlessFormatter(logging.Formatter):
 
 
 def make_readable(loggers: Iterable[str]) -> None:
-    """Shorten and escape all lines of a workspace's log. If it cannot be written, that is reported once."""
+    """Make the handlers of these loggers shorten and escape all lines, and report a write error only once."""
     for handler in {handler for name in loggers for handler in logging.getLogger(name).handlers}:
         if readable not in handler.filters:
             _make_readable(handler)
@@ -32,7 +32,7 @@ def make_readable(loggers: Iterable[str]) -> None:
 
 def _make_readable(handler: logging.Handler) -> None:
     def report_failure(_record: logging.LogRecord) -> None:
-        path = str(getattr(handler, "baseFilename", ""))  # each logger has its own handler for it
+        path = str(getattr(handler, "baseFilename", ""))  # Several handlers may write to the same file.
         if path not in _FAILED_LOGS:
             _FAILED_LOGS.add(path)
             error = sys.exc_info()[1]
@@ -42,16 +42,16 @@ def _make_readable(handler: logging.Handler) -> None:
     handler.addFilter(readable)
     handler.handleError = report_failure  # type: ignore[assignment, method-assign]  # Nornir creates the handler
     if handler.formatter is not None:
-        handler.setFormatter(_HarmlessFormatter(handler.formatter))
+        handler.setFormatter(_EscapingFormatter(handler.formatter))
 
 
 def shorten_our_tasks() -> None:
     """Shorten what Nornir logs about this package's tasks, however the log is configured. Other lines stay."""
     for name in ("nornir.core", "nornir.core.task"):
-        logging.getLogger(name).addFilter(_readable_if_ours)  # only once
+        logging.getLogger(name).addFilter(_shorten_if_ours)  # Adding the same filter again has no effect.
 
 
-def _readable_if_ours(record: logging.LogRecord) -> bool:
+def _shorten_if_ours(record: logging.LogRecord) -> bool:
     match record.args:
         case (str(), dict(arguments), int()):
             is_ours = any(type(value).__module__.startswith("nornir_etcd.") for value in arguments.values())
@@ -64,10 +64,10 @@ def _readable_if_ours(record: logging.LogRecord) -> bool:
 
 
 def readable(record: logging.LogRecord) -> bool:
-    """Shorten a record, and return whether to log it. A filter for loggers and their handlers.
+    """Shorten a record, and return whether to log it. This is a filter for loggers and their handlers.
 
-    This program's own tasks are left out, because it logs its steps itself. The error of a subtask was already logged
-    for that subtask. Only an internal error keeps its traceback.
+    The start of an internal task is not logged, because the package logs its steps itself. Nor is the error of a task
+    whose subtask has already logged it. Only an internal error keeps its traceback.
     """
     match record.args:
         case (str(task), dict(arguments), int(hosts)) if record.name == "nornir.core":

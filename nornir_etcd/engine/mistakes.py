@@ -18,40 +18,40 @@ def check_access(hosts: Mapping[Host, Member | None], config: Config, *, ssh: bo
     """Check the connection options of all hosts, and the files that they name, before the first connection.
 
     Args:
-        hosts: the hosts to which the run connects, with their members; None if it does not connect to etcd.
+        hosts: the member of each host to which the run connects, or None for a host whose etcd is not contacted.
         config: Nornir's configuration.
-        ssh: whether it connects over SSH.
+        ssh: whether the run connects over SSH.
 
     Raises:
         InventoryError: one line for each problem, with the hosts that have it.
     """
-    owners: dict[str, list[str]] = {}
-    checks: dict[tuple[Any, ...], list[str]] = {}  # each runs once, for all its hosts
+    hosts_by_problem: dict[str, list[str]] = {}
+    checks: dict[tuple[Any, ...], list[str]] = {}  # Each check runs once for all hosts that need it.
     for host, member in hosts.items():
         for problem in option_problems(merged_options(host)) if ssh else ():
-            owners.setdefault(problem, []).append(host.name)
-        for check in [*_client_files(host, member), *(session_files(host, config) if ssh else ())]:
+            hosts_by_problem.setdefault(problem, []).append(host.name)
+        for check in [*_client_file_checks(host, member), *(session_files(host, config) if ssh else ())]:
             checks.setdefault(check, []).append(host.name)
     for (check, *arguments), names in checks.items():
         if problem := check(*arguments):
-            owners.setdefault(problem, []).extend(names)
-    if owners:
+            hosts_by_problem.setdefault(problem, []).extend(names)
+    if hosts_by_problem:
         raise InventoryError(
-            *(f"{_listed(dict.fromkeys(names), hosts)}: {problem}" for problem, names in owners.items())
+            *(f"{_hosts_text(dict.fromkeys(names), hosts)}: {problem}" for problem, names in hosts_by_problem.items())
         )
 
 
 def common_refusal(refused: Mapping[str, RemoteError], hosts: Collection[object]) -> str:
-    """Return why all hosts refuse the operator; empty if only some do, or each for another reason.
+    """Return one message if all hosts deny the operator access for the same reason, or else an empty string.
 
     Args:
-        refused: the errors by host.
+        refused: the error of each host that has denied access.
         hosts: the hosts of the run.
     """
     errors = list(refused.values())
     if len(errors) < len(hosts) or len({_reason(error) for error in errors}) != 1:
         return ""
-    names = _listed(refused, hosts)
+    names = _hosts_text(refused, hosts)
     error = errors[0]
     if isinstance(error, HostKeyUnknown):
         return f"{names}: unknown host keys; compare them and add them to known_hosts with `nornir-etcd hosts trust`"
@@ -64,20 +64,21 @@ def _reason(error: RemoteError) -> tuple[str, ...]:
     return (error.thing,) if isinstance(error, HostKeyUnknown) else (error.thing, error.expected)
 
 
-def _listed(names: Collection[str], hosts: Collection[object]) -> str:
-    """Return the names of some of the run's hosts as text."""
+def _hosts_text(names: Collection[str], hosts: Collection[object]) -> str:
+    """Return host names as text, such as "a, b and c", or "all hosts" if they are all hosts of the run."""
     if len(names) == len(hosts) > 1:
         return "all hosts"
     *first, last = names
     return f"{', '.join(first)} and {last}" if first else last
 
 
-def _client_files(host: Host, member: Member | None) -> Iterator[tuple[Any, ...]]:
-    """Yield checks of the certificate files for etcd in the inventory."""
+def _client_file_checks(host: Host, member: Member | None) -> Iterator[tuple[Any, ...]]:
+    """Yield a check, as a function and its argument, for each TLS file that the inventory names for etcd."""
     if member is None:
         return
     extras = host.get_connection_parameters(CONNECTION_NAME).extras or {}
-    created = Path(member.settings.generate_certs_dir).expanduser().absolute()  # by `deploy`, maybe in this very run
+    # `deploy` creates the files in this folder, possibly in this run.
+    created = Path(member.settings.generate_certs_dir).expanduser().absolute()
     for name in ("cacert", "cert", "key") if "cacert" in extras else ():
         if extras.get(name) and created not in Path(str(extras[name])).expanduser().absolute().parents:
             yield _client_file_problem, str(extras[name])

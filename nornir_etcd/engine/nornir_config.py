@@ -25,7 +25,7 @@ from nornir_etcd.util.quantities import number_in, whole
 from nornir_etcd.workspace import working_in
 
 EXTRAS = {"netmiko": ("key_file", "alt_key_file", "ssh_config_file", "session_log"), "etcd": ("cacert", "cert", "key")}
-"""Connection options with paths on the controller, by connection."""
+"""The connection options whose values are paths on the controller, by connection plugin."""
 _WORKERS = "num_workers"
 
 
@@ -49,11 +49,11 @@ def load_workspace(path: str | os.PathLike[str] = ".") -> Nornir:
 
 
 def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Nornir:
-    """Return Nornir as described by a configuration file. In the workspace itself, paths stay relative.
+    """Initialise Nornir from a configuration file. Paths stay relative if the workspace is the working directory.
 
     Args:
         path: the file, as for `InitNornir(config_file=...)`.
-        warn: called with each problem that is no error.
+        warn: a function that is called with each warning.
 
     Raises:
         InventoryError: the configuration or the inventory cannot be read; with every problem in its files.
@@ -77,23 +77,23 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
         with working_in(folder):
             nr = InitNornir(**sections)
     except (InventoryError, UserWarning):
-        raise  # has one line for each problem; a program may turn warnings into errors
-    except Exception as error:  # a Nornir plugin may raise anything at its start
+        raise  # These already have a clear message. A warning is raised if the program treats warnings as errors.
+    except Exception as error:  # A Nornir plugin may raise anything when it starts.
         raise InventoryError(f"{path}: Nornir cannot use it: {one_line(error)}") from error
     check_groups(nr.inventory)
     log.make_readable(nr.config.logging.loggers)
     inventory = nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
     inventory.config_file = path.absolute()
-    if (absolute := folder.resolve()) != Path.cwd():  # the user sees these paths in messages and reports
+    if (absolute := folder.resolve()) != Path.cwd():  # Otherwise, paths stay short for messages and reports.
         _anchor_paths(nr, absolute)
     return nr
 
 
 def _sections(path: Path, content: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the parts of a configuration that Nornir knows, without empty ones.
+    """Return the non-empty sections of a configuration that Nornir knows.
 
     Raises:
-        InventoryError: one has a value that Nornir would only fail on later, or without naming it.
+        InventoryError: a section has an invalid value, on which Nornir would fail later or with an unclear error.
     """
     sections = {name: section for name, section in content.items() if name in Config.__slots__ and section}
     for name, section in sections.items():
@@ -112,22 +112,24 @@ def _sections(path: Path, content: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def workspace_of(config: Path) -> Path:
-    """Return the folder to which the paths in a configuration file are relative: the one that has the file.
+    """Return the folder to which the paths in a configuration file are relative: normally the file's own folder.
 
-    With 927b9dc this was the working directory. It still is for `--config conf/config.yaml`, if only the working
-    directory has the inventory. It never is for the configuration of another workspace: if the inventory of that one is
-    missing, a run must not change the hosts of this one.
+    Release 927b9dc used the working directory. That still applies to `--config conf/config.yaml` if only the working
+    directory has the inventory. It never applies to the configuration of another workspace: if that workspace lacks its
+    inventory, the run must not change the hosts of the current workspace.
     """
     try:
         files = [Path(name).expanduser() for name in _inventory_files(textfile.read(config))]
-    except (InventoryError, KeyError, TypeError):  # an inventory plugin without files
+    except (InventoryError, KeyError, TypeError):  # The inventory plugin may use no files.
         return config.parent
-    beside = any((config.parent / file).exists() for file in files)
-    of_another = Path("config.yaml").exists() and not config.resolve().is_relative_to(Path.cwd())
-    return config.parent if beside or of_another or not any(file.exists() for file in files) else Path()
+    is_beside_config = any((config.parent / file).exists() for file in files)
+    is_other_workspace = Path("config.yaml").exists() and not config.resolve().is_relative_to(Path.cwd())
+    return (
+        config.parent if is_beside_config or is_other_workspace or not any(file.exists() for file in files) else Path()
+    )
 
 
-@lru_cache(maxsize=1)  # a command asks for its workspace several times
+@lru_cache(maxsize=1)  # A command looks up its workspace several times.
 def _inventory_files(config_text: str) -> tuple[str, ...]:
     options = yaml_document.load(config_text, "the configuration")["inventory"]["options"]
     return tuple(str(options[name]) for name in (*FILES, "inventory") if name in options)
@@ -140,7 +142,8 @@ def _anchor_paths(nr: Nornir, folder: Path) -> None:
         return str(folder / path) if isinstance(path, str) and path and not path.startswith("~") else path
 
     inventory = nr.inventory
-    inventory.defaults.data[WORKSPACE] = str(folder)  # for variables, which may be templates
+    # Paths in variables are resolved later, because they may be templates.
+    inventory.defaults.data[WORKSPACE] = str(folder)
     levels: list[Host | Defaults] = [*inventory.hosts.values(), *inventory.groups.values(), inventory.defaults]
     for level in levels:
         for kind, names in EXTRAS.items():

@@ -27,15 +27,15 @@ logger = logging.getLogger(__name__)
 
 
 def run_command(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
-    """Run a command, or its sequence, on one cluster of an inventory. Errors only affect its own report."""
-    if run.interrupted():  # it has waited for a thread
+    """Run a command on one cluster, and return the cluster's report. Errors go into the report and are not raised."""
+    if run.interrupted():  # The interrupt came while the cluster was waiting for a thread.
         return unfinished(cluster, f"{cluster.name}: not started: the run was interrupted")
     sequence = command.sequence or run_alone
     return reported(command, cluster, lambda: sequence(command, nr, inventory, cluster, run))
 
 
 def run_alone(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
-    """Run a command without its sequence.
+    """Observe, plan, apply and check one cluster. This ignores `Command.sequence`, so a sequence may call it.
 
     Raises:
         NornirEtcdError: the cluster could not be processed at all.
@@ -55,7 +55,7 @@ def nornir_of(
 
 
 def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext) -> ClusterReport:
-    """Run a command with Nornir that has exactly the hosts of the cluster, and return its report."""
+    """Run a command and return the cluster's report. `nr` must have exactly the hosts of the cluster."""
     if command.plans is not None:
         # `verify` does without the planners and actions, whose import would add a third to its start.
         from nornir_etcd.engine.changes import Change  # noqa: PLC0415 - see above
@@ -69,18 +69,18 @@ def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext)
 
 
 def reported(command: Command, cluster: Cluster, work: Callable[[], ClusterReport]) -> ClusterReport:
-    """Return the report of some work on a cluster, or one with the error that it raises."""
+    """Call `work` and return its report. If it raises an error, return a failed report with that error."""
     try:
         return work()
     except NornirEtcdError as error:
         report = unfinished(cluster, str(error))
         return report if command.hosts_in(cluster) else report.model_copy(update={"members": []})
-    except Exception as error:  # a bug must not prevent the reports of the other clusters
+    except Exception as error:  # A bug must not prevent the reports of the other clusters.
         logger.exception("cluster %s", cluster.name)
         return unfinished(cluster, f"{cluster.name}: internal error: {type(error).__name__}: {error}; see the log")
 
 
 def unfinished(cluster: Cluster, reason: str, outcome: Outcome = Outcome.FAILED) -> ClusterReport:
-    """Return the report of a cluster about which nothing is known."""
+    """Return the report of a cluster whose run has not started or has no result, with the reason."""
     members = member_reports(cluster, None, changed=(), now=datetime.now(tz=timezone.utc), error=NOT_ASKED)
     return ClusterReport(name=cluster.name, outcome=outcome, members=members, error=reason)

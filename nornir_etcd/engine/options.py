@@ -1,4 +1,4 @@
-"""The options that mean the same for every command. A command's own ones are its inputs: see `Command`."""
+"""The options that all commands have in common. A command's own options are in `Command.inputs`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.report.events import Events
 
-if TYPE_CHECKING:  # `--help` loads this module, and must not wait for these.
+if TYPE_CHECKING:  # `--help` loads this module, so slow imports are only for the type checker.
     from concurrent.futures import Executor
 
     from nornir_etcd.checks.selection import MinSeverity
@@ -21,15 +21,15 @@ _Record = TypeVar("_Record", bound=NamedTuple)
 
 
 class Confirmations(NamedTuple):
-    """What the operator has confirmed in advance, and how to ask for the rest.
+    """The confirmations that the operator has given in advance, and the functions that ask for further ones.
 
     Attributes:
         accept_no_margin: allow steps during which one more failure would stop the cluster.
-        repair: members whose data is lost or corrupt may be removed.
-        ask: asks whether such a member may be removed, or an empty cluster may start.
+        repair: allow removing members whose data is lost or corrupt.
+        ask: a function that asks whether such a member may be removed, or whether an empty cluster may start.
         confirm: name of the cluster whose data may be replaced, or a function that asks for it.
-        offer: asks whether API servers get all members before their own one restarts.
-        accept_empty: an empty cluster may start although it has backups.
+        offer: a function that asks whether to point the API servers at all members before their own member restarts.
+        accept_empty: allow starting an empty cluster although it has backups.
     """
 
     accept_no_margin: bool = False
@@ -40,7 +40,7 @@ class Confirmations(NamedTuple):
     accept_empty: bool = False
 
     def refusal(self, consent: Consent) -> Refusal | None:
-        """Return why a plan is refused without this confirmation, or None if it was given."""
+        """Ask the operator for a confirmation if necessary. Return None if it is given, or else the refusal."""
         text = f"{consent.subject}: {consent.text}"
         if consent.kind == "restore":
             name = self.confirm(text) if callable(self.confirm) else self.confirm
@@ -70,7 +70,7 @@ class Confirmations(NamedTuple):
 
 
 class FindingFilter(NamedTuple):
-    """The findings to report: patterns for their codes, and the lowest severity."""
+    """The options that select findings: patterns for codes to check or skip, and the lowest severity to show."""
 
     check: str | Sequence[str] = ()
     skip: str | Sequence[str] = ()
@@ -78,7 +78,15 @@ class FindingFilter(NamedTuple):
 
 
 class Fleet(NamedTuple):
-    """Where the clusters of a run are processed, in which order, and who gets their reports. See `runbooks`."""
+    """The options for running a command on many clusters. They are never sent to workers.
+
+    Attributes:
+        executor: the executor that runs the clusters; None for threads of this process.
+        results: a function that is called with each cluster's report as soon as the cluster has finished.
+        canary: the number of clusters that must be changed without problems before further clusters start.
+        batch: the number of clusters that start together; 0 for no batches.
+        max_failures: the number of clusters that may fail or have problems without stopping the run.
+    """
 
     executor: Executor | None = None
     results: Callable[[Report], None] | None = None
@@ -88,21 +96,22 @@ class Fleet(NamedTuple):
 
 
 class Options(NamedTuple):
-    """The options of a run. Each is set by the command's argument of the same name, if it has one.
+    """The options that all commands have in common, as the caller has passed them.
 
     Attributes:
-        hosts: the hosts that may change, see `host_names`; the whole inventory if None.
+        hosts: the hosts that may change, in a form that `host_names` accepts; None for all members in Nornir.
+            `run_clusters` converts them to `RunContext.scope`.
         overrides: variables that override the inventory.
         dry_run: plan only; if None, as Nornir is configured.
-        events: called at every stage of the run.
+        events: a function that is called with each progress event.
         ssh: also read the hosts, not only etcd. Can only be off for runs that change no host.
         accept_downtime: allow stopping a single-member cluster.
-        pause: asks whether to continue, before each member except the first is stopped.
-        scrapes: the members' metrics in the last report, by host name. Disks are measured from there.
+        pause: a function that asks whether to continue, before each member except the first is stopped.
+        scrapes: the members' metrics from an earlier report, by host name. Disks are measured since that report.
         lock_seconds: how long to wait if another run has locked a cluster.
         confirmations: what the operator has confirmed, and how to ask.
         findings: the findings to report.
-        fleet: how several clusters are run.
+        fleet: the options for many clusters.
     """
 
     hosts: object = None
@@ -119,7 +128,10 @@ class Options(NamedTuple):
     fleet: Fleet = Fleet()
 
     def with_arguments(self, arguments: Mapping[str, Any]) -> Options:
-        """Return the options with these arguments of a command. Overrides are added to the present ones."""
+        """Return a copy with the options that `arguments` names. Overrides are merged, and other names are ignored.
+
+        This is for arguments that only exist as a mapping: those of users' runbooks, and `Command.implies`.
+        """
         return _with_fields(self, arguments)._replace(
             overrides={**(self.overrides or {}), **(arguments.get("overrides") or {})},
             confirmations=_with_fields(self.confirmations, arguments),
@@ -129,5 +141,5 @@ class Options(NamedTuple):
 
 
 def _with_fields(record: _Record, arguments: Mapping[str, Any]) -> _Record:
-    """Return a record with the arguments that have the names of its fields."""
+    """Return a copy of a named tuple in which each field is replaced by the argument of the same name, if any."""
     return record._replace(**{name: arguments[name] for name in record._fields if name in arguments})

@@ -33,7 +33,7 @@ def cluster_report(command: Command, progress: Progress) -> ClusterReport:
     """Run the command's final checks, and return the cluster's report."""
     if progress.is_unsupported:
         command = command._replace(checks=(), notes=())
-    progress = replace(progress, situation=_with_needed_backups(progress.situation))
+    progress = replace(progress, situation=_read_backups_if_empty(progress.situation))
     is_only_planned = progress.situation.run.dry_run and command.plans is not None
     findings = [] if is_only_planned else _final_findings(command, progress.situation)
     situation = progress.situation
@@ -58,7 +58,8 @@ def cluster_report(command: Command, progress: Progress) -> ClusterReport:
         hidden=[finding for finding in selected if not shows(finding)],
         backup=progress.applied.backup or backup_report(situation.backups),
         restored_backup=_restored_backup(situation),
-        mesh=mesh(cluster, observation) if cluster.declared else [],  # the peer ports of endpoints are unknown
+        # Without an inventory, the peer ports are unknown.
+        mesh=mesh(cluster, observation) if cluster.declared else [],
         setbacks=list(progress.setbacks),
     )
     report = report.model_copy(update={"renewal_due_at": _renewal_due_at(report, situation, now)})
@@ -71,7 +72,10 @@ def _restored_backup(situation: Situation) -> str:
 
 
 def _renewal_due_at(report: ClusterReport, situation: Situation, now: datetime) -> datetime | None:
-    """Return when a renewal next has work; None for other commands, or if a certificate is due and was kept."""
+    """Return when the next certificate becomes due for renewal.
+
+    The result is None if the command is not a renewal, a member was not reached, or a certificate is already due.
+    """
     renewal = situation.desired.find(Renewal)
     ends = [certificate.not_after for _, certificate in report.owned if not certificate.is_ca]
     if renewal is None or not ends or any(map(unreached, report.members)):
@@ -81,15 +85,15 @@ def _renewal_due_at(report: ClusterReport, situation: Situation, now: datetime) 
 
 
 def with_harm(report: ClusterReport, harm: str) -> ClusterReport:
-    """Return a failed report if the run has done harm: whichever checks it has, and whatever is waived."""
+    """Mark a successful report as failed if the run has degraded the cluster, regardless of checks and waivers."""
     if not harm or without_security(report).exit_code:
         return report
     error = f"{report.name}: worse off than before this run: {harm}; see `nornir-etcd verify`"
     return report.model_copy(update={"outcome": Outcome.FAILED, "error": error})
 
 
-def _with_needed_backups(situation: Situation) -> Situation:
-    """Return the situation with the backups of a cluster that has no data: the advice depends on them."""
+def _read_backups_if_empty(situation: Situation) -> Situation:
+    """Read the backups if the cluster has no data, because the remedy then depends on whether a backup exists."""
     if situation.backups is None and backups.has_no_data(situation.state):
         return replace(situation, backups=reading(situation.cluster, situation.run.stores, needed=True)())
     return situation
@@ -106,11 +110,12 @@ def _selected_findings(situation: Situation, findings: list[Finding], now: datet
     selection = situation.run.selection
     cluster = situation.cluster
 
-    def shipped_checks(
-        evidence: ClusterFacts,
-    ) -> list[Finding]:  # the checks of users may do more than read the evidence
-        every = (finding for check in SUBJECTS[:-1] for finding in check(evidence) if not selection.skips(finding.code))
-        return [finding for finding in every if situation.run.options.ssh or finding.code != "host.unreachable"]
+    def shipped_checks(evidence: ClusterFacts) -> list[Finding]:
+        """Run only the built-in checks, because users' checks may have side effects."""
+        results = (
+            finding for check in SUBJECTS[:-1] for finding in check(evidence) if not selection.skips(finding.code)
+        )
+        return [finding for finding in results if situation.run.options.ssh or finding.code != "host.unreachable"]
 
     if not any(finding.code == SPLIT for finding in findings):
         splits = consensus.clusters(situation.evidence)
@@ -122,7 +127,7 @@ def _selected_findings(situation: Situation, findings: list[Finding], now: datet
         findings = backups.advising_restore(findings, situation.evidence)
     expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
     findings = [*waivers.waive(findings, cluster, now.date()), *expired]
-    # A cause that was not selected is only shown with what it explains.
+    # A finding that was not selected is still shown if it is the cause of another finding.
     explained_by = [finding.cause for finding in findings if finding.cause and not finding.waiver]
     causes = {(cause.code, cause.subject) for cause in explained_by}
     is_changeable = cluster.declared and cluster.has_mutual_tls and all(host.form.can_start for host in cluster.hosts)
@@ -139,14 +144,13 @@ def _selected_findings(situation: Situation, findings: list[Finding], now: datet
 
 
 def _notes(command: Command, progress: Progress) -> Iterator[str]:
-    """Yield other information for the operator about the cluster and this run."""
+    """Yield the notes for the cluster's report."""
     situation = progress.situation
     run = progress.situation.run
     version = situation.cluster.members[0].settings.etcd_version if situation.desired.names_version else None
     in_inventory = situation.nr.inventory.hosts[situation.cluster.members[0].name].get("etcd_version")
-    differs = (
-        in_inventory != version if in_inventory else situation.cluster.managed
-    )  # others' clusters keep their release
+    # Without etcd_version in the inventory, a cluster that another tool built keeps the release that it runs.
+    differs = in_inventory != version if in_inventory else situation.cluster.managed
     if version and differs and set(running_releases(situation.state).values()) == {parse_version(version)}:
         yield f"set etcd_version to {version} in the inventory as well: all commands use it"
     yield from situation.notes
@@ -171,7 +175,7 @@ def _outcome(command: Command, progress: Progress) -> Outcome:
         return Outcome.REFUSED
     if command.plans is None:
         return Outcome.CHECKED
-    if all(step.status is StepStatus.SKIPPED for step in applied.steps):  # also if there are none
+    if all(step.status is StepStatus.SKIPPED for step in applied.steps):  # This is also true if there are no steps.
         return Outcome.UNCHANGED
     if only_rehearsed(applied.steps):
         return Outcome.CHECKED

@@ -22,32 +22,32 @@ from nornir_etcd.report.model import Finding, Severity
 
 
 class Readiness(NamedTuple):
-    """What a check before a change has found, and which of it refuses the change."""
+    """The result of a preflight check: its findings, and the refusals that follow from them."""
 
     findings: Sequence[Finding]
     refusals: Sequence[Refusal]
 
 
 def ready_for_plan(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
-    """Check the hosts that a plan changes. If it is refused, check whether files could be written."""
+    """Check the hosts that a plan changes. If the plan is refused, check whether files could be written on them."""
     findings = preflight.preflight(facts, preflight.concern(desired, plan, starts_members=False))
     return Readiness(findings, preflight.preflight_refusals(findings))
 
 
 def ready_to_start(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
-    """Check the hosts that a plan changes. If it is refused, also check whether their members could start."""
+    """Check the hosts that a plan changes. If the plan is refused, also check whether their members could start."""
     findings = preflight.preflight(facts, preflight.concern(desired, plan))
     return Readiness(findings, preflight.preflight_refusals(findings))
 
 
 class Preflight(NamedTuple):
-    """What hosts and members must be fit for, before a command changes them.
+    """The requirements that hosts and members must meet before a command changes them.
 
     Attributes:
-        without_tls: the remedy for a cluster without mutual TLS, unless `Command.instead` has one; None if the command
-            works there.
-        access: returns why a plan must not run while etcd refuses the controller; None if that does not matter.
-        checks: each returns findings, and the refusals that follow from them.
+        without_tls: the remedy with which a cluster without mutual TLS is refused, unless `Command.instead` returns a
+            better one; None if the command does not need mutual TLS.
+        access: a function that refuses a plan if etcd denies the controller access; None if the command needs none.
+        checks: functions that return findings, and the refusals that follow from them.
     """
 
     without_tls: str | None = "use the tool that has built the cluster"
@@ -58,7 +58,7 @@ class Preflight(NamedTuple):
 def preflighted(
     required: Preflight, desired: Desired, observation: ClusterObservation, plan: Plan
 ) -> tuple[Plan, list[Finding]]:
-    """Return the plan and the findings of preflight. The plan is refused if a host or the controller is not ready."""
+    """Run the preflight checks. Return the plan, refused if a host or the controller is not ready, and the findings."""
     state = cluster_state(desired.cluster, observation)
     if required.access and (refusal := required.access(state, plan)):
         return Plan(refusals=(refusal,), final=True), []
@@ -71,22 +71,22 @@ def preflighted(
     results = [check(facts, desired, plan) for check in required.checks]
     findings = [finding for result in results for finding in result.findings]
     refusals = [refusal for result in results for refusal in result.refusals]
-    refusals += _signing_problems(desired, plan)
-    refusals += _full_stores(state, plan)
+    refusals += _signing_refusals(desired, plan)
+    refusals += _store_refusals(state, plan)
     if refusals:
-        plan = Plan(refusals=(*_unexplained(plan, findings), *refusals), notes=plan.notes)
+        plan = Plan(refusals=(*_unexplained_refusals(plan, findings), *refusals), notes=plan.notes)
     return plan, findings
 
 
-def _unexplained(plan: Plan, findings: list[Finding]) -> list[Refusal]:
-    """Return a plan's refusals without those for a runtime that does not answer, if preflight has found the cause."""
+def _unexplained_refusals(plan: Plan, findings: list[Finding]) -> list[Refusal]:
+    """Return the plan's refusals, except `runtime.silent` on hosts for which preflight has found the cause."""
     broken = ("preflight.runtime", Severity.CRITICAL)
     hosts = {finding.subject for finding in findings if (finding.code, finding.severity) == broken}
     return [refusal for refusal in plan.refusals if not (refusal.code == "runtime.silent" and refusal.host in hosts)]
 
 
-def _full_stores(state: ClusterState, plan: Plan) -> Iterator[Refusal]:
-    """Yield why the plan's backup could not be saved."""
+def _store_refusals(state: ClusterState, plan: Plan) -> Iterator[Refusal]:
+    """Yield a refusal if the store could not take the backup that the plan saves."""
     for step in plan.steps:
         if step.action is Action.SAVE_BACKUP:
             member = state.member(step.host)
@@ -96,8 +96,8 @@ def _full_stores(state: ClusterState, plan: Plan) -> Iterator[Refusal]:
                 yield Refusal.of("backup.store", error).under(state.name)
 
 
-def _signing_problems(desired: Desired, plan: Plan) -> Iterator[Refusal]:
-    """Yield why the plan's certificates cannot be issued. Checked before any change, and also in a dry run."""
+def _signing_refusals(desired: Desired, plan: Plan) -> Iterator[Refusal]:
+    """Yield a refusal if the plan's certificates cannot be issued. This runs before any change, and in a dry run."""
     actions = {step.action for step in plan.steps}
     makes_ca = actions & {Action.MAKE_CA, Action.MAKE_ETCD_CA, Action.ADD_CA}
     issues = actions & {Action.ISSUE_CLIENT, Action.ISSUE_CERTIFICATE, Action.ISSUE_APISERVER}

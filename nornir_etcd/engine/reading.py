@@ -1,4 +1,4 @@
-"""Observes a cluster for a command: the usual, then what the command reads beyond it."""
+"""Observes a cluster for a command: first the standard observation, then the command's own `reads`."""
 
 from dataclasses import replace
 
@@ -33,18 +33,18 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     """Observe a cluster, and determine its expected state.
 
     Args:
-        command: what runs.
+        command: the description of the command.
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster as defined in the inventory.
         run: the data that all clusters of the run share.
         deep: read everything that the checks need.
-        before: the run's last situation. Its inputs and notes are kept.
+        before: the run's previous situation, whose inputs and notes are kept.
 
     Raises:
         NornirEtcdError: something on the controller cannot be read, such as the store of the backups.
     """
     content = store_of(cluster).read()
-    observation = _observed(command, nr, cluster, run, deep=deep)
+    observation = _observe_for_command(command, nr, cluster, run, deep=deep)
     surveyed = [run.surveyed[cluster.name]] if cluster.name in run.surveyed else []
     inputs = before.desired.inputs if before else (*command.inputs, *surveyed)
     desired = desired_state(nr, cluster, run, content, observation).with_inputs(*inputs)
@@ -56,12 +56,12 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
 
 
 def read_again(command: Command, before: Situation, *, deep: bool) -> Situation:
-    """Observe the cluster again, with the same expectations."""
+    """Observe the cluster again, and keep the expected cluster, the inputs and the notes of `before`."""
     return read_cluster(command, before.nr, before.cluster, before.run, deep=deep, before=before)
 
 
 def with_encryption(command: Command, situation: Situation) -> Situation:
-    """Return the situation with what the checks of encryption need, if one of them is to run."""
+    """Add the API servers' keys and a sample of values to the situation, if a check of encryption will run."""
     is_selected = any(situation.run.selection.selects(kind.code) for kind in encryption.check.kinds)
     has_apiserver = any(isinstance(host.apiserver, ApiServerState) for host in situation.observation.hosts.values())
     if encryption.check not in command.checks or not is_selected or not has_apiserver:
@@ -70,9 +70,11 @@ def with_encryption(command: Command, situation: Situation) -> Situation:
     return replace(situation, encryption=observe_encryption(situation.nr, situation.state, counts))
 
 
-def _observed(command: Command, nr: Nornir, cluster: Cluster, run: RunContext, *, deep: bool) -> ClusterObservation:
+def _observe_for_command(
+    command: Command, nr: Nornir, cluster: Cluster, run: RunContext, *, deep: bool
+) -> ClusterObservation:
     ssh = run.options.ssh and cluster.declared
-    only_reads = command.plans is None  # after a change, a member's start would be measured, not its disk
+    only_reads = command.plans is None  # After a change, a measurement of the disk would only show the member's start.
     has_former = command.hosts == "with former"
     exposes = only_reads and exposure.check in command.checks and any(map(run.selection.selects, exposure.CODES))
     observation = observe(

@@ -38,19 +38,19 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 @dataclass(frozen=True)
 class Situation:
-    """A cluster's state at one moment of a run.
+    """One reading of a cluster during a run: the observed and the expected state, and the means to read again.
 
     Attributes:
         nr: Nornir with exactly the hosts of the cluster.
         run: the data that all clusters of the run share.
-        content: content of the controller's folder.
+        content: the CAs and certificates in the controller's folder.
         observation: the state of hosts and members.
         desired: the expected state.
-        given: the cluster before its hosts have added what only they show.
+        given: the expected cluster before `with_host_details` has added facts from its hosts.
         deep: whether the observation has everything that the checks need.
-        blocked: why nothing can be planned, as a reading has found.
-        notes: what readings have found for the operator.
-        keeps_releases: whether the checks accept the release that a member still has.
+        blocked: refusals from the command's `reads`. If there are any, the planner is not called.
+        notes: notes for the operator from the command's `reads` and `asks`.
+        keeps_releases: whether the checks accept the previous release on a member that is not upgraded yet.
         backups: the newest backups; None if the store was not read.
         encryption: the API servers' keys and a sample of values; None if they were not read.
     """
@@ -80,21 +80,21 @@ class Situation:
 
     @property
     def announce(self) -> Announcer:
-        """The function that reports the stages of the run."""
+        """The function that sends the cluster's progress events."""
         return self.run.announcer(self.cluster)
 
     def with_inputs(self, *values: object) -> "Situation":
-        """Return it with these inputs for planners and actions."""
+        """Return a copy with these inputs for planners and actions."""
         return replace(self, desired=self.desired.with_inputs(*values))
 
     def expecting(self, cluster: Cluster) -> "Situation":
-        """Return it with another expected cluster."""
+        """Return a copy whose expected state is computed from another cluster, for example with another release."""
         desired = desired_state(self.nr, cluster, self.run, self.content, self.observation)
         return replace(self, given=cluster, desired=desired.with_inputs(*self.desired.inputs))
 
     @cached_property
     def evidence(self) -> ClusterFacts:
-        """The input of the checks."""
+        """The facts about the cluster that the checks evaluate."""
         cluster = with_present_releases(self.state, upgrades=self.keeps_releases)
         content = self.content
         observation = self.observation
@@ -104,12 +104,12 @@ class Situation:
         authority = authority_report(cluster, content, observation)
         member = next((member for member in cluster.members if member.tls("client") == "mutual"), cluster.members[0])
         client = None
-        with suppress(PkiError, KeyError):  # errors are reported when the controller connects
+        with suppress(PkiError, KeyError):  # These errors are reported when the controller connects.
             client = load_pem_file(
                 "", str(connection_extras(inventory.hosts[member.name], member)["cert"]), only_certificates
             )
         if cluster.declared and content.trusted is not None and not named_ca(inventory, cluster):
-            cluster = replace(cluster, ca=content.trusted)  # the CAs with which the controller now verifies its members
+            cluster = replace(cluster, ca=content.trusted)  # The run may have changed the trusted CAs.
         state = cluster_state(cluster, observation)
         now = datetime.now(tz=timezone.utc)
         left_out = frozenset(self.run.selection.left_out)
@@ -128,7 +128,7 @@ class Situation:
         )
 
     def _accepted_definitions(self, cluster: Cluster) -> tuple[Mapping[str, str], Mapping[str, Fault]]:
-        """Return `definitions_of` for the checks. Usually, they are the desired ones."""
+        """Return the definitions with which the checks compare the hosts, and why some cannot be edited."""
         if cluster == self.cluster and self.content.trusted:
             return self.desired.definitions, self.desired.uneditable
         return _definitions(self.nr, cluster, self.run, self.content, self.observation, trusting_hosts=True)
@@ -136,18 +136,18 @@ class Situation:
 
 @dataclass(frozen=True)
 class Progress:
-    """The progress of a run on its cluster.
+    """All that a run has planned and done on one cluster so far. The cluster's report is built from it.
 
     Attributes:
-        situation: the latest one.
+        situation: the latest reading of the cluster.
         plan: the latest plan.
         preflight: the findings of preflight for that plan.
         applied: the results of all plans so far.
         notes: other information for the operator.
         is_locked_out: whether the plan was refused because the locks could not be taken.
-        is_unsupported: whether the command does not work on such a cluster. Its refusal is then all that is reported.
-        harm: in what the cluster is worse off than before the run's steps; empty if it is not.
-        setbacks: what has gone wrong on hosts, disks and links meanwhile.
+        is_unsupported: whether the command does not support such a cluster. Only the refusal is then reported.
+        harm: a description of how the run has degraded the cluster; empty if it has not.
+        setbacks: the incidents on hosts, disks and links during the run.
     """
 
     situation: Situation
@@ -162,21 +162,25 @@ class Progress:
 
 
 def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Cluster:
-    """Return the cluster with what only its hosts show, if it is known.
+    """Return the expected cluster, completed with two kinds of facts that only its hosts can supply.
 
-    That is the addresses that the members' peers see: etcd compares a peer's certificate with the address that it
-    connects from (https://etcd.io/docs/v3.5/op-guide/security/), and a host with several addresses may use another one
-    than the member's. And in clusters that others built, the release and the image that the inventory does not set; a
-    new host gets those of another one.
+    The first is each member's source addresses. etcd compares a peer's certificate with the address that the peer
+    connects from (https://etcd.io/docs/v3.5/op-guide/security/), and on a host with several addresses that may not be
+    the member's address.
+
+    The second, in clusters that another tool built, is the release and the image if the inventory does not set them. A
+    new host takes both from an existing host.
     """
     states = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
     newest = newest_tag(states)
     members = []
-    any_text = next((state.present for state in states if state.present), "")
+    any_definition = next((state.present for state in states if state.present), "")
     for member, state in zip(cluster.members, states, strict=True):
-        known = () if isinstance(state.host.sources, Unknown) else state.host.sources
-        sources = tuple(address for address in known if address != member.address)
-        members.append(replace(member, sources=sources, settings=as_found(member, state.present or any_text, newest)))
+        addresses = () if isinstance(state.host.sources, Unknown) else state.host.sources
+        sources = tuple(address for address in addresses if address != member.address)
+        members.append(
+            replace(member, sources=sources, settings=as_found(member, state.present or any_definition, newest))
+        )
     return replace(cluster, members=tuple(members))
 
 
@@ -210,7 +214,7 @@ def _definitions(  # noqa: PLR0913 - those of `definitions_of`
     *,
     trusting_hosts: bool = False,
 ) -> tuple[dict[str, str], dict[str, Fault]]:
-    """Return `definitions_of`, unless there are none on the hosts to compare them with."""
+    """Return the result of `definitions_of`. Without SSH it is empty, because no host's definition is read."""
     if not run.options.ssh:
         return {}, {}
     return definitions_of(nr, cluster, run.templates, content, observation, trusting_hosts=trusting_hosts)

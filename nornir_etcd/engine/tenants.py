@@ -1,4 +1,4 @@
-"""Finds the members of an inventory that one machine carries, and observes them for the gate."""
+"""Finds the members of all clusters that are co-located on one machine, and observes them for the gate."""
 
 import time
 from collections.abc import Iterator, Sequence
@@ -29,12 +29,12 @@ from nornir_etcd.util.threads import ThreadPool
 
 
 class Tenant(NamedTuple):
-    """A cluster that has members on the machine.
+    """A cluster that has members on a given machine.
 
     Attributes:
         nr: Nornir with exactly the hosts of the cluster.
-        state: its latest state.
-        hosts: the hosts of these members, in inventory order.
+        state: the cluster's latest observed state.
+        hosts: the inventory names of the cluster's members on the machine, in inventory order.
     """
 
     nr: Nornir
@@ -43,17 +43,17 @@ class Tenant(NamedTuple):
 
     @property
     def members(self) -> list[MemberState]:
-        """Its members on the machine."""
+        """The cluster's members on the machine."""
         return self.state.on(self.hosts)
 
 
 class ObservedMachine(NamedTuple):
-    """A machine with members of an inventory.
+    """A machine, with the observed state of each cluster that has a member on it.
 
     Attributes:
-        tenants: its clusters. That of `host` comes first.
-        host: the inventory's host by which it was named.
-        ssh: whether hosts are read.
+        tenants: the co-located clusters, beginning with the cluster of `host`.
+        host: the inventory host by which the caller has named the machine.
+        ssh: whether the hosts are read over SSH.
     """
 
     tenants: tuple[Tenant, ...]
@@ -61,36 +61,40 @@ class ObservedMachine(NamedTuple):
     ssh: bool
 
     def observed_again(self) -> "ObservedMachine":
-        """Return it with a new state of each cluster."""
+        """Observe all clusters on the machine again, and return a copy with their new states."""
         with ThreadPool(max_workers=AT_ONCE, thread_name_prefix="machine") as pool:
-            states = pool.map(lambda tenant: _observed(tenant.nr, tenant.state.cluster, ssh=self.ssh), self.tenants)
+            states = pool.map(
+                lambda tenant: _observe_state(tenant.nr, tenant.state.cluster, ssh=self.ssh), self.tenants
+            )
         tenants = (tenant._replace(state=state) for tenant, state in zip(self.tenants, states, strict=True))
         return self._replace(tenants=tuple(tenants))
 
     def question(self) -> Question:
-        """Return the question whether the machine may stop, with the trial starts and the other etcds on it."""
+        """Run trial starts and look for other etcd processes. Return the gate's question: may the machine stop?"""
         began = time.monotonic()
         trials = [try_starts(tenant.nr, starts_to_try(_question(tenant, tenant.hosts[0]))) for tenant in self.tenants]
-        own, *others = (self.observed_again() if time.monotonic() - began > FRESH_SECONDS else self).tenants
+        named_cluster, *other_clusters = (
+            self.observed_again() if time.monotonic() - began > FRESH_SECONDS else self
+        ).tenants
         neighbours = tuple(
             replace(_question(tenant, tenant.hosts[0]), trials=results)
-            for tenant, results in zip(others, trials[1:], strict=True)
+            for tenant, results in zip(other_clusters, trials[1:], strict=True)
         )
-        state = own.state
+        state = named_cluster.state
         host = state.observation.hosts[self.host]
         if host.error is None:
             members = [member for tenant in self.tenants for member in tenant.members]
-            etcds = run_on_hosts(own.nr, observe_other_etcds, hosts=[self.host], members=members)[self.host]
+            etcds = run_on_hosts(named_cluster.nr, observe_other_etcds, hosts=[self.host], members=members)[self.host]
             hosts = state.observation.hosts | {self.host: replace(host, other_etcds=etcds)}
             state = cluster_state(state.cluster, replace(state.observation, hosts=hosts))
-        return replace(_question(own, self.host), state=state, trials=trials[0], neighbours=neighbours)
+        return replace(_question(named_cluster, self.host), state=state, trials=trials[0], neighbours=neighbours)
 
 
 def _question(tenant: Tenant, host: str) -> Question:
     return Question("machine", tenant.state, host, together=frozenset(tenant.hosts) - {host})
 
 
-def _observed(nr: Nornir, cluster: Cluster, *, ssh: bool) -> ClusterState:
+def _observe_state(nr: Nornir, cluster: Cluster, *, ssh: bool) -> ClusterState:
     return cluster_state(cluster, with_readiness(nr, observe_for_gate(nr, cluster, ssh=ssh)))
 
 
@@ -98,43 +102,44 @@ def _observed(nr: Nornir, cluster: Cluster, *, ssh: bool) -> ClusterState:
 def machine_named(
     nr: Nornir, inventory: Inventory, clusters: Sequence[Cluster], name: str, *, ssh: bool
 ) -> Iterator[ObservedMachine]:
-    """Observe the clusters on a machine, and yield it.
+    """Find a machine by a name, observe all clusters that have a member on it, and yield the result.
 
-    Hosts are one machine if they have the same address and port for SSH, or if one has the other's member address.
+    Two inventory hosts are the same machine if they have the same SSH address and port, or if the member address of one
+    host is an address of the other.
 
     Args:
         nr: Nornir.
         inventory: the whole inventory.
-        clusters: all its clusters.
+        clusters: all clusters of the inventory.
         name: the name or address of a host, or the name of its member.
         ssh: whether to read the hosts.
 
     Raises:
         InventoryError: no member has this name, or several machines do.
     """
-    own = _cluster_of(inventory, clusters, name)
-    ssh = ssh and own.declared
+    named_cluster = _cluster_of(inventory, clusters, name)
+    ssh = ssh and named_cluster.declared
     with ExitStack() as stack:
 
-        def limited(cluster: Cluster) -> Nornir:
+        def nornir_for(cluster: Cluster) -> Nornir:
             return stack.enter_context(isolated(nr, [inventory.hosts[member.name] for member in cluster.members]))
 
-        own_nr = limited(own)
-        state = _observed(own_nr, own, ssh=ssh)
+        named_nr = nornir_for(named_cluster)
+        state = _observe_state(named_nr, named_cluster, ssh=ssh)
         named = _member_named(state, name)
 
         def hosts_here(cluster: Cluster) -> tuple[str, ...]:
-            return tuple(member.name for member in cluster.members if _is_beside(member, named, inventory))
+            return tuple(member.name for member in cluster.members if _is_on_same_machine(member, named, inventory))
 
-        tenants = [Tenant(own_nr, state, hosts_here(own) if own.declared else (named.name,))]
+        tenants = [Tenant(named_nr, state, hosts_here(named_cluster) if named_cluster.declared else (named.name,))]
         for cluster in clusters:
-            if cluster is not own and (hosts := hosts_here(cluster)):
-                cluster_nr = limited(cluster)
-                tenants.append(Tenant(cluster_nr, _observed(cluster_nr, cluster, ssh=ssh), hosts))
+            if cluster is not named_cluster and (hosts := hosts_here(cluster)):
+                cluster_nr = nornir_for(cluster)
+                tenants.append(Tenant(cluster_nr, _observe_state(cluster_nr, cluster, ssh=ssh), hosts))
         yield ObservedMachine(tuple(tenants), named.name, ssh)
 
 
-def _is_beside(member: Member, named: MemberState, inventory: Inventory) -> bool:
+def _is_on_same_machine(member: Member, named: MemberState, inventory: Inventory) -> bool:
     addresses = named.host.addresses
     if not isinstance(addresses, Unknown) and member.address in addresses and not is_loopback(member.address):
         return True
@@ -150,7 +155,9 @@ def _cluster_of(inventory: Inventory, clusters: Sequence[Cluster], name: str) ->
     matches = matches or [(cluster, member) for cluster, member in members if name in _names(member)]
     if len({machine_of(inventory, member.name) for _, member in matches}) != 1:
         names = [member.name for _, member in matches or members]
-        expected = ", ".join(names[:9]) + ", ..." * bool(names[9:])
+        expected = ", ".join(names[:9])
+        if names[9:]:
+            expected += ", ..."
         raise InventoryError(f"host: expected one of {expected}, found {shortened(name)}")
     return matches[0][0]
 
@@ -164,7 +171,7 @@ def _member_named(state: ClusterState, name: str) -> MemberState:
     members += [
         member for member in state.members if name in _names(member) or (member.entry and member.entry.name == name)
     ]
-    # Only the members know their names, so without a quorum any host gets the same answer.
+    # Without a quorum, the members' names are unknown. The gate's answer is then the same for every host.
     if not members and state.live is not None:
         names = ", ".join(member.entry.label if member.entry else member.name for member in state.members)
         raise InventoryError(f"host: expected one of {names}, found {shortened(name)}")

@@ -1,4 +1,4 @@
-"""Creates the workspace for a user who only verifies. Its only private key is the client's."""
+"""Creates a workspace for a user who only runs `verify`. The client's key is the only private key in it."""
 
 import os
 import re
@@ -27,7 +27,7 @@ SESSION_FILES = ("alt_key_file", "ssh_config_file")
 
 
 def files_of(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
-    """Return the files that verify needs, by their path in the workspace, and those outside of the workspace.
+    """Return the workspace's files that `verify` needs, by relative path, and the paths of needed files outside it.
 
     Args:
         config: Nornir's configuration in the current workspace, which is the working directory.
@@ -37,30 +37,30 @@ def files_of(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
         InventoryError: lists every problem of the inventory, or the files with a private key.
         PkiError: the controller's certificates cannot be read, or it has no client certificate yet.
     """
-    sources = {config, *PARTS, *_of_the_inventory(nr), *_of_sessions(nr)}
-    contents = {path: _content(path) for source in sources for path in _files(source)}
+    sources = {config, *PARTS, *_inventory_paths(nr), *_ssh_paths(nr)}
+    contents = {path: _read_file(path) for source in sources for path in _files(source)}
     # Binary data may be a key in DER or PKCS#12 format. Verify needs no binary files.
     if with_keys := [path for path, content in contents.items() if keys.contains_key(content) or b"\0" in content]:
         text = "contains a private key or binary data; keep that in a separate file"
         raise InventoryError(*(f"{path}: {text}" for path in with_keys))
     for cluster in clusters_in(nr.inventory)[0]:
         contents |= store_of(cluster).for_client()
-    inside = {relative: content for path, content in contents.items() if (relative := _inside(path))}
-    return inside, sorted(path for path in contents if not _inside(path))
+    inside = {relative: content for path, content in contents.items() if (relative := _relative_path(path))}
+    return inside, sorted(path for path in contents if not _relative_path(path))
 
 
-def _content(path: Path) -> bytes:
+def _read_file(path: Path) -> bytes:
     with textfile.errors_named(path):
         return textfile.read_bytes(path)
 
 
 def write_verifier_workspace(directory: Path, files: Mapping[Path, bytes]) -> None:
-    """Write the files, readable only by their owner. Replaces existing files, because certificates expire.
+    """Write the files, readable only by their owner. Existing files are replaced, because certificates expire.
 
-    The folder may belong to the user who verifies, so links of that user are not followed.
+    The folder may belong to the user who verifies, so that user's symlinks are not followed.
 
     Raises:
-        InventoryError: it is a workspace with other private keys, or cannot be written.
+        InventoryError: the folder contains other private keys, or cannot be written.
     """
     folders = {path.parent for path in files if path.name == "client-key.pem"}
     keys = {path for folder in folders for name in ("*-key.pem", *CA_KEYS) for path in (directory / folder).rglob(name)}
@@ -74,15 +74,15 @@ def write_verifier_workspace(directory: Path, files: Mapping[Path, bytes]) -> No
         raise InventoryError(f"{directory}: cannot write to this folder: {error.strerror}") from error
 
 
-def _inside(path: Path) -> Path | None:
+def _relative_path(path: Path) -> Path | None:
     """Return a path relative to the working directory; None if it is elsewhere."""
     here = Path.cwd()
     there = Path(os.path.normpath(path.expanduser().absolute()))
     return there.relative_to(here) if there.is_relative_to(here) else None
 
 
-def _of_the_inventory(nr: Nornir) -> Iterator[Path]:
-    """Yield the files in the inventory's options, and the variables beside them."""
+def _inventory_paths(nr: Nornir) -> Iterator[Path]:
+    """Yield the files that the inventory's options name, and the folders of variables beside them."""
     for value in nr.config.inventory.options.values():
         for name in value if isinstance(value, list) else [value]:
             path = Path(str(name)).expanduser()
@@ -101,7 +101,7 @@ def _sources(path: Path) -> Iterator[Path]:
                 yield from _sources(entry)
 
 
-def _of_sessions(nr: Nornir) -> Iterator[Path]:
+def _ssh_paths(nr: Nornir) -> Iterator[Path]:
     """Yield the files that SSH sessions read, except for keys."""
     for host in nr.inventory.hosts.values():
         extras = merged_options(host).extras or {}

@@ -39,9 +39,9 @@ from nornir_etcd.ssh.options import merged_options
 from nornir_etcd.workspace import templates, workspace_folder
 
 WORKSPACE_VARIABLE = "NORNIR_ETCD_WORKSPACE"
-"""A worker's workspace, if its path is not that on the controller."""
+"""The environment variable with a worker's workspace, if its path differs from the path on the controller."""
 LOCK_SECONDS = 75
-"""How long a worker waits for the locks of a cluster. Those of a lost worker expire after 60 s."""
+"""Seconds that a worker waits for the locks of a cluster. The locks of a lost worker expire after 60 s."""
 
 _LOADING = threading.Lock()
 
@@ -50,19 +50,19 @@ Answer = tuple[str, list[Event]]
 
 
 class Job(NamedTuple):
-    """One cluster of a run, as plain data.
+    """The order to a worker to run a command on one cluster, as data that can be pickled.
 
     Attributes:
         tool: name and version of the program.
-        token: the same for all clusters of a run, so that a worker loads its workspace once for them.
+        token: a random ID of the run, so that a worker loads its workspace only once for all clusters of the run.
         config: path of the configuration file on the controller.
         hosts: the names of the cluster's hosts.
-        site: where they are; empty if the inventory does not say so.
-        digests: see `_digests`.
-        command: what runs, without its checks.
-        run: the run, without functions and templates.
-        checks: the positions of its checks in `SUBJECTS`.
-        option_names: what messages call the arguments.
+        site: the site of these hosts; empty if the inventory names none.
+        digests: hashes with which the worker compares its workspace with the controller's.
+        command: the description of the command, without its checks.
+        run: the run's context, without callbacks and templates.
+        checks: the positions of the command's checks in `SUBJECTS`.
+        option_names: the command-line option for each argument, for use in messages.
     """
 
     tool: str
@@ -78,15 +78,15 @@ class Job(NamedTuple):
 
 
 class OtherProcesses:
-    """Hands the clusters of a run to an executor.
+    """Workers that run each cluster in another process, through an executor.
 
     Raises:
-        InventoryError: the run cannot leave this process.
+        InventoryError: the executor, the inventory or an option cannot be used with other processes.
     """
 
     def __init__(self, executor: Executor, command: Command, inventory: Inventory, run: RunContext) -> None:
         config = getattr(inventory, "config_file", None) or workspace_folder(inventory.defaults.data) / "config.yaml"
-        if problem := _problem(executor, inventory, config, run):
+        if problem := _executor_problem(executor, inventory, config, run):
             raise InventoryError(f"{argument('executor')}: {problem}")
         self._executor = executor
         self._command = command
@@ -96,11 +96,11 @@ class OtherProcesses:
         self._token = secrets.token_hex(8)
 
     def start(self, cluster: Cluster) -> Future[Answer]:
-        """Start a cluster."""
+        """Submit the job for a cluster, and return its future."""
         self._run.announcer(cluster)("cluster-sent", status="may-change" if self._run.changes_hosts else "")
         try:
             return self._executor.submit(work, self._job(cluster))
-        except (RuntimeError, OSError) as error:  # an executor that is broken, or was shut down
+        except (RuntimeError, OSError) as error:  # The executor is broken, or was shut down.
             failed: Future[Answer] = Future()
             failed.set_exception(error)
             return failed
@@ -112,8 +112,8 @@ class OtherProcesses:
         except NornirEtcdError as error:
             return unfinished(cluster, f"{cluster.name}: {error}")
         except Exception as error:  # noqa: BLE001 - each executor has its own
-            found = f"{type(error).__name__}: {one_line(error)}".removesuffix(": ")
-            return unfinished(cluster, f"{cluster.name}: the worker returned no report: {found}; {AGAIN}")
+            reason = f"{type(error).__name__}: {one_line(error)}".removesuffix(": ")
+            return unfinished(cluster, f"{cluster.name}: the worker returned no report: {reason}; {AGAIN}")
         for event in events:
             if self._run.options.events:
                 self._run.options.events(event)
@@ -154,8 +154,8 @@ class OtherProcesses:
         )
 
 
-def _problem(executor: Executor, inventory: Inventory, config: Path, run: RunContext) -> str:
-    context = getattr(executor, "_mp_context", None)  # of a ProcessPoolExecutor
+def _executor_problem(executor: Executor, inventory: Inventory, config: Path, run: RunContext) -> str:
+    context = getattr(executor, "_mp_context", None)  # Only a ProcessPoolExecutor has this attribute.
     if context and context.get_start_method() == "fork":
         remedy = "pass mp_context=multiprocessing.get_context('spawn')"
         return f"its processes are forked, and gRPC may hang in them; {remedy}"
@@ -165,16 +165,17 @@ def _problem(executor: Executor, inventory: Inventory, config: Path, run: RunCon
 
 
 def work(job: Job) -> Answer:
-    """Run a cluster. This is what an executor calls.
+    """Run the command of a job on its cluster. The executor calls this function in the worker's process.
 
     Raises:
-        NornirEtcdError: the worker cannot do what the controller would. Nothing was changed.
+        NornirEtcdError: the worker's version or workspace is unusable or differs from the controller's. Nothing was
+            changed.
     """
     try:
-        if job[0] != tool():  # with another version, the other fields may mean something else
+        if job[0] != tool():  # The index is used because the other fields may differ in another version.
             raise InventoryError(f"expected {job[0]}, found {tool()}; install the same version")
         with spelled_as_options(job.option_names):
-            nr, cluster, texts = _loaded(job)
+            nr, cluster, texts = _load_job(job)
     except NornirEtcdError as error:
         raise NornirEtcdError(f"worker on {os.uname().nodename}: {error}") from None
     events: list[Event] = []
@@ -188,27 +189,31 @@ def work(job: Job) -> Answer:
         return run_command(command, nr, nr.inventory, cluster, run).model_dump_json(), events
 
 
-def _loaded(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
-    """Return the worker's Nornir, the cluster in it, and its templates.
+def _load_job(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
+    """Load the worker's workspace, and return Nornir, the job's cluster and the templates.
 
     Raises:
-        InventoryError: they cannot be read, or differ from the controller's.
+        InventoryError: the workspace cannot be read, or differs from the controller's.
     """
     path = os.environ.get(WORKSPACE_VARIABLE) or job.config
     remedy = "give it the same files"
-    with _LOADING:  # loading changes the working directory
+    with _LOADING:  # Loading changes the working directory, which all threads share.
         nr = _workspace(path, job.token)
     inventory = nr.inventory
     if missing := [name for name in job.hosts if name not in inventory.hosts]:
         raise InventoryError(f"{path}: the worker's inventory lacks the host {missing[0]}; {remedy}")
-    own = Inventory(Hosts({name: inventory.hosts[name] for name in job.hosts}), inventory.groups, inventory.defaults)
-    cluster = clusters_in(own, job.run.options.overrides)[0][0]
+    job_inventory = Inventory(
+        Hosts({name: inventory.hosts[name] for name in job.hosts}), inventory.groups, inventory.defaults
+    )
+    cluster = clusters_in(job_inventory, job.run.options.overrides)[0][0]
     texts = templates(workspace_folder(inventory.defaults.data))
-    if other := [name for name, digest in _digests(cluster, own, texts).items() if job.digests[name] != digest]:
+    if differing := [
+        name for name, digest in _digests(cluster, job_inventory, texts).items() if job.digests[name] != digest
+    ]:
         raise InventoryError(
-            f"{path}: the worker does not have the same {' and '.join(other)} as the controller; {remedy}"
+            f"{path}: the worker does not have the same {' and '.join(differing)} as the controller; {remedy}"
         )
-    members = {own.hosts[member.name]: member for member in job.command.hosts_in(cluster)}
+    members = {job_inventory.hosts[member.name]: member for member in job.command.hosts_in(cluster)}
     check_access(members, nr.config, ssh=job.run.options.ssh)
     return nr, cluster, texts
 
@@ -225,7 +230,7 @@ def site_of(host: Host) -> str:
 
 
 def _digests(cluster: Cluster, inventory: Inventory, texts: Mapping[str, str]) -> dict[str, str]:
-    """Return a digest of each thing that decides what a run does, by its name. Paths on the machine may differ."""
+    """Return hashes of a cluster's hosts, variables, templates and checks, without paths on the controller."""
     logins = (merged_options(inventory.hosts[member.name]) for member in cluster.hosts)
     # A template may use any other variable of a host: `host.rack`.
     words = sorted(set(re.findall(r"\w+", "\n".join(texts.values()))).difference(NAMES))

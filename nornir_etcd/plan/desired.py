@@ -15,38 +15,39 @@ _Input = TypeVar("_Input")
 
 
 class Renewal(NamedTuple):
-    """Which certificates to renew early.
+    """The options that select certificates for early renewal.
 
     Attributes:
-        within: renew those with fewer full days left; if None, etcd_renew_days applies.
-        force: renew all.
+        within: renew certificates with fewer full days left than this; if None, etcd_renew_days applies.
+        force: renew all certificates.
     """
 
     within: int | None = None
     force: bool = False
 
     def days(self, settings: Settings) -> int:
-        """Return below how many full days left a certificate is renewed."""
+        """Return the threshold in days: a certificate with fewer full days left is renewed."""
         return settings.etcd_renew_days if self.within is None else self.within
 
 
 AS_DUE = Renewal()
-"""Renew only certificates that are due."""
+"""The default renewal, which covers only certificates that are due."""
 
 
 class Desired(NamedTuple):
-    """What every planner and every action gets.
+    """The expected state of one cluster and the command's inputs, which every planner and every action gets.
 
     Attributes:
         cluster: the cluster as it is expected.
-        definitions: the expected text of each member, by host.
+        definitions: the expected manifest or unit of each member, by host.
         scope: the hosts that may change. A plan always considers the whole cluster.
         now: the controller's time.
         accept_downtime: whether a cluster without a spare member may stop for a moment.
-        names_version: whether the operator has named the release for this run, which may then be an older one.
-        uneditable: why a host cannot get the expected text; `definitions` has its present one.
-        inputs: the command's own options, and what it has read beyond the usual. Each has a type of its own, which
-            stands beside the planner that needs it.
+        names_version: whether the operator has passed etcd_version for this run, which allows a downgrade.
+        uneditable: the reason, by host, why a definition cannot be edited. `definitions` then has the host's current
+            definition.
+        inputs: the command's own options, and the results of its `reads`. Each input is looked up by its type, which is
+            defined beside the planner that needs it.
     """
 
     cluster: Cluster
@@ -76,6 +77,6 @@ class Desired(NamedTuple):
         return default
 
     def with_inputs(self, *values: object) -> Desired:
-        """Return it with these inputs, in the place of those that have the same types."""
+        """Return a copy with these inputs, which replace earlier inputs of the same types."""
         by_type = {type(value): value for value in (*self.inputs, *values)}
         return self._replace(inputs=tuple(by_type.values()))

@@ -16,19 +16,21 @@ from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Plan, rewritten_hosts
 
 MANY_ROUNDS = 100
-"""More plans than a cluster with seven members can need: a join takes four, clearing a host takes two."""
+"""A limit on rounds that even seven members do not reach: a join takes four rounds, and clearing a host takes two."""
 
 
 class Planner(NamedTuple):
-    """How a command plans. The gate is always asked.
+    """The functions and rules with which a command plans. `plan` adds the gate's checks for every command.
 
     Attributes:
-        decides: returns the steps.
-        resumes: returns the steps that finish what an interrupted run has left, or None. They come before all else.
-        refuses: the guards, from `plan.guards`. If one has a reason, nothing is planned.
-        completes: each gets a plan that may run, and returns it with further steps and notes, or refuses it.
+        decides: the function that plans the steps.
+        resumes: a function that returns the plan for finishing an interrupted run, or None. Such a plan takes
+            precedence over everything else.
+        refuses: the guards, from `plan.guards`. If any guard returns a refusal, nothing is planned.
+        completes: functions that add steps and notes to a plan that is not refused. They may also refuse it.
         needs_hosts: whether a selected host that cannot be read is a reason to refuse.
-        for_some_hosts: the command line for only those that can, with {} for their names; empty if it has none.
+        for_some_hosts: the command line to suggest if only some hosts can be read, with {} for their names; empty if
+            the command cannot work on a part of a cluster.
         covers_cluster: whether all members may change, whatever is selected.
         rounds: maximum number of plans in one run. Another plan follows if the first one only restores the
             controller's access to the cluster, or if it was one of several phases.
@@ -45,7 +47,7 @@ class Planner(NamedTuple):
 
 
 def plan(planner: Planner, desired: Desired, observation: ClusterObservation, store: StoreContent) -> Plan:
-    """Return the plan. If there are refusals, it has all reasons and no steps."""
+    """Run a command's guards, its planner and the gate, and return the plan. A refused plan has no steps."""
     state = cluster_state(desired.cluster, observation)
     if planner.covers_cluster:
         desired = desired._replace(scope=frozenset(member.name for member in state.members))
@@ -53,26 +55,28 @@ def plan(planner: Planner, desired: Desired, observation: ClusterObservation, st
         return resumed
     if refusals := tuple(refusal for guard in planner.refuses for refusal in guard(desired, state)):
         return Plan(refusals=refusals, final=True)
-    if planner.needs_hosts and (unreadable := _unreadable(desired, state)):
-        return Plan(refusals=(*unreadable, *_for_the_others(planner, desired, state, store)))
+    if planner.needs_hosts and (unreadable := _unreadable_refusals(desired, state)):
+        return Plan(refusals=(*unreadable, *_suggest_readable_hosts(planner, desired, state, store)))
     planned = planner.decides(desired, state, store)
     planned = gated(planned, state, desired.definitions, accept_downtime=desired.accept_downtime)
-    planned = _able_to_start(planned, desired, state)
+    planned = _refuse_if_unable_to_start(planned, desired, state)
     for complete in planner.completes:
         if not planned.refusals:
             planned = complete(planned, desired, state)
     return planned
 
 
-def _unreadable(desired: Desired, state: ClusterState) -> list[Refusal]:
-    """Refuse to change a host that could not be read. Without a quorum, all hosts must be readable."""
+def _unreadable_refusals(desired: Desired, state: ClusterState) -> list[Refusal]:
+    """Return refusals for the selected hosts that could not be read. Without a quorum, all hosts must be readable."""
     members = state.on(desired.scope) if state.life == "live" else state.members
     errors = [member.host.unreadable for member in members if member.host.error is not None]
     return [*errors, *filter(None, map(login_refusal, state.members))]
 
 
-def _for_the_others(planner: Planner, desired: Desired, state: ClusterState, store: StoreContent) -> list[Refusal]:
-    """Return the command for the hosts that were read, if it works on them alone and there is something to do."""
+def _suggest_readable_hosts(
+    planner: Planner, desired: Desired, state: ClusterState, store: StoreContent
+) -> list[Refusal]:
+    """Return a refusal that suggests selecting only the readable hosts, if a plan for these would have steps."""
     selected = state.on(desired.scope)
     readable = sorted(member.name for member in selected if member.host.error is None)
     lost = sorted(member.name for member in selected if member.host.error is not None)
@@ -85,7 +89,7 @@ def _for_the_others(planner: Planner, desired: Desired, state: ClusterState, sto
     return [Refusal("selection.possible", lost[0], problem, remedy=f"run `nornir-etcd {command}`")]
 
 
-def _able_to_start(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
+def _refuse_if_unable_to_start(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     """Refuse a plan whose members could not start again, or could not read their data."""
     if refusals := tuple(join_refusals(planned, desired, state)):
         return Plan(refusals=refusals, final=True)

@@ -1,6 +1,16 @@
-"""The commands, one file each: its arguments, and what it reads, plans, locks and checks. `custom/` has those of users.
+"""The commands, as the functions that users call. Begin reading in `deploy.py`.
 
-`from nornir_etcd.runbooks import deploy` gives the function. The command line finds a new file by itself.
+The command line builds its options and help from the signatures and docstrings of these functions, and finds a new file
+by itself. `--help` and shell completion must be quick, so importing this package never loads Nornir. Each command
+therefore has two files: `NAME.py` has the function, which imports `commands/NAME.py` only when it is called.
+
+For example, `deploy(nr, hosts="master-1", update_kubeadm_config=True)` does three things:
+
+1. It passes `update_kubeadm_config`, its own option, to `deploy_command`, which returns a `Command`.
+2. It puts `hosts`, which means the same for all commands, into `RunOptions`.
+3. It passes both to the engine, and returns the engine's report.
+
+`custom/` runs the runbooks that users write.
 """
 
 from nornir_etcd.runbooks.apiservers import apiservers

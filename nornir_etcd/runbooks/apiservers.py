@@ -1,4 +1,4 @@
-"""`apiservers`: give the API servers all members."""
+"""`apiservers`: point the Kubernetes API servers at all etcd members."""
 
 from typing import TYPE_CHECKING, Annotated
 

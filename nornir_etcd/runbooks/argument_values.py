@@ -1,4 +1,4 @@
-"""Reads the arguments of the runbooks, so that a program can pass what a user can type."""
+"""Parses the arguments of the runbooks, so that a program can pass the same text as on the command line."""
 
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -15,8 +15,8 @@ _SWITCHES = {
 }
 
 
-def _switch(value: object) -> object:
-    """Python takes the text "false" for true, and so for a confirmation."""
+def _parse_switch(value: object) -> object:
+    """Convert text such as "no" to a boolean. Python would treat any such text as true, and so as a confirmation."""
     if not isinstance(value, str):
         return value
     if (switch := _SWITCHES.get(value.strip().lower())) is None:
@@ -24,8 +24,8 @@ def _switch(value: object) -> object:
     return switch
 
 
-def _names(value: object) -> object:
-    """Hosts of Nornir, and whatever else is not text, are left for the runbook."""
+def _parse_names(value: object) -> object:
+    """Split text into host names. Other values, such as Nornir hosts, are passed on unchanged."""
     if isinstance(value, str):
         return items_in(value) or value
     if not isinstance(value, (list, tuple, set, frozenset)):
@@ -33,22 +33,22 @@ def _names(value: object) -> object:
     return [name for item in value for name in (items_in(item) or [item] if isinstance(item, str) else [item])]
 
 
-def _words(value: object) -> list[str]:
+def _parse_words(value: object) -> list[str]:
     texts = list(value) if isinstance(value, Iterable) and not isinstance(value, str) else [value]
     if not all(isinstance(text, str) for text in texts):
         raise Unwanted("text, or a list of texts")
     return [word for text in map(str, texts) for word in items_in(text) or [text]]
 
 
-def _member_ids(value: object) -> list[str]:
-    """Return IDs as `etcdctl member list` prints them."""
-    texts = [text.lower().removeprefix("0x") for text in _words(value) if text]
+def _parse_member_ids(value: object) -> list[str]:
+    """Return member IDs in the format that `etcdctl member list` prints."""
+    texts = [text.lower().removeprefix("0x") for text in _parse_words(value) if text]
     if not all(re.fullmatch("[0-9a-f]{1,16}", text) for text in texts):
         raise Unwanted("IDs of members, such as 8e9e05c52164694d", "`nornir-etcd members status` shows them")
     return [text.lstrip("0") for text in texts]
 
 
-def _days(value: object) -> int:
+def _parse_days(value: object) -> int:
     seconds = seconds_in(value, DAY)
     days = None if seconds is None else whole(seconds / DAY)
     if days is None or days < 0:
@@ -56,40 +56,40 @@ def _days(value: object) -> int:
     return days
 
 
-def _count(value: object) -> object:
-    """The run refuses what is no count."""
+def _parse_count(value: object) -> object:
+    """Convert a value to a whole number if possible. Any other value is passed on, and the engine refuses it."""
     number = whole(number_in(value))
     return value if number is None else number
 
 
-def _overrides(value: object) -> object:
+def _check_overrides(value: object) -> object:
     if value and not isinstance(value, Mapping):
         raise Unwanted("a mapping of variables to their values")
     return value
 
 
 _READERS: dict[str, Callable[[object], object]] = {
-    **dict.fromkeys(("hosts", "lost"), _names),
-    **dict.fromkeys(("check", "skip", "without"), _words),
-    **dict.fromkeys(("canary", "batch", "max_failures"), _count),
+    **dict.fromkeys(("hosts", "lost"), _parse_names),
+    **dict.fromkeys(("check", "skip", "without"), _parse_words),
+    **dict.fromkeys(("canary", "batch", "max_failures"), _parse_count),
     "min_severity": lambda value: value.lower() if isinstance(value, str) else value,
-    "overrides": _overrides,
-    "remove_joining": _member_ids,
-    "within": _days,
+    "overrides": _check_overrides,
+    "remove_joining": _parse_member_ids,
+    "within": _parse_days,
 }
 
 
 def read_arguments(arguments: Mapping[str, Any], switches: Iterable[str] = ()) -> dict[str, Any]:
-    """Return the arguments of a runbook with lists split, and text converted to what it means.
+    """Return the arguments of a runbook with their text parsed into lists, numbers and booleans.
 
     Args:
-        arguments: by name.
-        switches: the names of those that are true or false.
+        arguments: the values, by argument name.
+        switches: the names of the boolean arguments.
 
     Raises:
         InventoryError: with every argument that cannot be read.
     """
-    readers = _READERS | dict.fromkeys(switches, _switch)
+    readers = _READERS | dict.fromkeys(switches, _parse_switch)
     values = dict(arguments)
     problems = []
     for name, value in arguments.items():
@@ -97,7 +97,8 @@ def read_arguments(arguments: Mapping[str, Any], switches: Iterable[str] = ()) -
             try:
                 values[name] = readers[name](value)
             except Unwanted as error:
-                shown = type(value).__name__ if name == "overrides" else shortened(value)  # they may be secret
+                # The values of overrides may be secret.
+                shown = type(value).__name__ if name == "overrides" else shortened(value)
                 problems.append(f"{argument(name)}: {error.against(shown)}")
     if problems:
         raise InventoryError(*problems)

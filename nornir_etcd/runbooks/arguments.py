@@ -20,15 +20,15 @@ if TYPE_CHECKING:
 
 
 class Option(NamedTuple):
-    """An argument as an option of the command line.
+    """The annotation that describes a runbook's argument as a command-line option.
 
     Attributes:
-        text: what it does; empty if the command line has no option for it.
-        value: the placeholder for its value; None for a flag.
-        name: the option, if it is not called like the argument.
-        kind: the type of the option, if it is not that of the argument.
-        python: the same for programs, which pass something else.
-        is_operand: whether its values follow the command without an option.
+        text: the help text; empty if the argument has no option on the command line.
+        value: the placeholder for the option's value; None for a flag.
+        name: the option's name, if it differs from the argument's name.
+        kind: the option's type, if it differs from the argument's type.
+        python: the help text for Python callers, if it differs from `text`.
+        is_operand: whether the argument is positional on the command line.
         is_shared: whether a user's function that has an argument of this name gets the option too.
     """
 
@@ -129,7 +129,7 @@ Ssh = Annotated[
 
 
 def names_backup(source: str | Path) -> bool:
-    """Whether a source is a backup in the store, and not a file."""
+    """Whether `source` names a backup in the store, by its ID or as "newest", and not a file."""
     return isinstance(source, str) and bool(re.fullmatch("newest|[0-9]{8}T[0-9]{6}Z", source))
 
 

@@ -1,4 +1,4 @@
-"""Turns the description of a command into the function that runs it."""
+"""The code that all command functions share: parsing and documenting their arguments, and calling the engine."""
 
 from collections.abc import Callable, Collection
 from functools import wraps
@@ -63,19 +63,25 @@ def described(function: Callable[..., "Report"], nr: "Nornir", /, **arguments: A
 def converted_arguments(
     function: Callable[..., Any], arguments: dict[str, Any], own: Collection[str] = ()
 ) -> dict[str, Any]:
-    """Return the arguments of a call with text converted to what it means. Of a user's `own`, only switches are."""
+    """Return the arguments of a call with their text parsed into lists, numbers and booleans.
+
+    `own` names the parameters that a user's runbook declares itself. Among these, only booleans are parsed.
+    """
     from nornir_etcd.runbooks.argument_values import read_arguments  # noqa: PLC0415 - loads pydantic
 
     parameters = signature(function).parameters.values()
     switches = [parameter.name for parameter in parameters if parameter.annotation in (bool, bool | None)]
-    known = {name: value for name, value in arguments.items() if name not in own or name in switches}
-    return arguments | read_arguments(known, switches)
+    to_parse = {name: value for name, value in arguments.items() if name not in own or name in switches}
+    return arguments | read_arguments(to_parse, switches)
 
 
 def with_arguments(
     function: Callable[_Arguments, "Report"], own: Collection[str] = ()
 ) -> Callable[_Arguments, "Report"]:
-    """Return a function that reads its arguments first, describes them in its docstring and shows only their types."""
+    """Wrap a runbook so that its arguments are parsed before each call.
+
+    For `help()`, the text of each `Option` moves from the signature into the docstring.
+    """
     lines = ["Args:", "    nr: Nornir with the inventory."]
     shown = signature(function)
     parameters = []
@@ -85,7 +91,8 @@ def with_arguments(
         if option:
             lines.append(f"    {name}: {option.python or option.text}")
             annotation = get_args(annotation)[0]
-            annotation = getattr(annotation, "__forward_arg__", annotation)  # `--help` does not import Nornir
+            # The type stays a string, so that `--help` does not import Nornir.
+            annotation = getattr(annotation, "__forward_arg__", annotation)
         parameters.append(parameter.replace(annotation=annotation))
     function.__signature__ = shown.replace(parameters=parameters)  # type: ignore[attr-defined]  # help() reads it
     function.__doc__ = "\n".join([cleandoc(function.__doc__ or ""), "", *lines, "", _RESULT])
@@ -93,16 +100,17 @@ def with_arguments(
     @wraps(function)
     def call(*nornir: Any, **arguments: Any) -> Any:
         if nornir and hasattr(nornir[0], "nornir"):
-            return _no_task(nornir[0], function.__name__)
+            return _not_a_task_result(nornir[0], function.__name__)
         return function(*nornir, **converted_arguments(function, arguments, own))
 
-    # They hold the options. Since Python 3.14, `wraps` only copies annotations that a `def` has made (PEP 749).
+    # The command line reads its options from the annotations. Since Python 3.14, `wraps` only copies annotations that a
+    # `def` has made (PEP 749).
     call.__annotations__ = function.__annotations__
     return call
 
 
-def _no_task(task: Any, name: str) -> Any:
-    """Return the result of `nr.run(task=verify)`. Nornir would show an exception with its traceback."""
+def _not_a_task_result(task: Any, name: str) -> Any:
+    """Return a failed result for the mistake `nr.run(task=verify)`. Raising would make Nornir show a traceback."""
     from nornir.core.task import Result  # noqa: PLC0415 - loads Nornir
 
     line = f"{name} is a runbook for whole clusters, not a task; call `report = {name}(nr)`"

@@ -1,4 +1,4 @@
-"""Finds the commands: each file of this folder that has a function of its own name."""
+"""Finds the commands: each is a file in this folder with a function of the same name."""
 
 from collections.abc import Callable
 from functools import cache

@@ -1,4 +1,4 @@
-"""`maintain`: compact, defragment, end the alarm NOSPACE and spread leaders, if that is due."""
+"""`maintain`: compact, defragment, disarm the NOSPACE alarm and spread leaders, whichever is due."""
 
 from typing import TYPE_CHECKING, Annotated
 

@@ -33,7 +33,7 @@ def nightly(
 ) -> "Report":
     """Run all routine work in one job, for a timer.
 
-    Saves a backup, proves it with a test restore, maintains the database, renews certificates and verifies the cluster,
+    Saves a backup, checks it with a test restore, maintains the database, renews certificates and verifies the cluster,
     with one report. A cluster that has problems, or whose backup has failed, is not changed, except to repair a full
     database and to renew certificates that are about to expire. A failure in one cluster does not stop the others.
     """

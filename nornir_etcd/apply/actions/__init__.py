@@ -1,7 +1,12 @@
-"""The function that carries out each action, with what it needs, what proves it and what undoes it.
+"""Maps each action of a plan to the function that carries it out.
 
-Functions for steps on the controller get the step's `Work`, the others also a task: on the step's own host, or on
-the host of a voter if the step changes the membership. Each module registers the actions of one subject.
+A plan is only data: each step names an `Action` and a host. Every action has exactly one function here, which
+`carries_out` registers together with the precondition, the proof of success and the way to undo the action. For
+example, for a step with `Action.PULL_IMAGE` on master-1, `apply.steps` looks up `FUNCTIONS[Action.PULL_IMAGE]`, and
+runs that function as a Nornir task on master-1.
+
+A function for a step on the controller gets only a `StepWork`. All other functions also get a Nornir task, for the
+step's own host or, if the step changes the membership, for a voter's host. Begin reading in `work.py`.
 """
 
 from nornir_etcd.apply.actions import (

@@ -28,7 +28,7 @@ def _place_apiserver_files(task: Task, work: Work) -> Result:
     undo="write the former manifest again, which is kept in the folder above",
 )
 def _replace_apiserver(task: Task, work: Work) -> Result:
-    """Replace the API server's manifest: its certificate files, or the etcd endpoints in it."""
+    """Rewrite the API server's manifest with other certificate files or other etcd endpoints."""
     if work.step.action is Action.REPLACE_APISERVER:
         return write_apiserver_manifest(task, work.cluster)
     return replace_etcd_servers(

@@ -21,7 +21,7 @@ from nornir_etcd.signers.store import store_of
     undo="remove the CA from the controller's folder before it is used",
 )
 def _make_first_ca(work: Work) -> None:
-    """Create the CA of a cluster that has none, for the whole cluster or for etcd alone."""
+    """Create a cluster's first CA, either for the whole cluster or for etcd alone."""
     make = issue.make_ca if work.step.action is Action.MAKE_CA else issue.make_etcd_ca
     make(work.cluster)
 
@@ -44,7 +44,7 @@ def _add_ca(work: Work) -> None:
     undo="name the former CA as the one that signs in trust.json, and run `nornir-etcd deploy`",
 )
 def _switch_signer(work: Work) -> None:
-    """Sign with the new CA of a rotation."""
+    """Continue a CA rotation: sign all further certificates with the new CA."""
     store_of(work.cluster).switch_signer(now=datetime.now(tz=timezone.utc))
 
 

@@ -30,14 +30,17 @@ def _pull_image(task: Task, work: Work) -> Result:
     undo="put the former manifest or unit back; after a first start, remove it: the data stays as it is",
 )
 def start_member(task: Task, work: Work, first_start: FirstStart | None = None, *, take_out: bool = False) -> Result:
-    """Write the manifest if it differs, and wait until the member answers, then in a new container.
+    """Write the member's definition if it differs, and wait until the member answers.
 
-    A member that joins a cluster first starts as a learner.
+    If the definition has changed, the answer must come from a newly started etcd. A member that joins a cluster starts
+    as a learner.
     """
     cluster = work.cluster
     observation = work.observation
-    text = {"first_start": first_start, "planned": work.definition}
-    written = task.run(task=write_manifest, cluster=cluster, observation=observation, take_out=take_out, **text)[0]
+    definition = {"first_start": first_start, "planned": work.definition}
+    written = task.run(task=write_manifest, cluster=cluster, observation=observation, take_out=take_out, **definition)[
+        0
+    ]
     wait = await_learner if first_start else await_member
     task.run(task=wait, cluster=cluster, observation=observation, restarted=written.changed)
     return Result(task.host, changed=written.changed, diff=written.diff)
@@ -62,7 +65,7 @@ def _replace_manifest(task: Task, work: Work) -> Result:
     undo="write the former manifest again, which is kept in the folder above",
 )
 def _put_manifest_back(task: Task, work: Work) -> Result:
-    """Finish a restart that had taken the manifest out."""
+    """Finish an interrupted restart by moving the manifest back into the kubelet's folder."""
     return put_manifest_back(task, work.cluster, work.observation)
 
 
@@ -73,7 +76,7 @@ def _put_manifest_back(task: Task, work: Work) -> Result:
     undo="`move-back` does it: the file that started the member is kept in the folder above until it answers",
 )
 def _move_member(task: Task, work: Work) -> Result:
-    """Move the member to another form of deployment, on its own data."""
+    """Move the member to another deploy mode. The member keeps its data."""
     return move_member(task, work.cluster, work.observation, work.definition)
 
 
@@ -84,7 +87,7 @@ def _move_member(task: Task, work: Work) -> Result:
     undo="run the same command again",
 )
 def _move_back(task: Task, work: Work) -> Result:
-    """Move the member to the form of deployment that it had before a move that failed."""
+    """Roll the member back to its previous deploy mode after a failed move."""
     return move_back(task, work.cluster)
 
 

@@ -16,7 +16,7 @@ from nornir_etcd.plan.data.space import nospace_alarms
     undo="none: only the backup has the former revisions",
 )
 def _compact(task: Task, work: Work) -> Result:
-    """Drop former revisions."""
+    """Compact etcd's history up to the step's revision."""
     return maintenance.compact(task, work.cluster.member(task.host.name), work.step.revision)
 
 
@@ -61,6 +61,6 @@ def _finish_defragmentation(task: Task, work: Work) -> Result:
     undo="none needed: a member whose database is full raises the alarm again",
 )
 def _disarm_nospace(task: Task, work: Work) -> Result:
-    """Let the cluster accept writes again."""
+    """Disarm the NOSPACE alarms, so that the cluster accepts writes again."""
     alarms = nospace_alarms(cluster_state(work.cluster, work.observation))
     return maintenance.disarm_nospace(task, work.cluster.member(task.host.name), alarms)

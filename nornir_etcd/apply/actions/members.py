@@ -46,9 +46,9 @@ def _add_learner(task: Task, work: Work) -> Result:
     undo="remove the learner; it has no vote",
 )
 def _start_learner(task: Task, work: Work) -> Result:
-    """Start the member that the live member list has as a learner. Wait until it answers and knows the leader.
+    """Start a learner that is already in the member list, and wait until it answers and knows the leader.
 
-    Its manifest names the members in the observation, which must be up to date.
+    The learner's definition lists the members of the observation, so the observation must be up to date.
     """
     member = work.cluster.member(task.host.name)
     live = live_list(work.observation)
@@ -132,7 +132,7 @@ def _update_peer_url(task: Task, work: Work) -> Result:
     undo="write the former manifest or unit again",
 )
 def _readdress_member(task: Task, work: Work) -> Result:
-    """Write files and manifest for the address in the member list, and wait until the member answers."""
+    """Write the certificates and the definition for the member's new address, and wait until the member answers."""
     task.run(task=place_member_files, work=work)
     return start_member(task, work)
 

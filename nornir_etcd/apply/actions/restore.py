@@ -105,9 +105,10 @@ def _replace_data(task: Task, work: Work) -> Result:
     undo="stop all members and move the former data back",
 )
 def _start_restored_member(task: Task, work: Work) -> Result:
-    """Start a member with restored data, and wait until it answers. What others have built starts as before.
+    """Start a member on its restored data, and wait until it answers.
 
-    The alarms of its former cluster are disarmed.
+    A member that another tool has set up starts with its previous definition. Alarms of the previous cluster's members
+    are disarmed.
     """
     cluster = work.cluster
     host = observe_host(task, work.cluster).result
@@ -151,7 +152,7 @@ def _start_apiserver(task: Task, work: Work) -> Result:
     undo="none needed: delete the former data when nobody needs it",
 )
 def _keep_former_data(task: Task, work: Work) -> Result:
-    """Give the former data its final name."""
+    """Rename the data from before the restore to the name under which it is kept."""
     return restore.keep_former_data(task, work.cluster)
 
 
@@ -184,5 +185,5 @@ def _write_again(task: Task, work: Work) -> Result:
     undo="run the same command again",
 )
 def _put_back(task: Task, work: Work) -> Result:
-    """Put data, manifests and API server back as they were before a restore that failed."""
+    """Roll back a failed restore: put the previous data, the definitions and the API server back."""
     return restore.put_back(task, work.cluster)

@@ -1,4 +1,4 @@
-"""The input of a step, and the table in which each action has its function."""
+"""The argument of an action's function, and the registry of these functions."""
 
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeVar
@@ -19,17 +19,17 @@ _Function = TypeVar("_Function", bound=Callable[..., Any])
 FUNCTIONS: dict[Action, Callable[..., Any]] = {}
 """The function for each action."""
 CONDITIONS: dict[Action, dict[str, str]] = {}
-"""The precondition, proof and undo of each action, by the fields of `StepReport`."""
+"""The precondition, proof and undo of each action, as texts that are keyed by the field names of `StepReport`."""
 
 
 class Work(NamedTuple):
-    """The input of a step."""
+    """The argument of an action's function: one step, and the data that is needed to carry it out."""
 
     step: Step
     desired: Desired
-    observation: ClusterObservation  # known state of hosts and members
-    hosts: Mapping[str, Host]  # the hosts of the cluster that this run may read
-    tell: Callable[[int, int], None]  # reports transferred bytes and their total
+    observation: ClusterObservation  # This is the latest observation before the step.
+    hosts: Mapping[str, Host]  # These are the cluster's hosts, or none if the run may not use SSH.
+    tell: Callable[[int, int], None]  # A step calls this with the transferred bytes and their total.
 
     @property
     def cluster(self) -> Cluster:
@@ -38,12 +38,12 @@ class Work(NamedTuple):
 
     @property
     def definition(self) -> str:
-        """The text that the plan has shown for the member."""
+        """The manifest or unit that was planned for the step's member."""
         return self.desired.definitions[self.step.host]
 
     @property
     def peer_urls(self) -> str:
-        """The peer URLs in that text, separated by commas. etcd joins only if the member list has exactly these."""
+        """The comma-separated peer URLs of the planned definition. A join fails if the member list has other URLs."""
         return ",".join(peer_urls_in(self.definition, self.cluster.member(self.step.host)))
 
     @property
@@ -56,7 +56,7 @@ class Work(NamedTuple):
 
 
 def carries_out(*actions: Action, needs: str, proof: str, undo: str) -> Callable[[_Function], _Function]:
-    """Register a function for these actions, with the texts that reports show about them."""
+    """Return a decorator that registers a function for these actions, with the texts that reports show for them."""
 
     def register(function: _Function) -> _Function:
         FUNCTIONS.update(dict.fromkeys(actions, function))

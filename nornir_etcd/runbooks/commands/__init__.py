@@ -1,1 +1,9 @@
-"""What single commands add to a run: readings, questions and sequences. Their files in `runbooks/` name them."""
+"""The implementation of each command: its `Command`, and the readings, questions and sequences that it names.
+
+The engine knows no command, so everything specific to one is declared here. `NAME_command` in `NAME.py` builds the
+`Command` from the command's own arguments, and contacts no host. The `Command` must have every input that its planners
+and actions require.
+
+For example, `deploy_command` names the planner `plan_deploy`. That planner adds new hosts with the planner of `members
+apply`, so `deploy` also declares the input `Removal`, although it has no option for it. Begin reading in `deploy.py`.
+"""

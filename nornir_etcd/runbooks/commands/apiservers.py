@@ -1,4 +1,4 @@
-"""Asks the operator about API servers that would stop with their member."""
+"""Describes `apiservers` to the engine, and offers its change during commands that restart members."""
 
 from dataclasses import replace
 
@@ -28,7 +28,7 @@ def apiservers_command(*, update_kubeadm_config: bool) -> Command:
 
 
 def offer_all_members(planned: Plan, situation: Situation) -> Situation:
-    """Report that API servers would stop, and offer to give them all members first."""
+    """Warn if API servers would stop with their only member, and offer to point them at all members first."""
     notice = stopping_apiservers(planned, situation.state)
     if not notice:
         return situation

@@ -14,5 +14,5 @@ def backup_command(*, accept_new_line: bool) -> Command:
         deep="never",
         plans=Planner(plan_backup, refuses=(), needs_hosts=False),
         preflight=Preflight(without_tls=None, checks=()),
-        locks=None,  # two backups at once are harmless: the store never replaces one by another
+        locks=None,  # Concurrent backups are harmless, because the store never overwrites a backup.
     )

@@ -25,7 +25,7 @@ def certs_command() -> Command:
             completes=(backed_up,),
             for_some_hosts="certs renew --hosts {}",
         ),
-        preflight=Preflight(access=None),  # certificates need no answer of etcd, and may be the remedy
+        preflight=Preflight(access=None),  # If etcd denies access, new certificates may be the remedy.
         locks=Locks(respects_hold=False),
         checks=(served.check, authorities.check),
         instead=replace_certificates,

@@ -28,7 +28,7 @@ def certs_renew_command(*, within: int | None, force: bool) -> Command:
             completes=(backed_up,),
             for_some_hosts="certs renew --hosts {}" + same_options,
         ),
-        preflight=Preflight(access=None),  # certificates need no answer of etcd, and may be the remedy
+        preflight=Preflight(access=None),  # If etcd denies access, new certificates may be the remedy.
         locks=Locks(respects_hold=False),
         checks=(served.check, authorities.check),
         instead=replace_certificates,

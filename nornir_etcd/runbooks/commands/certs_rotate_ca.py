@@ -26,7 +26,7 @@ def certs_rotate_ca_command(*, clients_trust_new: bool, clients_use_new: bool, f
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
             decides=plan_rotation,
             completes=(guards.beside_other_tools, backed_up),
-            rounds=12,  # three phases, each with certificates, members and API servers
+            rounds=12,  # Each of the three phases changes certificates, members and API servers.
         ),
         preflight=Preflight(checks=(ready_to_start,)),
         checks=(served.check, authorities.check),

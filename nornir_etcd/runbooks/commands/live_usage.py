@@ -36,11 +36,11 @@ from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 PAGE_TIMEOUT_FACTOR = 10
-"""A page may take this many times etcd_timeout: the member may have to read large values from its disk."""
+"""The timeout for one page of keys, in multiples of etcd_timeout. The member may read large values from disk."""
 
 
 def count_live(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
-    """Return the cluster's report with what fills its database, or with the reason why that is unknown."""
+    """Count the keys of a running cluster, and return its report with the result or the error."""
     with nornir_of(command, nr, inventory, cluster, run) as limited:
         situation = read_cluster(command, limited, cluster, run, deep=False)
         report = cluster_report(command, Progress(situation))
@@ -70,7 +70,7 @@ def _live_usage(situation: Situation) -> UsageReport:
     timeout = member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR
     status = member_status(client, timeout=timeout)
     tell = progress_callback(situation.announce, member.name, status.db_size_in_use, situation.run.interrupted)
-    # Before the keys are read, which takes memory of that member.
+    # The members' memory is measured first, because reading the keys increases it.
     members = _member_usages(situation)
     leases = maybe(lambda: count_leases(client, timeout=member.settings.etcd_timeout))
     lease_count, is_estimated = (None, False) if isinstance(leases, Unknown) else leases
@@ -93,7 +93,7 @@ def _live_usage(situation: Situation) -> UsageReport:
 
 
 def _member_usages(situation: Situation) -> list[MemberUsage]:
-    """Return the watchers and the memory of each member. Those that gave no status are not asked again."""
+    """Read each member's number of watchers and memory use. Members that returned no status are not asked."""
 
     def read(task: Task) -> Maybe[Scrape]:
         route = Route(task.host, task.nornir.config, situation.cluster.member(task.host.name), opened_tunnel(task.host))
@@ -101,31 +101,31 @@ def _member_usages(situation: Situation) -> list[MemberUsage]:
 
     answering = [member.name for member in situation.state.members if member.status]
     scrapes = run_on_hosts(situation.nr, read, hosts=answering)
-    known = {name: result for name, result in scrapes.items() if isinstance(result, Scrape)}
-    return [member_usage(member.name, known.get(member.name)) for member in situation.state.members]
+    successful = {name: result for name, result in scrapes.items() if isinstance(result, Scrape)}
+    return [member_usage(member.name, successful.get(member.name)) for member in situation.state.members]
 
 
 def progress_callback(
     announce: Announcer, host: str, total: int, interrupted: Callable[[], bool], step: str = "count-keys"
 ) -> Callable[[int], None]:
-    """Return a function that announces the bytes that were read, at most once a second, and ends an interrupted run."""
-    announced = time.monotonic()
+    """Return a callback that reports the bytes read, at most once a second, and raises StepFailed after Ctrl-C."""
+    announced_at = time.monotonic()
 
-    def tell(done: int) -> None:
-        nonlocal announced
+    def report_progress(done: int) -> None:
+        nonlocal announced_at
         if interrupted():
             raise StepFailed("interrupted while the keys were read", host=host, remedy="run the same command again")
-        if time.monotonic() - announced >= 1:
-            announced = time.monotonic()
+        if time.monotonic() - announced_at >= 1:
+            announced_at = time.monotonic()
             announce("step-progress", host=host, step=f"{host}/{step}", done=min(done, total), total=total)
 
-    return tell
+    return report_progress
 
 
 def reading_member(state: ClusterState, scope: frozenset[str]) -> MemberState:
-    """Return the member to read. Without a quorum, any that answers still has its keys."""
+    """Return the member from which to read the keys. Without a quorum, any selected member that answers will do."""
     selected = state.on(scope)
-    # The observation is not deep, so it only has a refusal of the user if a key or the status was denied.
+    # The observation is not deep, so it shows missing permissions only if etcd has denied a key or the status.
     if refusal := state.user_refusal or hiding_refusal(state):
         raise EtcdRefused(refusal.fault.reason, host=state.name, remedy=refusal.fault.remedy)
     if name := sender(state, scope) or next((member.name for member in selected if member.status), ""):

@@ -1,4 +1,4 @@
-"""What maintenance reads beyond the usual, and how it finds out what had filled the database."""
+"""Describes `maintain` to the engine, with its readings, and reports what had filled a full database."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import replace
@@ -59,7 +59,10 @@ def who_compacts(situation: Situation) -> Situation:
 
 
 def how_members_start(situation: Situation) -> Situation:
-    """Read the hosts whose members would be stopped, so that the plan and a dry run show what prevents that."""
+    """Look for the offline tool and run a trial start on each host whose member must stop to be defragmented.
+
+    The plan, and so a dry run, can then show what prevents the defragmentation.
+    """
     unread = situation.desired.get(Maintenance)._replace(tools={}, trials={})
     hosts = hosts_to_stop(situation.desired.with_inputs(unread), situation.state)
     state = situation.state
@@ -69,18 +72,19 @@ def how_members_start(situation: Situation) -> Situation:
 
 
 def accepts_writes(state: ClusterState) -> bool:
-    """Whether etcd can hold a lock. A full database rejects it."""
+    """Whether the lock can be written to etcd, which requires a quorum and a database that is not full."""
     return has_quorum(state) and not nospace_alarms(state)
 
 
 def run_maintenance(
     command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
-    """Run the plan. If the database was full or nearly so, count its keys afterwards, so that the repair is first.
+    """Maintain a cluster. If its database was full or nearly full, report afterwards which keys had filled it.
 
-    The backup of this run has all that was there. Without it, or without its key, only present keys are left to count.
+    Counting comes last so that it does not delay the repair. It uses this run's backup, which still has the compacted
+    revisions. If there is no backup, or no key to decrypt it, the cluster's current keys are counted.
     """
-    checks = tuple(partial(_after_maintenance, check) for check in command.checks)
+    checks = tuple(partial(_check_after_maintenance, check) for check in command.checks)
     report = run_alone(command._replace(checks=checks), nr, inventory, cluster, run)
     was_full = any(step.action in (Action.COMPACT, Action.DISARM_NOSPACE) for step in report.plan)
     if not was_full or run.dry_run or run.interrupted():
@@ -98,6 +102,6 @@ def run_maintenance(
     )
 
 
-def _after_maintenance(check: Callable[[ClusterFacts], Iterable[Finding]], facts: ClusterFacts) -> list[Finding]:
+def _check_after_maintenance(check: Callable[[ClusterFacts], Iterable[Finding]], facts: ClusterFacts) -> list[Finding]:
     """Return the findings of a check, without the advice to run the command that has just run."""
     return list(check(replace(facts, is_maintained=True)))

@@ -22,7 +22,7 @@ class MemberLog(Table):
     """The end of a member's log: a row for each message, with its last time and how often it was logged.
 
     Attributes:
-        member: whose log it is.
+        member: the name of the member's host.
         lines: the lines that were read, as etcd wrote them.
         error: why the log could not be read; empty if it was.
     """
@@ -39,13 +39,13 @@ class MemberLog(Table):
 
 
 def member_log(nr: Nornir, member: str | Host | Finding, *, last: int = 15) -> MemberLog:
-    """Return the end of a member's log, also if its etcd has crashed. Changes nothing.
+    """Return the end of a member's log, even if its etcd has crashed. Changes nothing.
 
     Args:
         nr: Nornir with the inventory.
-        member: a host or its name, or a finding. If that is about the whole cluster, or if its member's log cannot
-            be read, the result is the log of another member.
-        last: the number of messages, each counted once.
+        member: a host or its name, or a finding. If the finding is about the whole cluster, or if its member's log
+            cannot be read, the result is the log of another member.
+        last: the number of distinct messages to return.
 
     Returns:
         The log. It includes an error on the host, which is not raised.
@@ -77,7 +77,7 @@ def member_log(nr: Nornir, member: str | Host | Finding, *, last: int = 15) -> M
 
 
 def _cluster_of(name: str, clusters: tuple[Cluster, ...], *, or_cluster: bool) -> Cluster:
-    """Return the cluster of a member, or else the one with this name."""
+    """Return the cluster that has a host of this name. With `or_cluster`, the cluster's own name matches too."""
     by_name = {cluster.name: cluster for cluster in clusters if or_cluster}
     by_host = {host.name: cluster for cluster in clusters for host in cluster.hosts}
     if (cluster := by_host.get(name) or by_name.get(name)) is None:

@@ -29,7 +29,7 @@ def members_apply_command(*, purge: bool, remove_joining: Collection[str], updat
             refuses=(guards.unknown_start, *guards.UNCLEAR_CLUSTER),
             decides=plan_members,
             completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up),
-            needs_hosts=False,  # a host that cannot be read may be the one to replace
+            needs_hosts=False,  # An unreadable host may be the host to replace.
             rounds=MANY_ROUNDS,
         ),
         locks=Locks(),

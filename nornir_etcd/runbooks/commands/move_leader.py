@@ -1,4 +1,4 @@
-"""Reads where the leaders of clusters that share machines should be."""
+"""Describes `move-leader` to the engine, and chooses the leaders of clusters that share machines."""
 
 from collections.abc import Sequence
 
@@ -44,26 +44,27 @@ def move_leader_command(*, nr: Nornir, leader: str | Host | None, hosts: object)
 def spread_leaders(
     nr: Nornir, inventory: Inventory, clusters: Sequence[Cluster], scope: frozenset[str]
 ) -> dict[str, Leaders]:
-    """Return who should lead each selected cluster that shares machines, by its name.
+    """Choose a leader for each selected cluster that shares machines, and return the choices by cluster name.
 
-    Their neighbours are observed too, and keep their leaders. Nothing is observed if no machine is shared.
+    Unselected clusters on these machines are observed too, but keep their leaders. Nothing is observed if no machine is
+    shared.
 
     Args:
         nr: Nornir.
         inventory: the whole inventory.
-        clusters: all its clusters.
+        clusters: all clusters of the inventory.
         scope: the hosts that may change.
     """
     shared = shared_machines(inventory, clusters)
     selected = [cluster for cluster in clusters if any(member.name in scope for member in cluster.members)]
     machines = frozenset[Machine]().union(*(shared[cluster.name] for cluster in selected))
 
-    def observed(cluster: Cluster) -> ClusterState:
+    def observe_state(cluster: Cluster) -> ClusterState:
         with isolated(nr, [inventory.hosts[member.name] for member in cluster.members]) as limited:
             return cluster_state(cluster, observe(limited, cluster))
 
     with ThreadPool(max_workers=AT_ONCE, thread_name_prefix="leaders") as pool:
-        states = list(pool.map(observed, (cluster for cluster in clusters if shared[cluster.name] & machines)))
+        states = list(pool.map(observe_state, (cluster for cluster in clusters if shared[cluster.name] & machines)))
     candidates = {state.leader: _candidates(state, scope) for state in states if state.leader}
     hosts = (member.name for state in states for member in state.members)
     leaders = spread(candidates, {host: machine_of(inventory, host) for host in hosts})
@@ -73,6 +74,6 @@ def spread_leaders(
 
 
 def _candidates(state: ClusterState, scope: frozenset[str]) -> list[str]:
-    """Return the hosts to which the leadership may move: none unless all are selected and healthy."""
+    """Return the hosts that may become the leader. The list is empty unless all members are selected and healthy."""
     hosts = [member.name for member in state.members]
     return hosts if set(hosts) <= scope & state.healthy else []

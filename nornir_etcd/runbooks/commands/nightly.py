@@ -1,4 +1,4 @@
-"""Runs the parts of the nightly job on one cluster, each like its own command, and decides which ones may change it."""
+"""Describes `nightly` to the engine, and runs its parts on a cluster as far as the cluster's health allows."""
 
 import sys
 import threading
@@ -32,8 +32,8 @@ from nornir_etcd.settings import Settings
 
 Part = Literal["backup", "prove", "maintain", "renew", "verify"]
 """The parts of the nightly job, in their order."""
-_PROVING = threading.Lock()
-"""One temporary etcd at a time: each needs the memory of a member, and twice its disk."""
+_TEST_RESTORE_LOCK = threading.Lock()
+"""The lock that allows one test restore at a time. Each needs a member's memory and twice its disk space."""
 
 
 def nightly_command(*, without: str | Sequence[str] | None, accept_restart: bool) -> Command:
@@ -55,14 +55,14 @@ def nightly_command(*, without: str | Sequence[str] | None, accept_restart: bool
     )
 
 
-def parts_without(left_out: str | Sequence[str]) -> tuple[Part, ...]:
-    """Return the other parts, in their order.
+def parts_without(skipped: str | Sequence[str]) -> tuple[Part, ...]:
+    """Return the parts of the nightly job that are not skipped, in their order.
 
     Raises:
-        InventoryError: a name is not that of a part, or no part is left.
+        InventoryError: a name is unknown, or all parts are skipped.
     """
     parts = get_args(Part)
-    names = [left_out] if isinstance(left_out, str) else left_out
+    names = [skipped] if isinstance(skipped, str) else skipped
     if wrong := [name for name in names if name not in parts]:
         raise InventoryError(f"{argument('without')}: expected one of {', '.join(parts)}, found {wrong[0]!r}")
     if set(parts) <= set(names):
@@ -71,7 +71,7 @@ def parts_without(left_out: str | Sequence[str]) -> tuple[Part, ...]:
 
 
 class Night(NamedTuple):
-    """The parts to run, and the command of each, without its checks."""
+    """The parts of the nightly job that were selected, and the commands that carry them out, without final checks."""
 
     parts: tuple[Part, ...]
     backup: Command
@@ -79,8 +79,8 @@ class Night(NamedTuple):
     renew: Command
 
 
-class _Run(NamedTuple):
-    """The night on one cluster."""
+class _NightlyRun(NamedTuple):
+    """One nightly run on one cluster."""
 
     night: Night
     nr: Nornir
@@ -88,62 +88,65 @@ class _Run(NamedTuple):
     cluster: Cluster
     run: RunContext
 
-    def do(self, command: Command, **changed: Any) -> ClusterReport:
-        """Run a command, with other values for some fields of the run, and return its report."""
+    def run_part(self, command: Command, **changed: Any) -> ClusterReport:
+        """Run a command on the cluster, and return its report. `changed` replaces fields of the `RunContext`."""
         return run_command(command, self.nr, self.inventory, self.cluster, self.run._replace(**changed))
 
-    def has(self, part: Part) -> bool:
-        """Whether a part is to run."""
+    def should_run(self, part: Part) -> bool:
+        """Whether a part was selected, and the run is not interrupted."""
         return part in self.night.parts and not self.run.interrupted()
 
 
 def run_night(
     parts: Night, command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
-    """Run the parts on one cluster, and return one report. A part that fails does not end the others.
+    """Run the nightly job on one cluster, and return one report. A failed part does not end the job.
 
-    The cluster is verified before it is changed, even if the report is to have no findings.
+    The cluster is verified before it is changed, even if the part `verify` is skipped.
     """
-    night = _Run(parts, nr, inventory, cluster, run)
+    night = _NightlyRun(parts, nr, inventory, cluster, run)
     verify = Command(command.name, checks=command.checks)
-    saved = [night.do(parts.backup)] if night.has("backup") else []
-    if night.has("prove") and not any(report.stopped for report in saved):
-        saved.append(_proven(night))
-    state = night.do(verify)
-    changes, notes = _changes(night, state, saved)
+    saved = [night.run_part(parts.backup)] if night.should_run("backup") else []
+    if night.should_run("prove") and not any(report.stopped for report in saved):
+        saved.append(_run_test_restore(night))
+    state = night.run_part(verify)
+    changes, notes = _maintain_and_renew(night, state, saved)
     if any(step.started_at for report in changes for step in report.plan) and not run.interrupted():
-        state = night.do(verify)
+        state = night.run_part(verify)
     if "verify" not in parts.parts:
         state = state.model_copy(update={"findings": []})
     return combined([*saved, *changes], state, notes)
 
 
-def _changes(night: _Run, state: ClusterReport, saved: list[ClusterReport]) -> tuple[list[ClusterReport], list[str]]:
-    """Maintain and renew, as far as the cluster's state allows. Return the reports, and what was left."""
+def _maintain_and_renew(
+    night: _NightlyRun, state: ClusterReport, saved: list[ClusterReport]
+) -> tuple[list[ClusterReport], list[str]]:
+    """Maintain and renew as far as the cluster's health allows. Return the reports, and notes on skipped work."""
     reports = []
     notes = []
     problem = reason_not_to_change(state, saved)
-    if night.has("maintain"):
+    if night.should_run("maintain"):
         decision = maintenance(state, problem)
         notes.append(decision.note)
         if decision.runs:
             leaders = {} if decision.only_repairs else night.run.surveyed
-            reports.append(night.do(night.night.maintain, surveyed=leaders))
+            reports.append(night.run_part(night.night.maintain, surveyed=leaders))
     # Without mutual TLS, certificates are not renewed; `verify` reports those that expire.
-    if night.has("renew") and night.cluster.has_mutual_tls:
+    if night.should_run("renew") and night.cluster.has_mutual_tls:
         settings = night.cluster.members[0].settings
         decision = renewal(
             state, problem or reason_not_to_change(state, reports), settings, datetime.now(tz=timezone.utc)
         )
         notes.append(decision.note)
         if decision.runs:
-            readable = {member.name for member in state.members if member.ssh == "ok"}  # a lost host stops no other
-            reports.append(night.do(night.night.renew, scope=night.run.scope & readable))
+            # An unreachable host must not prevent the renewal on the other hosts.
+            readable = {member.name for member in state.members if member.ssh == "ok"}
+            reports.append(night.run_part(night.night.renew, scope=night.run.scope & readable))
     return reports, list(filter(None, notes))
 
 
-def _proven(night: _Run) -> ClusterReport:
-    """Restore the newest backup into a temporary etcd. The report has only this step, or why it is left out."""
+def _run_test_restore(night: _NightlyRun) -> ClusterReport:
+    """Restore the newest backup into a temporary etcd. Return a report with this step, or with why it is skipped."""
     cluster = night.cluster
     announce = night.run.announcer(night.cluster)
     report = ClusterReport(name=cluster.name, outcome=Outcome.PLANNED, members=[], plan=[PROOF])
@@ -154,15 +157,15 @@ def _proven(night: _Run) -> ClusterReport:
     error = ""
     notes = []
     try:
-        manifest = _newest(cluster)
-        if reason := _unprovable(manifest, cluster.members[0].settings):
+        manifest = _newest_manifest(cluster)
+        if reason := _skip_reason(manifest, cluster.members[0].settings):
             return report.model_copy(update={"outcome": Outcome.UNCHANGED, "plan": [], "notes": [reason]})
         names = {cluster.members[0].settings.etcd_rehearsal_host, *(member.name for member in cluster.members)}
         hosts = [night.inventory.hosts[name] for name in names if name and name in night.inventory.hosts]
-        with _PROVING, isolated(night.nr, hosts) as nr:
+        with _TEST_RESTORE_LOCK, isolated(night.nr, hosts) as nr:
             announce("step-started", step=PROOF.id)
             notes = [f"{cluster.name}: {manifest.backup.id} is {proof_line(manifest, rehearse(nr, cluster, manifest))}"]
-    except BackupNotTested as obstacle:  # nothing is wrong with the cluster, so the other parts run
+    except BackupNotTested as obstacle:  # Nothing is wrong with the cluster, so the other parts still run.
         announce("step-finished", step=PROOF.id, status=StepStatus.SKIPPED.value)
         step = PROOF.model_copy(update={"status": StepStatus.SKIPPED})
         return report.model_copy(update={"outcome": Outcome.UNCHANGED, "plan": [step], "notes": [str(obstacle)]})
@@ -176,15 +179,15 @@ def _proven(night: _Run) -> ClusterReport:
     return report.model_copy(update={"outcome": outcome, "plan": [step], "notes": notes})
 
 
-def _newest(cluster: Cluster) -> BackupManifest:
+def _newest_manifest(cluster: Cluster) -> BackupManifest:
     store = backup_store(cluster.members[0].settings)
     if not (saved := backups(store, cluster.name)):
         raise BackupError(f"{store.place} has no backup", host=cluster.name, remedy="save one first")
     return backup_manifest_of(store, saved[-1])
 
 
-def _unprovable(manifest: BackupManifest, settings: Settings) -> str:
-    """Return why a backup is not proven, although nothing is wrong with it; empty if it is."""
+def _skip_reason(manifest: BackupManifest, settings: Settings) -> str:
+    """Return why the test restore of a backup is skipped, or an empty string if it can run."""
     subject = f"{manifest.cluster}: {manifest.backup.id} is not proven"
     if manifest.recipients and not settings.etcd_backup_identity:
         remedy = "run `nornir-etcd backup check --rehearse` on a machine that has that key"

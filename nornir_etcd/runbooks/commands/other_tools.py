@@ -1,4 +1,4 @@
-"""What commands read in clusters that other tools built."""
+"""The readings that several commands need in clusters that another tool, such as kubeadm, has built."""
 
 from nornir_etcd.apply.kubeadm_config import observe_kubeadm_config
 from nornir_etcd.engine.lineage import own_backups
@@ -9,10 +9,10 @@ from nornir_etcd.plan.data.backup_reason import OwnBackups
 
 
 def backups_of_others(situation: Situation) -> Situation:
-    """Read the backups of a cluster that another tool built: it is only changed after a recent one.
+    """Read the times of the backups if another tool built the cluster, because a change then needs a recent backup.
 
     Raises:
-        BackupError: the store does not work.
+        BackupError: the backup store cannot be read.
     """
     if situation.cluster.managed or not situation.cluster.declared:
         return situation
@@ -20,7 +20,7 @@ def backups_of_others(situation: Situation) -> Situation:
 
 
 def kubeadm_servers(situation: Situation) -> Situation:
-    """Read kubeadm's configuration if the API servers' endpoints in it may have to follow the members."""
+    """Read kubeadm's configuration if the API servers' etcd endpoints in it may have to be updated."""
     cluster = situation.cluster
     is_kubeadms = cluster.members[0].settings.etcd_preset == "kubeadm"
     is_requested = situation.desired.get(KubeadmConfig).gets_servers
@@ -36,6 +36,6 @@ def kubeadm_metrics(situation: Situation) -> Situation:
 
 
 def read_kubeadm_config(situation: Situation) -> Situation:
-    """Read kubeadm's configuration."""
+    """Read the ConfigMap kubeadm-config, and return the situation with its text in the input `KubeadmConfig`."""
     text = observe_kubeadm_config(situation.nr, situation.cluster, config_host(situation.state))
     return situation.with_inputs(situation.desired.get(KubeadmConfig)._replace(text=text))

@@ -1,4 +1,4 @@
-"""What a recovery reads beyond the usual."""
+"""Describes `recover` to the engine, and reads the raft logs from which the newest data is chosen."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -26,7 +26,7 @@ def recover_command(*, lost: str | Host | Iterable[str | Host], write_again: boo
     """Return the `Command` that describes `recover` with these arguments."""
     return Command(
         "recover",
-        implies={"accept_no_margin": True},  # the new cluster grows from one member
+        implies={"accept_no_margin": True},  # The new cluster grows from a single member.
         inputs=(Recovery(frozenset(host_names(lost, "lost")), write_again), EndpointOptions(), Removal()),
         hosts="with former",
         deep="always",
@@ -52,7 +52,7 @@ def recover_command(*, lost: str | Host | Iterable[str | Host], write_again: boo
 
 
 def raft_logs(situation: Situation) -> Situation:
-    """Read the end of the log on each disk, until a new cluster has replaced the lost one."""
+    """Read the end of the raft log on each host, if the quorum is lost or a recovery is still in progress."""
     is_live = situation.state.live is not None
     if is_live and rebuilt_member(situation.state) is None:
         return situation
@@ -62,6 +62,6 @@ def raft_logs(situation: Situation) -> Situation:
     source = source_of(situation.state, recovery)
     if source is not None:
         situation = situation.with_inputs(Restoration(f"the data of {source.member.name}", source.token, 0, ""))
-    if is_live and situation.notes:  # once the new cluster runs, the disks no longer show what was there
+    if is_live and situation.notes:  # The first notes stay, because the disks have changed once the new cluster runs.
         return situation
     return replace(situation, notes=tuple(disk_lines(situation.state, recovery)))

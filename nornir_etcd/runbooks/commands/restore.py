@@ -1,4 +1,4 @@
-"""Finds the data that `restore` restores: a backup or a snapshot."""
+"""Describes `restore` to the engine, and finds the backup or the snapshot to restore."""
 
 import os
 import secrets
@@ -43,13 +43,13 @@ from nornir_etcd.runbooks.commands.restore_keys import with_key_warnings
 
 
 class RestoreSource(NamedTuple):
-    """The data that a restore uses.
+    """The operator's choice of the data to restore.
 
     Attributes:
         backup: ID of the backup; the newest one if None.
         file: a snapshot, or a copy of member/snap/db, to restore instead of a backup.
         cluster: the cluster whose backup to restore; the cluster itself if None.
-        opened: keeps what was unpacked from `file` until the run ends.
+        opened: the stack that removes the data unpacked from `file` when the run ends.
     """
 
     backup: str | None = None
@@ -73,7 +73,7 @@ def restore_command(*, backup: str | None, file: str | Path | None, from_cluster
             without_tls="with a backup that can be read, it prints the steps for you to take",
             access=partial(access_refusal, replaces_data=True),
         ),
-        locks=Locks(etcd=None, respects_hold=False),  # it stops etcd
+        locks=Locks(etcd=None, respects_hold=False),  # etcd cannot store the lock, because a restore stops it.
         checks=SUBJECTS,
         sequence=run_restore,
         instead=restore_data,
@@ -90,28 +90,30 @@ def run_restore(command: Command, nr: Nornir, inventory: Inventory, cluster: Clu
             report = run_alone(command, nr, inventory, cluster, run)
             has_begun = any(step.started_at for step in report.plan)
         finally:
-            if has_begun:  # otherwise, a fetched backup is that of another run
+            if has_begun:  # If no step has begun, a fetched backup belongs to another run.
                 discard_backup(cluster)
     return report
 
 
 def data_to_restore(situation: Situation) -> Situation:
-    """Choose the backup or the snapshot, once for a run, or find why there is none."""
+    """Add the data to restore to the situation, or a refusal if there is none. A run chooses the data only once."""
     restoration = situation.desired.find(Restoration)
     is_file = bool(situation.desired.get(RestoreSource).file)
     try:
-        if restoration is None and (choice := tuple(_choice(situation))):
+        if restoration is None and (choice := tuple(_choice_refusals(situation))):
             return replace(situation, blocked=choice)
         if restoration is None:
-            restoration = with_key_warnings(situation, _snapshot(situation) if is_file else _backup(situation))
+            restoration = with_key_warnings(
+                situation, _read_snapshot(situation) if is_file else _choose_backup(situation)
+            )
     except NornirEtcdError as error:
         return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
     token = restore_token(situation.state, restoration, secrets.token_hex(4))
     return situation.with_inputs(restoration._replace(token=token))
 
 
-def _choice(situation: Situation) -> Iterator[Refusal]:
-    """Yield the last backup of each line, if there are several lines and the operator has not chosen a backup."""
+def _choice_refusals(situation: Situation) -> Iterator[Refusal]:
+    """If the backups have several lineages and none was chosen, yield refusals that list the newest backup of each."""
     source = situation.desired.get(RestoreSource)
     name = situation.cluster.name
     if source.file or source.backup:
@@ -120,26 +122,26 @@ def _choice(situation: Situation) -> Iterator[Refusal]:
     cluster = source.cluster or name
     saved = {backup.id: backup for backup in backups(store, cluster)}
     history = history_of(store, cluster)
-    if source_in_progress(situation.state) in saved or len(last := _last_of_lines(store, saved, history)) < 2:  # noqa: PLR2004 - one line
+    if source_in_progress(situation.state) in saved or len(last := _newest_per_lineage(store, saved, history)) < 2:  # noqa: PLR2004 - one line
         return
     fault = f"the newest backup does not continue {break_text(history.breaks)}"
     yield Refusal("restore.choice", name, f"{fault}, so none is chosen", remedy=f"pass one with {argument('backup')}")
     for manifest in last:
         age = age_of(situation.desired.now - manifest.created_at)
         content = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
-        line = "the new line of backups" if manifest is last[-1] else "a former line of backups"
+        lineage = "the new line of backups" if manifest is last[-1] else "a former line of backups"
         yield Refusal(
             "restore.candidate",
             name,
-            f"{argument('backup')} {manifest.backup.id}: the last of {line}, {age} old, {content}",
+            f"{argument('backup')} {manifest.backup.id}: the last of {lineage}, {age} old, {content}",
         )
 
 
-def _last_of_lines(store: Store, saved: Mapping[str, Backup], history: History) -> list[BackupManifest]:
-    """Return the newest backup of each line whose manifest is not damaged, the oldest line first."""
+def _newest_per_lineage(store: Store, saved: Mapping[str, Backup], history: History) -> list[BackupManifest]:
+    """Return the newest undamaged backup manifest of each lineage, beginning with the oldest lineage."""
     last = []
-    for line in lines_of(saved, history.breaks):
-        for backup_id in reversed(line):
+    for lineage in lines_of(saved, history.breaks):
+        for backup_id in reversed(lineage):
             with suppress(BackupDamaged):
                 last.append(backup_manifest_of(store, saved[backup_id]))
                 break
@@ -147,13 +149,15 @@ def _last_of_lines(store: Store, saved: Mapping[str, Backup], history: History) 
 
 
 def _highest_revision(store: Store, cluster: str) -> int:
-    """Return the highest revision that clients are known to have seen. A former line may have had a higher one."""
+    """Return the highest revision that clients are known to have seen, which may be in a previous lineage."""
     saved = {backup.id: backup for backup in backups(store, cluster)}
-    return max((last.last_revision for last in _last_of_lines(store, saved, history_of(store, cluster))), default=0)
+    return max(
+        (last.last_revision for last in _newest_per_lineage(store, saved, history_of(store, cluster))), default=0
+    )
 
 
-def _snapshot(situation: Situation) -> Restoration:
-    """Return the snapshot in a file or folder on the controller. It is unpacked once, and read to its end."""
+def _read_snapshot(situation: Situation) -> Restoration:
+    """Unpack and verify the snapshot in a file or folder on the controller, and return it as the data to restore."""
     source = situation.desired.get(RestoreSource)
     settings = situation.cluster.members[0].settings
     path = Path(str(source.file))
@@ -177,13 +181,13 @@ def _snapshot(situation: Situation) -> Restoration:
             source.opened.push(opened.pop_all())
     file = str(snapshot.path)
     restoration = Restoration(snapshot.name, "", snapshot.size, sha256, file=file, checksum=snapshot.has_checksum)
-    with suppress(BackupError):  # a snapshot can be restored without any store
+    with suppress(BackupError):  # A snapshot can be restored without a backup store.
         return restoration._replace(newest=_highest_revision(backup_store(settings), situation.cluster.name))
     return restoration
 
 
 def _check_hosts(situation: Situation, snapshot: Snapshot) -> None:
-    """Refuse a snapshot that a host cannot use. One that does not answer is asked again before its upload."""
+    """Raise an error if a host has the wrong byte order for the snapshot. Silent hosts are checked at the upload."""
     members = {member.name for member in situation.cluster.members}
     hosts = [name for name, host in situation.observation.hosts.items() if host.error is None and name in members]
     platforms = run_on_hosts(situation.nr, lambda task: platform_of(task.host, task.nornir.config), hosts=hosts)
@@ -192,8 +196,8 @@ def _check_hosts(situation: Situation, snapshot: Snapshot) -> None:
             check_byte_order(host, platform, snapshot.name, is_big_endian=snapshot.is_big_endian)
 
 
-def _backup(situation: Situation) -> Restoration:
-    """Return the selected backup: a restore in progress continues with its own, others use the newest."""
+def _choose_backup(situation: Situation) -> Restoration:
+    """Return the backup to restore: the operator's choice, else that of an interrupted restore, else the newest."""
     source = situation.desired.get(RestoreSource)
     store = backup_store(situation.cluster.members[0].settings)
     cluster = source.cluster or situation.cluster.name

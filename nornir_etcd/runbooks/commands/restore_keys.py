@@ -1,4 +1,4 @@
-"""Finds out before a restore whether the API servers have the keys for its data."""
+"""Finds out before a restore whether the API servers have the keys to decrypt the restored data."""
 
 from contextlib import suppress
 from functools import partial
@@ -20,28 +20,28 @@ from nornir_etcd.runbooks.commands.live_usage import progress_callback
 
 
 def with_key_warnings(situation: Situation, restoration: Restoration) -> Restoration:
-    """Return the data to restore, with what is wrong or unclear about its keys. Nothing of that refuses the restore.
+    """Return the restoration with warnings about missing encryption keys. These never refuse the restore.
 
     Raises:
         StepFailed: the run was interrupted.
     """
-    if interrupted_hosts(situation.state):  # it was confirmed before, and etcd may be down until it continues
+    if interrupted_hosts(situation.state):  # The restore is already confirmed, and etcd may be down until it continues.
         return restoration
     try:
-        counts = _counts(situation, restoration)
+        counts = _read_encryption_counts(situation, restoration)
     except (BackupError, OSError) as error:
         return restoration._replace(uncounted=one_line(error))
     servers = read_keys(situation.nr, situation.state) if counts else ()
     return restoration._replace(key_warnings=tuple(key_warnings(counts, servers)))
 
 
-def _counts(situation: Situation, restoration: Restoration) -> tuple[EncryptionCount, ...]:
-    """Return the counts of the backup's proof. If there are none, read all of the data."""
+def _read_encryption_counts(situation: Situation, restoration: Restoration) -> tuple[EncryptionCount, ...]:
+    """Return how the values are encrypted, as the backup's test restore has counted, or else by reading all data."""
     cluster = situation.cluster
     settings = cluster.members[0].settings
     begin = partial(progress_callback, situation.announce, cluster.name, interrupted=situation.run.interrupted)
     manifest = restoration.manifest
-    if manifest is None:  # the file is unpacked already
+    if manifest is None:  # The source is a file, which is already unpacked.
         with open_snapshot(Path(restoration.file), restoration.name, list, begin(restoration.size)) as snapshot:
             return count_encryption(snapshot, begin(snapshot.size))
     store = backup_store(settings)

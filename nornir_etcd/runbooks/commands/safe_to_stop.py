@@ -1,4 +1,7 @@
-"""`safe-to-stop`: may a machine stop now? A hold keeps that right for a while, so that nobody takes a second member."""
+"""`safe-to-stop`: decide whether a machine may stop now.
+
+A hold reserves that permission for a while, so that nobody stops a second member at the same time.
+"""
 
 import math
 import re
@@ -33,7 +36,7 @@ ANSWERS = {
     False: ("no, {} must not stop", 1),
     None: ("unknown whether {} may stop", NOT_CHECKED),
 }
-"""The beginning of the line, and the exit code."""
+"""The beginning of the message and the exit code, for each of the answers yes, no and unknown."""
 _OWNER = r"[^\s\x00-\x1f\x7f].{0,99}"
 
 
@@ -67,14 +70,15 @@ def safe_to_stop(
     overrides: Mapping[str, str] | None = None,
     accept_unknown: bool = False,
 ) -> StopAnswer:
-    """Return whether a host's machine may stop, and whether nobody else is about to stop another one.
+    """Return whether a host's machine may stop now, and nobody else is about to stop another member.
 
-    Every etcd on the machine must keep its quorum and get its member back, and the API must stay.
+    Every etcd cluster on the machine must keep its quorum and get its member back, and the Kubernetes API must stay
+    available.
 
     Args:
         nr: Nornir with the inventory.
         host: a member's host, or its name, its address, or the name of its member.
-        hold: if the answer is yes, keep the right for this time, such as "30m". The same owner can renew it.
+        hold: if the answer is yes, reserve the permission for this time, such as "30m". The same owner can renew it.
         owner: who has the hold; by default, user@hostname of this machine.
         ssh: also read the hosts. If not, the answer names what was not checked.
         overrides: variables that override the inventory, by name.
@@ -87,18 +91,18 @@ def safe_to_stop(
     if hold is not None:
         holder = holder._replace(until=holder.since + _duration(hold))
     name = ",".join(host_names(host, "host"))
-    with _machine(nr, name, ssh=ssh, overrides=overrides) as machine:
+    with _observe_machine(nr, name, ssh=ssh, overrides=overrides) as machine:
         accepts = accept_unknown or not machine.ssh
         judgement = judge_stop(machine.question(), accept_unknown=accepts)
         try:
             if judgement.safe and holder.until is not None:
-                judgement = _held(machine, holder, accept_unknown=accepts)
+                judgement = _take_hold(machine, holder, accept_unknown=accepts)
             elif judgement.safe is not False:
-                judgement = _beside_locks(machine, judgement)
+                judgement = _check_locks(machine, judgement)
         except NornirEtcdError as error:
             judgement = Judgement(None, _lock_problem(error))
     answer, code = ANSWERS[judgement.safe]
-    line = harmless(f"{answer.format(_shown(machine, name))}: {judgement.reason}")
+    line = harmless(f"{answer.format(_display_name(machine, name))}: {judgement.reason}")
     return StopAnswer(code, line, holder.until if judgement.safe else None)
 
 
@@ -110,21 +114,23 @@ def release_hold(
     ssh: bool = True,
     overrides: Mapping[str, str] | None = None,
 ) -> StopAnswer:
-    """Give back the hold for a host's machine. The answer is true if the owner has none afterwards. See `safe_to_stop`.
+    """Release the hold for a host's machine. The answer is true if the owner then has no hold. See `safe_to_stop`.
 
     Raises:
         InventoryError: as in `safe_to_stop`.
     """
     who = _holder(owner).who
     name = ",".join(host_names(host, "host"))
-    with _machine(nr, name, ssh=ssh, overrides=overrides) as machine:
-        outcomes = [_released(_Lock(tenant), who) for tenant in machine.tenants if not _is_absent(tenant, machine)]
+    with _observe_machine(nr, name, ssh=ssh, overrides=overrides) as machine:
+        outcomes = [_release(_HoldLock(tenant), who) for tenant in machine.tenants if not _is_absent(tenant, machine)]
     code, text = max(outcomes, key=lambda outcome: (outcome[0], outcome[1] != NO_HOLD))
-    return StopAnswer(code, harmless(f"{_shown(machine, name)}: {text}"))
+    return StopAnswer(code, harmless(f"{_display_name(machine, name)}: {text}"))
 
 
 @contextmanager
-def _machine(nr: Nornir, name: str, *, ssh: bool, overrides: Mapping[str, str] | None) -> Iterator[ObservedMachine]:
+def _observe_machine(
+    nr: Nornir, name: str, *, ssh: bool, overrides: Mapping[str, str] | None
+) -> Iterator[ObservedMachine]:
     inventory = whole_inventory(nr)
     clusters, _ = clusters_in(inventory, overrides)
     with machine_named(nr, inventory, clusters, name, ssh=ssh) as machine:
@@ -132,16 +138,16 @@ def _machine(nr: Nornir, name: str, *, ssh: bool, overrides: Mapping[str, str] |
 
 
 def _member_name(member: MemberState, otherwise: str) -> str:
-    """Return the name of a member, which is the same with any inventory, and without one."""
+    """Return the member's name in etcd, which does not depend on the inventory, or `otherwise` if it is unknown."""
     return member.entry.name if member.entry and member.entry.name else otherwise
 
 
-def _shown(machine: ObservedMachine, name: str) -> str:
+def _display_name(machine: ObservedMachine, name: str) -> str:
     return _member_name(machine.tenants[0].state.member(machine.host), name)
 
 
-class _Lock:
-    """The lock in one of the machine's clusters."""
+class _HoldLock:
+    """The lock key in one of the etcd clusters that have a member on the machine."""
 
     def __init__(self, tenant: Tenant) -> None:
         self.state = tenant.state
@@ -150,73 +156,73 @@ class _Lock:
         self._timeout = lock_timeout(self.state.cluster)
 
     def read(self) -> tuple[Holder | str | None, int]:
-        """Return who has it and the lease, or None."""
+        """Return the lock's holder and lease ID, or `(None, 0)` if the lock is free."""
         return read_lock(self._connections, self._timeout) or (None, 0)
 
     def is_for_machine(self, other: Holder | str | None) -> bool:
-        """Whether it is a hold for this machine."""
+        """Whether `other` is a hold for this machine's member."""
         return isinstance(other, Holder) and other.member == self.member
 
     def write(self, holder: Holder, seconds: int) -> Holder | str | int:
-        """Take it as a hold. Return the lease, or who has it."""
+        """Take the lock as a hold. Return the lease ID, or the current holder if the lock is taken."""
         key = write_lock(self._connections, holder._replace(member=self.member), seconds=seconds, timeout=self._timeout)
         return key if isinstance(key, (Holder, str)) else key.lease
 
     def revoke(self, lease: int) -> None:
-        """Give it back."""
+        """Release the lock by revoking its lease."""
         revoke_lease(self._connections, lease, self._timeout)
 
 
-def _locks(machine: ObservedMachine) -> list[_Lock]:
-    """Return the locks of the clusters that have a quorum. If all take them in one order, one of two gets them."""
-    locks = [_Lock(tenant) for tenant in machine.tenants if tenant.state.live is not None]
+def _locks(machine: ObservedMachine) -> list[_HoldLock]:
+    """Return the locks of the clusters that have a quorum, in a fixed order, so that one of two rivals gets all."""
+    locks = [_HoldLock(tenant) for tenant in machine.tenants if tenant.state.live is not None]
     return sorted(locks, key=lambda lock: lock.state.cluster_id)
 
 
-def _beside_locks(machine: ObservedMachine, judgement: Judgement) -> Judgement:
-    """Return the judgement with regard to runs and holds, without taking a hold."""
+def _check_locks(machine: ObservedMachine, judgement: Judgement) -> Judgement:
+    """Turn the answer into a no if a run, or a hold for another machine, has a lock. This takes no hold."""
     holds = []
     for lock in _locks(machine):
         other, _ = lock.read()
         if other is not None and not lock.is_for_machine(other):
-            return _taken(other, lock, machine)
+            return _locked_answer(other, lock, machine)
         holds += [other] if other else []
     return judgement._replace(reason=f"{judgement.reason}; held by {holds[0]}") if holds else judgement
 
 
-def _held(machine: ObservedMachine, holder: Holder, *, accept_unknown: bool) -> Judgement:
-    """Take the hold in all clusters of the machine or in none, and judge again under it."""
+def _take_hold(machine: ObservedMachine, holder: Holder, *, accept_unknown: bool) -> Judgement:
+    """Take the hold in all clusters of the machine or in none, and check again whether the machine may stop."""
     seconds = round(((holder.until or holder.since) - holder.since).total_seconds())
     locks = _locks(machine)
-    new_leases: dict[_Lock, int] = {}
+    new_leases: dict[_HoldLock, int] = {}
     judgement = Judgement(None, "the hold was not taken")
     try:
         for lock in locks:
             is_renewed = lock.is_for_machine(lock.read()[0])
             lease = lock.write(holder, seconds)
             if not isinstance(lease, int):
-                return _taken(lease, lock, machine)
-            if not is_renewed:  # work that has begun keeps its hold
+                return _locked_answer(lease, lock, machine)
+            if not is_renewed:  # A renewed hold is never revoked here, because its owner may have begun to work.
                 new_leases[lock] = lease
-        # Somebody may have stopped a member, and released the lock, in between.
+        # Since the first check, somebody may have stopped a member and released the lock.
         judgement = judge_stop(machine.observed_again().question(), accept_unknown=accept_unknown)
     finally:
         for lock, lease in () if judgement.safe else new_leases.items():
             lock.revoke(lease)
     if not judgement.safe:
         return judgement
-    shown = holder._replace(member=_Lock(machine.tenants[0]).member)
+    shown = holder._replace(member=_HoldLock(machine.tenants[0]).member)
     return judgement._replace(reason=f"{judgement.reason}; held by {shown}")
 
 
 def _is_absent(tenant: Tenant, machine: ObservedMachine) -> bool:
-    """Whether a cluster does not run at all, while another one on the machine does. Then it has no hold."""
+    """Whether a cluster is completely down while another cluster on the machine runs. Such a cluster has no hold."""
     is_down = all(member.is_surely_down for member in tenant.state.members)
     return is_down and any(other.state.live is not None for other in machine.tenants)
 
 
-def _released(lock: _Lock, who: str) -> tuple[int, str]:
-    """Give back an owner's hold. Return the exit code, and what was done."""
+def _release(lock: _HoldLock, who: str) -> tuple[int, str]:
+    """Release an owner's hold in one cluster. Return the exit code and a message."""
     if lock.state.live is None:
         return NOT_CHECKED, f"not released: {no_quorum(lock.state, SEE)}"
     try:
@@ -233,7 +239,7 @@ def _released(lock: _Lock, who: str) -> tuple[int, str]:
     return 0, f"the hold of {who} is released"
 
 
-def _taken(other: Holder | str, lock: _Lock, machine: ObservedMachine) -> Judgement:
+def _locked_answer(other: Holder | str, lock: _HoldLock, machine: ObservedMachine) -> Judgement:
     cluster = f"cluster {lock.state.name}" if machine.tenants[1:] else "the cluster"
     if isinstance(other, Holder) and other.until is not None:
         return Judgement(False, f"in {cluster}, {hold_fault(other)}" if machine.tenants[1:] else str(hold_fault(other)))
@@ -255,9 +261,9 @@ def _holder(owner: str | None) -> Holder:
 
 
 def _duration(hold: str | timedelta) -> timedelta:
-    """Return the time of a hold, such as 90s, 1.5h or 1h30m. A number needs a unit."""
+    """Parse the duration of a hold, such as 90s, 1.5h or 1h30m. A number without a unit is an error."""
     seconds = seconds_in(hold)
     if seconds is None or not SHORTEST_HOLD.total_seconds() <= seconds <= LONGEST_HOLD.total_seconds():
         fault = f"expected a time from 5s to {LONGEST_HOLD.days}d, such as 30m or 1h30m, found {shortened(str(hold))}"
         raise InventoryError(f"{argument('hold')}: {fault}")
-    return timedelta(seconds=math.ceil(seconds))  # a lease of etcd has whole seconds
+    return timedelta(seconds=math.ceil(seconds))  # The TTL of a lease is a whole number of seconds.

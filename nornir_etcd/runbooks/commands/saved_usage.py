@@ -30,19 +30,19 @@ from nornir_etcd.report.usage.tally import Tally
 from nornir_etcd.runbooks.commands.live_usage import progress_callback
 from nornir_etcd.util.escape import harmless
 
-_Teller = Callable[[int], Callable[[int], None]]
-"""Takes the bytes of a file, and returns the function to call with those that have been read."""
+_ProgressFactory = Callable[[int], Callable[[int], None]]
+"""A function that takes a file's size, and returns the callback for the number of bytes read so far."""
 
 
 def counting_backup(name: str, backup: str) -> Command:
-    """Return the command that counts the keys in a backup of each cluster: the one with this ID, or "newest"."""
+    """Return the command that counts the keys in a backup of each cluster. `backup` is an ID, or "newest"."""
     return Command(name, implies={"ssh": False}, hosts="none", locks=None, sequence=partial(_count_backup, backup))
 
 
 def _count_backup(
     backup_name: str, _command: Command, _nr: Nornir, _inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
-    """Return the report on a backup of a cluster.
+    """Count the keys in a backup of a cluster, and return the cluster's report.
 
     Raises:
         BackupError: there is no such backup, or it is damaged or cannot be read.
@@ -64,14 +64,14 @@ def _count_backup(
         store.reading(backup.archive(encrypted=bool(manifest.recipients))) as archive,
         unpack_snapshot(archive, name, identities, begin(manifest.archive.size if manifest.archive else 0)) as snapshot,
     ):
-        usage = _counted(snapshot, name, manifest.created_at, begin)
+        usage = _count_snapshot(snapshot, name, manifest.created_at, begin)
     breaks = [gap for gap in history_of(store, cluster.name).breaks if gap.after < backup.id]
     notes = [f"{name} is in a new line of backups, which does not continue {break_text(breaks)}"] if breaks else []
     return ClusterReport(name=cluster.name, outcome=Outcome.CHECKED, members=[], usage=usage, notes=notes)
 
 
 def file_usage(nr: Nornir | None, path: Path, overrides: Mapping[str, str], events: Events | None) -> Report:
-    """Return the report on a file. It has one cluster, with the name of the file.
+    """Count the keys in a file. Return a report with one cluster, which is named after the file.
 
     Raises:
         BackupError: the file is damaged or of another kind, or cannot be read.
@@ -88,7 +88,7 @@ def file_usage(nr: Nornir | None, path: Path, overrides: Mapping[str, str], even
         identities = partial(identities_of, nr, overrides)
         with open_snapshot(path, name, identities, begin(status.st_size)) as snapshot:
             written = (snapshot.path if path.is_dir() and snapshot.path.is_relative_to(path) else path).stat().st_mtime
-            usage = _counted(snapshot, name, datetime.fromtimestamp(written, timezone.utc), begin)
+            usage = _count_snapshot(snapshot, name, datetime.fromtimestamp(written, timezone.utc), begin)
     announce("run-finished", status="0")
     clusters = [ClusterReport(name=cluster, outcome=Outcome.CHECKED, members=[], usage=usage)]
     now = datetime.now(tz=timezone.utc)
@@ -96,10 +96,10 @@ def file_usage(nr: Nornir | None, path: Path, overrides: Mapping[str, str], even
 
 
 def identities_of(nr: Nornir | None, overrides: Mapping[str, str]) -> list[Any]:
-    """Return the private keys for a file: those of the overrides, or of the first cluster that has any.
+    """Return the private keys for decrypting a file, from the overrides or the first selected cluster with a key.
 
     Raises:
-        BackupError: there are none.
+        BackupError: no key is available.
     """
     paths = [overrides.get(IDENTITY)]
     if not paths[0] and nr and nr.inventory.hosts:
@@ -109,7 +109,7 @@ def identities_of(nr: Nornir | None, overrides: Mapping[str, str]) -> list[Any]:
     return identities_in(next((Path(path).expanduser() for path in paths if path), None), ())
 
 
-def _counted(snapshot: Snapshot, name: str, taken_at: datetime, begin: _Teller) -> UsageReport:
+def _count_snapshot(snapshot: Snapshot, name: str, taken_at: datetime, begin: _ProgressFactory) -> UsageReport:
     contents = Contents(snapshot, begin(snapshot.size))
     usage = Tally(contents, contents.prefixes).report(
         source=name,

@@ -1,4 +1,4 @@
-"""What `undelete` reads: the deleted objects, and what the cluster has of those that they refer to."""
+"""Describes `undelete` to the engine, and reads the deleted objects and the existing objects that they refer to."""
 
 import shutil
 from collections.abc import Callable, Iterable, Sequence
@@ -59,15 +59,15 @@ LISTED = "finished Jobs, and Pods and other objects that controllers make, are n
 
 
 @dataclass
-class Session:
-    """What a run keeps between its readings, and for its report.
+class UndeleteSession:
+    """The state that `undelete` keeps for one cluster between its readings, and for its report.
 
     Attributes:
-        opened: closes the connections when the run ends.
+        opened: the stack that closes the connections when the run ends.
         via: the host of the API server, if the operator has named one.
-        listed: the objects of a run without targets.
-        findings: what a run with targets has found.
-        undeletion: what becomes of that.
+        listed: the deleted objects, if the run only lists them.
+        findings: the result of the search, if the operator has named objects to bring back.
+        undeletion: the status of each object to bring back.
     """
 
     opened: ExitStack
@@ -77,7 +77,7 @@ class Session:
     undeletion: Undeletion | None = None
 
     def rows(self) -> list[ObjectReport]:
-        """Return each object for the report, with what has become of it so far."""
+        """Return a row of the report for each object, with the object's current status."""
         if self.undeletion and self.findings:
             return object_rows(self.undeletion.items.values(), self.findings)
         return self.listed
@@ -108,7 +108,8 @@ def undelete_command(
         deep="never",
         plans=planner if targets else None,
         preflight=Preflight(without_tls=None, access=None, checks=()),
-        locks=Locks(respects_hold=False) if targets and folder is None else None,  # it disturbs no member
+        # A hold does not matter, because `undelete` disturbs no member.
+        locks=Locks(respects_hold=False) if targets and folder is None else None,
         sequence=run_undelete,
     )
 
@@ -123,28 +124,28 @@ def run_undelete(
     if request.via and request.via not in inventory.hosts:
         raise StepFailed(argument("via"), expected="a host of the inventory", found=repr(request.via))
     with ExitStack() as opened:
-        session = Session(opened)
+        session = UndeleteSession(opened)
         if request.via and request.via not in {member.name for member in cluster.members}:
-            others = opened.enter_context(isolated(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
-            session.via = others.inventory.hosts[request.via]
+            via_nr = opened.enter_context(isolated(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
+            session.via = via_nr.inventory.hosts[request.via]
         command, run = with_plan_in_question(command, run, session.rows)
-        reads = (partial(_read, session),)
+        reads = (partial(_read_once, session),)
         report = run_alone(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
     report = report.model_copy(update={"objects": session.rows()})
-    return with_options(report, UNDELETE_COMMAND, _options(request, inventory, cluster))
+    return with_options(report, UNDELETE_COMMAND, _suggested_options(request, inventory, cluster))
 
 
 def with_plan_in_question(
     command: Command, run: RunContext, rows: Callable[[], list[ObjectReport]]
 ) -> tuple[Command, RunContext]:
-    """Return copies whose question for the cluster's name begins with the objects and the notes.
+    """Return copies of the command and the run whose confirmation prompt begins with the planned objects and notes.
 
-    It is all one question, so that the plan of another cluster cannot come between a plan and its prompt.
+    Plan and prompt are one text, so that another cluster's plan cannot be printed between them.
 
     Args:
-        command: of one cluster.
-        run: stays as it is if nobody is asked.
-        rows: returns the objects, once they are read.
+        command: the command for one cluster.
+        run: the run's context. It is returned unchanged if there is no prompt.
+        rows: a function that returns the objects after they have been read.
     """
     confirm = run.options.confirmations.confirm
     if not callable(confirm):
@@ -163,29 +164,29 @@ def with_plan_in_question(
     return command._replace(asks=(*command.asks, keep_notes)), run._replace(options=options)
 
 
-def _options(request: Request, inventory: Inventory, cluster: Cluster) -> list[str]:
-    """Return what an advised command needs to reach the same cluster and the same source."""
+def _suggested_options(request: Request, inventory: Inventory, cluster: Cluster) -> list[str]:
+    """Return the options that a suggested `undelete` command needs to use the same cluster and the same source."""
     members = [member.name for member in cluster.members]
     has_other_hosts = inventory.hosts.keys() - {*members, request.via}
     options = {"--hosts": has_other_hosts and ",".join(members), "--via": request.via, "--from": request.source}
     return [word for name, value in options.items() if value for word in (name, str(value))]
 
 
-def _read(session: Session, situation: Situation) -> Situation:
-    """Read the objects, once for a run: the history may be compacted while the operator confirms the plan."""
+def _read_once(session: UndeleteSession, situation: Situation) -> Situation:
+    """Read the deleted objects, only once in a run: etcd may be compacted while the operator confirms the plan."""
     if situation.desired.find(Choice):
         return situation
     if not situation.desired.get(Request).targets:
-        return _with_list(session, situation)
+        return _list_objects(session, situation)
     if situation.state.life != "live":
         return replace(situation, blocked=(no_quorum(situation.state, "make a majority of its members healthy first"),))
     try:
-        return _with_objects(session, situation)
+        return _read_objects(session, situation)
     except NornirEtcdError as error:
         return replace(situation, blocked=(Refusal.of("undelete.source", error, situation.cluster.name),))
 
 
-def _with_objects(session: Session, situation: Situation) -> Situation:
+def _read_objects(session: UndeleteSession, situation: Situation) -> Situation:
     request = situation.desired.get(Request)
     check = partial(_check_interrupt, situation.run)
     kubeconfig = f"{situation.cluster.members[0].settings.kube_base_dir}/admin.conf"
@@ -194,9 +195,9 @@ def _with_objects(session: Session, situation: Situation) -> Situation:
     api = session.opened.enter_context(closing(Api(plane.server(), tunnel)))
     catalogue = api.catalogue()
     with ExitStack() as temporary:
-        cluster = temporary.enter_context(_history(situation, plane.prefix))
+        cluster = temporary.enter_context(_open_history(situation, plane.prefix))
         _check_same_cluster(api, cluster)
-        reader = Reader(catalogue, cache(partial(_decoder, temporary, situation, plane)), check)
+        reader = Reader(catalogue, cache(partial(_start_decoder, temporary, situation, plane)), check)
         findings = find_objects(cluster, reader, request, partial(_openers, situation, plane.prefix))
     session.findings = findings._replace(objects=apply_exclusions(findings.objects, request.exclusions, catalogue))
     objects = [deleted.stored for deleted in session.findings.objects.values()]
@@ -215,7 +216,7 @@ def _check_same_cluster(api: Api, cluster: Source) -> None:
     """Check that an API server stores its objects in this etcd.
 
     Raises:
-        StepFailed: it does not.
+        StepFailed: the API server uses another etcd.
     """
     name = ObjectId(NAMESPACES, "", "kube-system")
     served = metadata(api.find(name.url("v1")) or {})
@@ -226,23 +227,23 @@ def _check_same_cluster(api: Api, cluster: Source) -> None:
         raise StepFailed("its API server does not use this etcd", host=api.host, remedy=remedy)
 
 
-def _with_list(session: Session, situation: Situation) -> Situation:
+def _list_objects(session: UndeleteSession, situation: Situation) -> Situation:
     request = situation.desired.get(Request)
     prefix = DEFAULT_PREFIX
-    with suppress(NornirEtcdError):  # the list needs no API server
+    with suppress(NornirEtcdError):  # Listing works without an API server.
         prefix = _control_plane(session, situation, "").prefix
-    with _history(situation, prefix) as cluster:
+    with _open_history(situation, prefix) as cluster:
         check = partial(_check_interrupt, situation.run)
         missing, notes = list_deleted(cluster, request, partial(_openers, situation, prefix), check)
     session.listed = list(map(listed_row, missing))
     return replace(situation, notes=(*situation.notes, *notes, LISTED))
 
 
-def _control_plane(session: Session, situation: Situation, kubeconfig: str) -> ControlPlane:
+def _control_plane(session: UndeleteSession, situation: Situation, kubeconfig: str) -> ControlPlane:
     via = situation.desired.get(Request).via
     state = situation.state
     ready = with_readiness(situation.nr, situation.observation).ready_apiservers if kubeconfig and not via else ()
-    # Where readiness is not known, health tells: kubeadm gives each API server only the member of its own host.
+    # If readiness is unknown, the member's health stands in for it: kubeadm's API servers use only the local member.
     members = sorted(
         state.on({via} if via else situation.run.scope),
         key=lambda member: (member.name not in ready, member.name not in state.healthy, member.name == state.leader),
@@ -252,15 +253,15 @@ def _control_plane(session: Session, situation: Situation, kubeconfig: str) -> C
     return find_control_plane([session.via] if session.via else hosts, situation.nr.config, kubeconfig, timeout)
 
 
-def _history(situation: Situation, prefix: bytes) -> AbstractContextManager[Source]:
+def _open_history(situation: Situation, prefix: bytes) -> AbstractContextManager[Source]:
     member = reading_member(situation.state, situation.run.scope)
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
-    if situation.state.life == "live":  # Afterwards, even a follower has every deletion that was confirmed.
+    if situation.state.life == "live":  # After a linearizable read, even a follower has every confirmed deletion.
         linearizable_read(client, timeout=member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR)
     return opened_history(client, member.settings.etcd_snapshot_timeout, prefix, _progress(situation, "read-history"))
 
 
-def _decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) -> Decoder:
+def _start_decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) -> Decoder:
     state = situation.state
     running = [member for member in state.on(state.healthy) if member.host.error is None]
     if not running:
@@ -271,14 +272,14 @@ def _decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) ->
 
 
 def _openers(situation: Situation, prefix: bytes) -> Sequence[Opener]:
-    """Return a function for each backup or file that opens it, the newest first."""
+    """Return functions that each open one backup or file to search, beginning with the newest."""
     request = situation.desired.get(Request)
     settings = situation.cluster.members[0].settings
     begin = _progress(situation, "read-backup")
     if isinstance(request.source, Path):
         return [partial(opened_source, settings, request.source, prefix, begin)]
     backups = chosen_backups(settings, situation.cluster.name, request.source or "")
-    # Of the backups after a chosen time, the first one has the most of what existed then.
+    # Only the first backup after the chosen time is searched, because later backups have less of what existed then.
     later = sum(backup.time > request.at for backup in backups) if request.at else 0
     backups = backups[max(0, later - 1) :][:MOST_BACKUPS]
     return [partial(opened_source, settings, backup, prefix, begin) for backup in backups]

@@ -1,4 +1,4 @@
-"""What an upgrade reads and checks beyond the usual."""
+"""Describes `upgrade` to the engine, with its readings and its preflight check."""
 
 from dataclasses import replace
 
@@ -70,12 +70,12 @@ def upgrade_command(
         plans=planner._replace(resumes=None, completes=()),
         locks=Locks(respects_hold=False),
         instead=None,
-        checks=(),  # they would report that the members run another release
+        checks=(),  # The checks would report that the members still run the previous release.
     )
 
 
 def running_tags(situation: Situation) -> Situation:
-    """Expect a version that the operator has typed in the form of the tag that the members run."""
+    """Rewrite a version that the operator has passed in the style of the image tag that the members run."""
     if not situation.desired.names_version:
         return situation
     cluster = with_running_tags(situation.given, situation.observation)
@@ -84,7 +84,7 @@ def running_tags(situation: Situation) -> Situation:
 
 def next_stage(situation: Situation) -> Situation:
     """If an upgrade spans several minor versions, expect only the next release: each run is one stage."""
-    situation = replace(situation, keeps_releases=True)  # members that it has not reached are no finding
+    situation = replace(situation, keeps_releases=True)  # Members that are not upgraded yet cause no finding.
     if unasked_downgrade(situation.desired, situation.state):
         return situation
     stages = judge_upgrade(situation.desired, situation.state).stages
@@ -106,10 +106,10 @@ def next_stage(situation: Situation) -> Situation:
 
 
 def recent_backups(situation: Situation) -> Situation:
-    """Read the cluster's backups: an upgrade that has one takes no other.
+    """Read the times of the cluster's backups, because an upgrade saves no backup if a recent one exists.
 
     Raises:
-        BackupError: the store does not work.
+        BackupError: the backup store cannot be read.
     """
     return situation.with_inputs(OwnBackups(own_backups(situation.state, situation.run.stores)))
 
@@ -126,7 +126,7 @@ def v2_store(situation: Situation) -> Situation:
 
 
 def ready_to_upgrade(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
-    """Check members, consensus, data and alarms, unless there is nothing to do."""
+    """Check members, consensus, data and alarms before an upgrade, unless the plan is empty."""
     if not plan.steps and not plan.refusals:
         return Readiness((), ())
     begun = unfinished(desired, facts.state)

@@ -17,7 +17,7 @@ from nornir_etcd.runbooks.commands.saved_usage import counting_backup, file_usag
 def report_usage(nr: Nornir | None, options: Options, *, source: str | Path | None, last: Report | None) -> Report:
     """Count the keys in `source`, or else in the running clusters, and report their growth since `last`."""
     results = options.fleet.results
-    if source and not names_backup(source):  # a file needs no cluster
+    if source and not names_backup(source):  # A file is counted without any cluster.
         report = with_growth(file_usage(nr, Path(source), options.overrides or {}, options.events), last)
         if results:
             results(report)

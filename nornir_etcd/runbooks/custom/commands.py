@@ -24,29 +24,29 @@ from nornir_etcd.runbooks.calling import converted_arguments, described
 from nornir_etcd.runbooks.custom.session import Session
 from nornir_etcd.runbooks.custom.turns import MemberTurn
 
-_OF_THE_CALL = ("dry_run", "events", "executor", "results", "canary", "batch", "max_failures")
-"""Arguments that apply to a whole run."""
+_RUNBOOK_ARGUMENTS = ("dry_run", "events", "executor", "results", "canary", "batch", "max_failures")
+"""The arguments that apply to a whole runbook, and so cannot be passed to a single command in it."""
 
 
-class _Part(NamedTuple):
-    """A command with its arguments, for the cluster of a session."""
+class _BoundCommand(NamedTuple):
+    """A command within a user's runbook, with the cluster and the context that result from its arguments."""
 
     command: Command
     cluster: Cluster
     run: RunContext
 
 
-def _part(session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> _Part:
-    """Return what to run.
+def _bind_command(session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> _BoundCommand:
+    """Build a command from its arguments and those of the runbook's call, and run its survey if it has one.
 
     Raises:
-        InventoryError: the function is no command, or an argument is wrong.
+        InventoryError: the function is not a command, or an argument is invalid.
     """
-    if misplaced := [name for name in _OF_THE_CALL if name in arguments]:
+    if misplaced := [name for name in _RUNBOOK_ARGUMENTS if name in arguments]:
         raise InventoryError(f"{misplaced[0]} applies to the whole runbook; pass it to the runbook's call")
     # `described` refuses a function that is not a command.
-    known = signature(function).parameters if hasattr(function, "command_name") else ()
-    inherited = {name: value for name, value in session.shared.items() if name in known}
+    parameters = signature(function).parameters if hasattr(function, "command_name") else ()
+    inherited = {name: value for name, value in session.shared.items() if name in parameters}
     command = described(function, session.nr, **{**inherited, **arguments})
     run = session.run
     options = run.options.with_arguments(converted_arguments(function, dict(arguments))).with_arguments(command.implies)
@@ -59,20 +59,22 @@ def _part(session: Session, function: Callable[..., Report], arguments: Mapping[
     )
     if command.surveys:
         clusters = run.clusters or clusters_in(session.whole_inventory, options.overrides)[0]
-        own = run.scope & {member.name for member in session.cluster.members}
-        run = run._replace(surveyed=command.surveys(session.nr, session.inventory, clusters, own))
+        selected = run.scope & {member.name for member in session.cluster.members}
+        run = run._replace(surveyed=command.surveys(session.nr, session.inventory, clusters, selected))
     is_same = options.overrides == (session.run.options.overrides or {})
-    return _Part(command, session.cluster if is_same else _cluster_with(session, options.overrides), run)
+    return _BoundCommand(
+        command, session.cluster if is_same else _cluster_with_overrides(session, options.overrides), run
+    )
 
 
-def _cluster_with(session: Session, overrides: Mapping[str, str] | None) -> Cluster:
+def _cluster_with_overrides(session: Session, overrides: Mapping[str, str] | None) -> Cluster:
     whole = session.whole_inventory
     hosts = Hosts({member.name: whole.hosts[member.name] for member in session.cluster.hosts})
     return clusters_in(Inventory(hosts, whole.groups, whole.defaults), overrides)[0][0]
 
 
-def _add(session: Session, command: Command, report: ClusterReport) -> None:
-    """Add the report of a command. Findings from before its changes no longer hold."""
+def _add_report(session: Session, command: Command, report: ClusterReport) -> None:
+    """Add a command's report to the session, and drop earlier findings that changes have made obsolete."""
     if report.changed:
         session.is_stale = True
     if session.is_stale and (command.checks or report.changed):
@@ -85,9 +87,9 @@ def _add(session: Session, command: Command, report: ClusterReport) -> None:
 
 
 def run_whole(session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> ClusterReport:
-    """Run a command, and add its report."""
+    """Run a command from start to end, add its report to the session, and return that report."""
     session.end_if_failed(reading_continues=True)
-    command, cluster, run = _part(session, function, arguments)
+    command, cluster, run = _bind_command(session, function, arguments)
     if command.changes_hosts and not command.implies.get("dry_run"):
         session.before_change(command.name)
     if command.plans is None and command.sequence is None and run.dry_run and session.is_stale:
@@ -95,13 +97,13 @@ def run_whole(session: Session, function: Callable[..., Report], arguments: Mapp
         report = session.part(Outcome.CHECKED, notes=[note])
     else:
         report = run_command(command, session.nr, session.inventory, cluster, run)
-    _add(session, command, report)
+    _add_report(session, command, report)
     session.end_if_failed(reading_continues=True)
     return report
 
 
 class PlannedCommand:
-    """A command that has planned. If its plan is refused, the runbook ends.
+    """A command whose plan a user's runbook applies member by member. If the plan is refused, the runbook ends.
 
     Raises:
         InventoryError: the command has no plan that a runbook can step through.
@@ -109,7 +111,7 @@ class PlannedCommand:
 
     def __init__(self, session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> None:
         session.end_if_failed()
-        command, cluster, run = _part(session, function, arguments)
+        command, cluster, run = _bind_command(session, function, arguments)
         if command.plans is None or command.sequence is not None:
             raise InventoryError(f"{command.name} only runs as a whole; use run.command({function.__name__})")
         nr = session.resources.enter_context(nornir_of(command, session.nr, session.inventory, cluster, run))
@@ -147,12 +149,12 @@ class PlannedCommand:
                 finally:
                     turn.end()
         finally:
-            while self._advance(stop=True):  # after an exception or a `break`: the run ends as after Ctrl-C
+            while self._advance(stop=True):  # After an exception or a `break`, the run ends as after Ctrl-C.
                 pass
         session.end_if_failed()
 
     def apply_turn(self, turn: MemberTurn) -> None:
-        """Carry out the steps of the member whose turn it is, unless that was done."""
+        """Carry out the planned steps of the member whose turn it is, unless they are already done."""
         session = self._session
         session.end_if_failed()
         if turn is not self._applying or self._waves is None:
@@ -160,12 +162,12 @@ class PlannedCommand:
         turn.await_health()
         session.end_if_failed()
         self._applying = None
-        next(self._waves)  # up to the end of the turn
+        next(self._waves)  # This applies the steps up to the end of the turn.
         turn.allowed = None
         session.end_if_failed()
 
     def _advance(self, *, stop: bool) -> str:
-        """Carry out steps until the next turn begins, and return its host. At the plan's end, add the report."""
+        """Apply steps until the next turn begins, and return its host. At the end, add the report and return ""."""
         session = self._session
         self._applied.stopped |= stop
         while self._waves is not None and self._waves.gi_frame is not None:  # type: ignore[attr-defined]  # it has not ended
@@ -185,8 +187,8 @@ class PlannedCommand:
 
     def _finish(self, progress: Progress) -> None:
         session = self._session
-        session.applied = Applied()  # the command's report has these steps
+        session.applied = Applied()  # The command's own report has the steps so far.
         session.is_in_plan = False
         session.locks = None
         session.is_stopped |= progress.applied.stopped and not session.has_failed
-        _add(session, self._change.command, cluster_report(self._change.command, progress))
+        _add_report(session, self._change.command, cluster_report(self._change.command, progress))

@@ -28,13 +28,13 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 Steps = Callable[..., object]
-"""A user's function. It takes a `Run`, and its own options."""
+"""The type of a user's function, which takes a `Run` and the function's own options."""
 Runbook = Callable[..., "Report"]
 
 _PLAIN_TYPES = (str, int, float, bool)
 
 
-def _changing(
+def _changing_signature(
     nr: "Nornir",
     *,
     hosts: Hosts = None,
@@ -52,10 +52,10 @@ def _changing(
     results: Results = None,
     events: EventListener = None,
 ) -> None:
-    """Name the arguments of a runbook that may change hosts."""
+    """Declare the arguments of a runbook that may change hosts. Only this function's signature is used."""
 
 
-def _reading(
+def _reading_signature(
     nr: "Nornir",
     *,
     hosts: Hosts = None,
@@ -64,7 +64,7 @@ def _reading(
     results: Results = None,
     events: EventListener = None,
 ) -> None:
-    """Name the arguments of a runbook that only reads."""
+    """Declare the arguments of a runbook that only reads. Only this function's signature is used."""
 
 
 @overload
@@ -84,37 +84,38 @@ def runbook(
     arguments of the runbook, and options of its script. `Annotated[str, "Text."]` gives one a help text.
 
     Args:
-        steps: the function.
-        reads_only: it changes nothing. It then covers all clusters whatever they report, and has no dry run.
-        options_of: a command whose arguments it takes. `Run` passes them on to that command.
+        steps: your function.
+        reads_only: declare that the runbook changes nothing. It then runs on all clusters even if some have problems,
+            and has no dry run.
+        options_of: a command whose arguments the runbook also takes. `Run` passes them on to that command.
 
     Raises:
         InventoryError: the function does not take a `Run`, or a parameter has the name of a common argument.
     """
     if steps is None:
-        return lambda function: _runbook(function, reads_only=reads_only, options_of=options_of)
-    return _runbook(steps, reads_only=reads_only, options_of=options_of)
+        return lambda function: _make_runbook(function, reads_only=reads_only, options_of=options_of)
+    return _make_runbook(steps, reads_only=reads_only, options_of=options_of)
 
 
-def _runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> Runbook:
-    common = _parameters(options_of or (_reading if reads_only else _changing))
-    own = _own_parameters(steps, taken=common.keys() | _parameters(_changing).keys())
+def _make_runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> Runbook:
+    common = _parameters(options_of or (_reading_signature if reads_only else _changing_signature))
+    own = _own_parameters(steps, taken=common.keys() | _parameters(_changing_signature).keys())
     reads_only = reads_only or "dry_run" not in common
-    if not reads_only:  # the gate is asked before the user's tasks, also between the steps of a command
-        common.setdefault("accept_unknown", _parameters(_changing)["accept_unknown"])
+    if not reads_only:  # The gate checks every user's task, even a task between the steps of a command.
+        common.setdefault("accept_unknown", _parameters(_changing_signature)["accept_unknown"])
     parameters = Signature([*common.values(), *own.values()], return_annotation="Report")
 
     def run(nr: "Nornir", **arguments: Any) -> "Report":
         from nornir_etcd.runbooks.custom.sequence import run_runbook  # noqa: PLC0415 - loads Nornir
 
-        parameters.bind(nr, **arguments)  # a TypeError, as for any function
+        parameters.bind(nr, **arguments)  # This raises TypeError for wrong arguments, like any call.
         shared = {name: value for name, value in arguments.items() if name not in own}
         own_values = {name: value for name, value in arguments.items() if name in own}
         return run_runbook(
             result, steps.__name__, nr, own=own_values, shared=shared, reads_only=reads_only, options_of=options_of
         )
 
-    # With these, another process finds the runbook by its name.
+    # Pickle needs these attributes to find the runbook by its name in another process.
     for name in ("__module__", "__name__", "__qualname__", "__doc__"):
         setattr(run, name, getattr(steps, name))
     run.__signature__ = parameters  # type: ignore[attr-defined]  # help() and the command line read it
@@ -127,9 +128,12 @@ def _runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> R
 
 
 def _parameters(function: Callable[..., object]) -> dict[str, Parameter]:
-    """Return the parameters of a command with their options, which its signature does not show."""
+    """Return a command's parameters with their `Option` annotations, which `with_arguments` hides in the signature."""
     annotations = function.__annotations__
-    return {name: one.replace(annotation=annotations[name]) for name, one in signature(function).parameters.items()}
+    return {
+        name: parameter.replace(annotation=annotations[name])
+        for name, parameter in signature(function).parameters.items()
+    }
 
 
 def _own_parameters(steps: Steps, taken: set[str]) -> dict[str, Parameter]:
@@ -158,14 +162,14 @@ def _signature(steps: Steps) -> Signature:
 
         try:
             return signature(steps)
-        except NameError:  # annotations are evaluated at their first use (PEP 649)
+        except NameError:  # Annotations are evaluated at their first use (PEP 649).
             return signature(steps, annotation_format=Format.STRING)
     return signature(steps)
 
 
 def _as_option(steps: Steps, parameter: Parameter) -> Any:
-    """Return the annotation of a parameter, with its option. Without one, its default shows its type."""
-    annotation = _evaluated(steps, parameter)
+    """Return a parameter's type, annotated with an `Option`. An untyped parameter takes the type of its default."""
+    annotation = _evaluate_annotation(steps, parameter)
     text = f"The runbook's {parameter.name.replace('_', ' ')}."
     if get_origin(annotation) is Annotated:
         annotation, *notes = get_args(annotation)
@@ -175,13 +179,13 @@ def _as_option(steps: Steps, parameter: Parameter) -> Any:
     return Annotated[annotation, Option(text, None if annotation is bool else parameter.name.upper())]
 
 
-def _evaluated(steps: Steps, parameter: Parameter) -> Any:
-    """Return an annotation that `from __future__ import annotations` or `_signature` has left as text."""
+def _evaluate_annotation(steps: Steps, parameter: Parameter) -> Any:
+    """Evaluate an annotation that `from __future__ import annotations` or `_signature` has left as a string."""
     if not isinstance(parameter.annotation, str):
         return parameter.annotation
     holder = SimpleNamespace(__annotations__={"value": parameter.annotation})
     names = getattr(steps, "__globals__", None) or vars(sys.modules[steps.__module__])
     try:
         return get_type_hints(holder, names, include_extras=True)["value"]
-    except NameError:  # it is only imported for the type checker
+    except NameError:  # The type is only imported for the type checker.
         return Parameter.empty

@@ -1,4 +1,4 @@
-"""The parts of a user's runbook that change hosts with their own tasks: all at once, or one at a time."""
+"""Implements `Run.on_all_hosts` and `Run.one_at_a_time`, which change hosts with a user's own tasks."""
 
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -24,20 +24,20 @@ from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 from nornir_etcd.runbooks.custom.turns import MemberTurn, gate_refusal, observed_machine, outages_beside
 
 _GUARDS = Planner(lambda *_: Plan(), refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER))
-"""It has no steps, and refuses what every command refuses."""
+"""A planner without steps. It only applies the guards that all commands share."""
 
 
 def read_members(session: Session) -> Situation:
-    """Observe the cluster, without what only checks need."""
+    """Observe the cluster, without the deep readings that only the checks need."""
     command = Command(session.run.name, plans=_GUARDS)
     return read_cluster(command, session.nr, session.cluster, session.run, deep=False)
 
 
 def on_all_hosts(session: Session, call: TaskCall) -> AggregatedResult:
-    """Run a task that disturbs no member."""
+    """Run a task on all selected hosts at once, under the locks. The task must not disturb a member."""
     session.before_change("on_all_hosts")
-    situation = _guarded(session)
-    with _locked(session, situation, Locks(respects_hold=False)):
+    situation = _observe_and_guard(session)
+    with _hold_locks(session, situation, Locks(respects_hold=False)):
         session.first_state = session.first_state or situation.state
         results = run_task(session, call, session.selected)
     session.end_if_failed()
@@ -47,8 +47,8 @@ def on_all_hosts(session: Session, call: TaskCall) -> AggregatedResult:
 def turns_of_hosts(session: Session, is_done: Callable[[str], bool]) -> Generator[MemberTurn, None, None]:
     """Yield the turn of each selected member that is not done, when the gate has allowed it."""
     session.before_change("one_at_a_time")
-    situation = _guarded(session)
-    pending = [host for host in session.selected if not _is_skipped(session, host, is_done)]
+    situation = _observe_and_guard(session)
+    pending = [host for host in session.selected if not _skip_if_done(session, host, is_done)]
     if not pending:
         return
     locks = Locks(etcd=keeps_its_lock)
@@ -56,31 +56,31 @@ def turns_of_hosts(session: Session, is_done: Callable[[str], bool]) -> Generato
     if refusals := dict.fromkeys(filter(None, [held(situation, locks), *predicted])):
         raise session.refuse(*refusals)
     with_turns = frozenset(pending)
-    with _locked(session, situation, locks):
+    with _hold_locks(session, situation, locks):
         while pending:
             host = next_host(situation.state, pending)
             pending.remove(host)
             turn = MemberTurn(session, host, situation, repaired=with_turns)
             try:
-                _begin(turn)
+                _begin_turn(turn)
                 yield turn
             finally:
                 turn.end()
             session.end_if_failed()
             if pending and not session.run.dry_run:
-                situation = read_members(session)  # the leader may be another one by now
+                situation = read_members(session)  # The leader may have changed during the turn.
                 _ask_to_continue(session, next_host(situation.state, pending))
 
 
-def _guarded(session: Session) -> Situation:
-    """Observe the cluster. End the runbook if no command would change it."""
+def _observe_and_guard(session: Session) -> Situation:
+    """Observe the cluster and return the situation. End the runbook if one of the common guards refuses."""
     situation = read_members(session)
     if refusals := plan(_GUARDS, situation.desired, situation.observation, situation.content).refusals:
         raise session.refuse(*refusals)
     return situation
 
 
-def _is_skipped(session: Session, host: str, is_done: Callable[[str], bool]) -> bool:
+def _skip_if_done(session: Session, host: str, is_done: Callable[[str], bool]) -> bool:
     if not is_done(host):
         return False
     session.done.add(host)
@@ -92,7 +92,10 @@ def _is_skipped(session: Session, host: str, is_done: Callable[[str], bool]) -> 
 def _predicted_refusals(
     session: Session, situation: Situation, pending: list[str], is_done: Callable[[str], bool]
 ) -> Iterator[Refusal | None]:
-    """Yield why the gate would end the loop on its way. If a member is down, the others depend on its turn."""
+    """Yield, before the first turn, the refusals that the gate would raise during the loop.
+
+    If pending members are down, only their turns are checked, because later turns depend on whether they come back.
+    """
     down = [host for host in pending if host not in situation.state.healthy]
     readable = {member.name for member in situation.state.members if member.host.error is None}
     unasked = readable - set(session.selected)
@@ -109,13 +112,16 @@ def _predicted_refusals(
 
 
 def _ask_about_unselected(session: Session, host: str, is_done: Callable[[str], bool]) -> None:
-    """Record whether a host is done, so that leaving a broken one out of `--hosts` does not break the next."""
-    with suppress(LookupError):  # the function may look it up in results that only have the selected hosts
+    """Record whether an unselected host is done.
+
+    Otherwise, an operator could omit a host that the runbook has broken from `--hosts`, and break the next host.
+    """
+    with suppress(LookupError):  # `is_done` may look the host up in results that only cover selected hosts.
         if is_done(host):
             session.done.add(host)
 
 
-def _begin(turn: MemberTurn) -> None:
+def _begin_turn(turn: MemberTurn) -> None:
     session = turn.session
     turn.pass_gate()
     if session.run.dry_run:
@@ -130,17 +136,17 @@ def _ask_to_continue(session: Session, host: str) -> None:
 
 
 @contextmanager
-def _locked(session: Session, situation: Situation, locks: Locks) -> Iterator[None]:
+def _hold_locks(session: Session, situation: Situation, locks: Locks) -> Iterator[None]:
     """Hold the cluster's locks, unless this is a dry run. End the runbook if they cannot be taken."""
     with ExitStack() as stack:
-        end = monotonic() + session.run.options.lock_seconds
+        deadline = monotonic() + session.run.options.lock_seconds
         while not session.run.dry_run and session.locks is None:
             try:
                 session.locks = stack.enter_context(locked(situation, locks))
                 session.applied.notes += session.locks.notes
                 situation.announce("locked")
             except LocksRefused as error:  # noqa: PERF203 - it waits for seconds anyway
-                if monotonic() >= end or session.run.interrupted():
+                if monotonic() >= deadline or session.run.interrupted():
                     raise session.refuse(*Refusal.all_of("lock.failed", error)) from error
                 sleep(LOCK_PAUSE)
         try:

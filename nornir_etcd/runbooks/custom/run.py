@@ -1,6 +1,6 @@
-"""What a user's runbook works with: its run on one cluster, a member, and the plan of a command.
+"""The classes that a user's runbook works with: its run on one cluster, a member, and the plan of a command.
 
-These classes only hand each call to a session, so that a script's `--help` loads neither Nornir nor SSH.
+Each method imports its implementation when it is called, so that a script's `--help` loads neither Nornir nor SSH.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class Member:
     """A member's host. In a loop of `one_at_a_time`, it is this member's turn.
 
     Attributes:
-        name: of its host in the inventory.
+        name: the host's name in the inventory.
     """
 
     def __init__(self, session: Session, name: str, turn: MemberTurn | None = None) -> None:
@@ -45,7 +45,7 @@ class Member:
         return self._session.nr.inventory.hosts[self.name]
 
     def read(self, task: NornirTask, *, name: str = "", hide_output: bool = False, **arguments: Any) -> MultiResult:
-        """Run a task that changes nothing, also in a dry run. If it fails, the runbook ends. See `run`."""
+        """Run a task that changes nothing, even in a dry run. If it fails, the runbook ends. See `run`."""
         from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
         call = TaskCall(task, arguments, name, hide_output, reads=True)
@@ -60,25 +60,25 @@ class Member:
 
         Args:
             task: any Nornir task.
-            name: of the step in the report; by default, the task's name, or the command of `shell`.
-            hide_output: keep its result, its diff and the text of its exception out of the report and the display.
-            in_dry_run: also run it in a dry run, because it heeds `task.is_dry_run()`. Otherwise, it is only listed
-                there, and its result is empty.
-            arguments: for the task.
+            name: the step's name in the report; by default, the task's name, or the command of `shell`.
+            hide_output: keep the task's result, diff and exception text out of the report and the display.
+            in_dry_run: run the task in a dry run too, because it respects `task.is_dry_run()`. Otherwise, a dry run
+                only lists the task, and its result is empty.
+            arguments: the task's arguments.
         """
         from nornir_etcd.runbooks.custom.tasks import TaskCall
 
-        return self._own_turn().run(TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
+        return self._require_turn().run(TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
 
     def reboot(self, *, timeout: float = 600) -> None:
-        """Ask the gate again, reboot the host, and wait until it is back and its members are healthy.
+        """Check again that the machine may stop, reboot it, and wait until its members are healthy.
 
         Args:
             timeout: seconds until the host must be back.
         """
-        self._own_turn().reboot(timeout)
+        self._require_turn().reboot(timeout)
 
-    def _own_turn(self) -> MemberTurn:
+    def _require_turn(self) -> MemberTurn:
         if self._turn is None or self._turn.is_over:
             raise InventoryError(f"{self.name} can only be changed in its turn of `one_at_a_time`")
         return self._turn
@@ -92,11 +92,11 @@ class PlannedMember(Member):
         self._planned = planned
 
     def apply(self) -> None:
-        """Carry out the plan's steps for this member: the gate, the change, its proof, and a rollback if it fails.
+        """Carry out the plan's steps for this member, with their safety checks, and roll back if they fail.
 
-        If the loop's body does not call it, it is called at the body's end.
+        If you do not call this method, the steps are carried out at the end of the loop's body.
         """
-        self._planned.apply_turn(self._own_turn())
+        self._planned.apply_turn(self._require_turn())
 
 
 class Plan:
@@ -108,7 +108,7 @@ class Plan:
 
     @property
     def steps(self) -> list[StepReport]:
-        """The steps, with their diffs. Some commands plan further ones after these."""
+        """The planned steps, with their diffs. Some commands plan more steps after these are done."""
         return self._planned.steps
 
     def apply(self) -> None:
@@ -117,15 +117,16 @@ class Plan:
             pass
 
     def one_at_a_time(self) -> Iterator[PlannedMember]:
-        """Do the same, and yield each member before it is restarted. The other steps run between the turns."""
+        """Apply the plan, and yield each member before it is restarted. The other steps run between the turns."""
         turns = self._planned.turns()
         return self._session.loop(turns, lambda turn: PlannedMember(self._session, turn, self._planned))
 
 
 class Run:
-    """A runbook's run on one cluster. All that it does becomes steps and findings of the report.
+    """A runbook's run on one cluster. Everything it does appears in the report, as steps and findings.
 
-    A refusal, a failed step or an interrupt ends the runbook: the call does not return, and later ones do nothing.
+    A refusal, a failed step or an interrupt ends the runbook: the method raises an exception that leaves your function,
+    and no further step runs.
     """
 
     def __init__(self, session: Session) -> None:
@@ -141,20 +142,20 @@ class Run:
 
     @property
     def hosts(self) -> list[str]:
-        """The names of the selected hosts of its members."""
+        """The names of the cluster's selected hosts."""
         return self._session.selected
 
     @property
     def dry_run(self) -> bool:
-        """Whether nothing is to be changed."""
+        """Whether this is a dry run, which changes nothing."""
         return self._session.run.dry_run
 
     def read(
         self, task: NornirTask, *, name: str = "", hide_output: bool = False, **arguments: Any
     ) -> AggregatedResult:
-        """Run a task that changes nothing on all selected hosts at once, also in a dry run. See `Member.run`.
+        """Run a task that changes nothing on all selected hosts at once, even in a dry run. See `Member.run`.
 
-        If it fails on a host, a runbook that only reads continues, so that its checks can show why.
+        If the task fails on a host, a runbook with `reads_only` continues, so that its checks can show why.
         """
         from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
@@ -167,7 +168,7 @@ class Run:
     ) -> AggregatedResult:
         """Run a task on all selected hosts at once, under the cluster's locks. See `Member.run`.
 
-        The gate is not asked, so the task must not disturb a member.
+        Nothing checks whether a member may stop, so the task must not disturb a member.
         """
         from nornir_etcd.runbooks.custom.hosts import on_all_hosts
         from nornir_etcd.runbooks.custom.tasks import TaskCall
@@ -177,14 +178,14 @@ class Run:
     def one_at_a_time(self, is_done: Callable[[Member], object] | None = None) -> Iterator[Member]:
         """Yield the selected members under the cluster's locks, the leader last.
 
-        Before each, the gate must allow its whole machine to stop, and a leader hands over. After each, all members on
-        that machine must be healthy again. While a host that is done has no healthy member, only members that are down
-        get a turn.
+        Before each turn, the gate checks that the whole machine may stop, and leadership is moved away from it. After
+        each turn, all members on the machine must be healthy again. While a host that is done has no healthy member,
+        only members that are down get a turn.
 
         Args:
-            is_done: returns whether a member needs no turn, so that the same command continues a run that has ended
-                early. It is called first, for the selected members and for others that are down. It may use
-                `Member.read`.
+            is_done: a function that returns True if a member needs no turn, so that the same command can continue an
+                interrupted run. It is called before the first turn, for the selected members and for unselected members
+                that are down. It may use `Member.read`.
         """
         from nornir_etcd.runbooks.custom.hosts import turns_of_hosts
 
@@ -196,8 +197,8 @@ class Run:
         """Run a command, such as `nornir_etcd.maintain`, on this cluster. Findings do not end the runbook.
 
         Args:
-            command: its function.
-            arguments: its own. It also gets those of the runbook's call that it knows.
+            command: the command's function.
+            arguments: the command's arguments. The command also inherits the matching arguments of the runbook's call.
         """
         from nornir_etcd.runbooks.custom.commands import run_whole
 
@@ -215,5 +216,5 @@ class Run:
         return self.command(backup, **{"hosts": members, **arguments})
 
     def verify(self, **arguments: Any) -> ClusterReport:
-        """Run the checks of `verify`. A dry run leaves that out once it has listed a change."""
+        """Run the checks of `verify`. A dry run skips them once it has listed a change."""
         return self.command(verify, **arguments)

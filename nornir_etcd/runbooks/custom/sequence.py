@@ -35,13 +35,13 @@ logger = logging.getLogger(__name__)
 
 
 class Call(NamedTuple):
-    """The call of a user's runbook, as data that another process can get.
+    """The call of a user's runbook, as data that can be sent to another process.
 
     Attributes:
-        runbook: what `@runbook` has returned.
+        runbook: the function that `@runbook` has returned.
         own: the arguments of the user's function.
-        shared: those that commands may take.
-        reads_only: whether it has promised to change nothing.
+        shared: the arguments that commands within the runbook inherit.
+        reads_only: whether the runbook has promised to change nothing.
     """
 
     runbook: Callable[..., object]
@@ -83,7 +83,7 @@ def run_runbook(
 
 
 def for_commands(arguments: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the arguments of a call that are not already among the options of its run."""
+    """Return the arguments that commands within a runbook inherit by name, and not through the run's options."""
     taken = {*Options._fields, *Fleet._fields, "last"}
     return {name: value for name, value in arguments.items() if name not in taken and not callable(value)}
 
@@ -95,37 +95,39 @@ def run_steps(
     with ExitStack() as resources:
         limited = resources.enter_context(nornir_of(command, nr, inventory, cluster, run))
         session = Session(limited, inventory, cluster, run, call.shared, call.reads_only, resources)
-        error = _called(call, session)
+        error = _call_function(call, session)
         session.close_loops()
         if error:
             session.add_part(session.part(Outcome.FAILED, error=error))
         session.end_steps()
-        return _report(session)
+        return _final_report(session)
 
 
-def _called(call: Call, session: Session) -> str:
-    """Call the user's function. Return the error that it has raised, in one line."""
+def _call_function(call: Call, session: Session) -> str:
+    """Call the user's function. Return its error as one line, or an empty string if it has raised none."""
     steps = call.runbook.steps  # type: ignore[attr-defined]  # as `@runbook` has set it
     try:
         steps(Run(session), **call.own)
     except Ended:
         return ""
-    except (Exception, SystemExit) as error:  # a user's code may raise anything
+    except (Exception, SystemExit) as error:  # A user's code may raise anything.
         session.is_stopped = True
         logger.exception("runbook %s on cluster %s", session.run.name, session.cluster.name)
         frames = traceback.extract_tb(error.__traceback__)
-        own = [frame for frame in frames if frame.filename == steps.__code__.co_filename]
-        place = f"{Path(own[-1].filename).name} line {own[-1].lineno}" if own else session.run.name
+        user_frames = [frame for frame in frames if frame.filename == steps.__code__.co_filename]
+        place = (
+            f"{Path(user_frames[-1].filename).name} line {user_frames[-1].lineno}" if user_frames else session.run.name
+        )
         text = one_line(Exception(error))
         text = text if isinstance(error, NornirEtcdError) else f"{type(error).__name__}: {text}; see the log"
         return f"{session.cluster.name}: {place}: {text}"
     return ""
 
 
-def _report(session: Session) -> ClusterReport:
-    """Return one report of all parts, with the members as they are now."""
+def _final_report(session: Session) -> ClusterReport:
+    """Combine the reports of all parts of the runbook. Observe the members again if their state may be outdated."""
     parts = session.parts
-    worse = ""
+    degradation = ""
     is_changed = session.is_stale and not session.run.dry_run
     has_failed_at_work = session.has_failed and session.first_state is not None
     if is_changed or has_failed_at_work or not any(part.members for part in parts):
@@ -133,11 +135,11 @@ def _report(session: Session) -> ClusterReport:
         situation = read_members(session)
         if session.first_state is not None and not session.has_failed:
             situation = settled(Command(session.run.name), session.first_state, situation)
-            worse = harm(session.first_state, situation.state)
+            degradation = harm(session.first_state, situation.state)
         now = datetime.now(tz=timezone.utc)
         members = member_reports(session.cluster, situation.observation, changed=(), now=now)
-        troubles = setbacks(session.first_state, situation.state) if session.first_state else []
+        incidents = setbacks(session.first_state, situation.state) if session.first_state else []
         name = session.cluster.name
-        parts.append(ClusterReport(name=name, outcome=Outcome.CHECKED, members=members, setbacks=troubles))
+        parts.append(ClusterReport(name=name, outcome=Outcome.CHECKED, members=members, setbacks=incidents))
     notes = [STOPPED] if session.is_stopped and not session.has_failed else []
-    return with_harm(in_sequence(parts, notes, reads_only=session.reads_only), worse)
+    return with_harm(in_sequence(parts, notes, reads_only=session.reads_only), degradation)

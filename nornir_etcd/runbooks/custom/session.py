@@ -24,29 +24,29 @@ _Member = TypeVar("_Member")
 
 
 class Ended(BaseException):
-    """Ends a user's function. It is no `Exception`, so that their own `except Exception` does not continue."""
+    """The exception that ends a user's function. It is not an `Exception`, so `except Exception` lets it pass."""
 
 
 @dataclass
 class Session:
-    """A user's runbook on one cluster.
+    """The mutable state of a user's runbook on one cluster.
 
     Attributes:
         nr: Nornir with exactly the hosts of the cluster's members.
-        whole_inventory: with all clusters.
+        whole_inventory: the inventory with all clusters.
         cluster: the cluster as defined in the inventory.
         run: the data that all clusters of the run share.
-        shared: the arguments of the call that commands may take.
+        shared: the arguments that commands within the runbook inherit.
         reads_only: whether the runbook has promised to change nothing.
-        resources: closed when the runbook ends.
-        parts: the reports of what has ended, in order.
-        applied: the steps since then.
-        locks: those that it holds; None without any.
-        first_state: the cluster before the first change of a task; None if there was none.
+        resources: the stack that is closed when the runbook ends.
+        parts: the reports of the finished parts of the runbook, in order. A part is a command or a series of steps.
+        applied: the steps since the last finished part.
+        locks: the locks that the runbook holds; None if it holds none.
+        first_state: the cluster's state before the first task that may change a host; None until then.
         done: the hosts that have had a turn, or that `is_done` has skipped.
         turn_of: the host whose turn it is; empty outside a loop.
-        is_in_plan: whether `applied` is that of a command's plan, whose report will have these steps.
-        is_stopped: whether the operator or the runbook has ended it early.
+        is_in_plan: whether `applied` belongs to a command's plan, whose own report will list these steps.
+        is_stopped: whether the operator or the user's code has ended the runbook early.
         is_stale: whether anything was changed, or listed in a dry run, since the last checks.
     """
 
@@ -91,14 +91,17 @@ class Session:
         return not (self.has_failed or self.is_stopped or self.run.interrupted())
 
     def end_if_failed(self, *, reading_continues: bool = False) -> None:
-        """End the user's function unless another step may start. A runbook that only reads may outlast failures."""
+        """Raise `RunbookEnded` after a failure, a refusal or a stop.
+
+        With `reading_continues`, only a stop ends a read-only runbook.
+        """
         if self.run.interrupted():
             self.is_stopped = True
         if self.is_stopped or (self.has_failed and not (reading_continues and self.reads_only)):
             raise Ended
 
     def before_change(self, what: str) -> None:
-        """Check that a part of the runbook may begin that takes the cluster's locks."""
+        """Raise an error unless the runbook may now begin `what`, an operation that takes the cluster's locks."""
         self.end_if_failed()
         if self.reads_only:
             raise InventoryError(f"{what} may change hosts, and the runbook only reads; remove reads_only=True")
@@ -106,7 +109,7 @@ class Session:
             raise InventoryError(f"{what} cannot be used inside a loop of `one_at_a_time`; move it before or after")
 
     def new_step(self, host: str, action: str, name: str, reason: str, *, disruptive: bool = False) -> StepReport:
-        """Return a planned step with an ID that no other one has."""
+        """Return the report of a planned step, with an ID that is unique in this session."""
         step_id = f"{host}/{name}"
         number = 1
         while step_id in self._step_ids:
@@ -129,18 +132,23 @@ class Session:
         self.parts.append(part)
 
     def end_steps(self) -> None:
-        """Make a part of the steps so far."""
+        """Move the steps and notes of `applied` into a finished part, unless they belong to a command's plan."""
         applied = self.applied
         if self.is_in_plan:
             return
         if applied.steps or applied.notes:
             is_planned = any(step.status is StepStatus.PLANNED for step in applied.steps)
-            outcome = Outcome.FAILED if applied.failed else Outcome.PLANNED if is_planned else Outcome.CHECKED
+            if applied.failed:
+                outcome = Outcome.FAILED
+            elif is_planned:
+                outcome = Outcome.PLANNED
+            else:
+                outcome = Outcome.CHECKED
             self.parts.append(self.part(outcome, plan=applied.steps, notes=list(applied.notes)))
         self.applied = Applied()
 
     def part(self, outcome: Outcome, **fields: Any) -> ClusterReport:
-        """Return the report of a part that has observed no member."""
+        """Return a partial report for this cluster, with these fields and without members."""
         return ClusterReport(name=self.cluster.name, outcome=outcome, members=[], **fields)
 
     def refuse(self, *refusals: Refusal) -> Ended:
@@ -149,7 +157,7 @@ class Session:
         return Ended()
 
     def loop(self, turns: Generator[_Turn, None, None], member_of: Callable[[_Turn], _Member]) -> Iterator[_Member]:
-        """Return the members for a user's `for`. After a `break`, Python closes it, which releases the locks."""
+        """Return the iterator for a user's `for` loop. After a `break`, Python closes it, which releases the locks."""
 
         def members() -> Generator[_Member, None, None]:
             with closing(turns):
@@ -161,6 +169,6 @@ class Session:
         return loop
 
     def close_loops(self) -> None:
-        """Close the loops that an exception has left, or that a variable keeps."""
+        """Close the iterators that are still open, because a traceback or a user's variable refers to them."""
         for loop in list(self._loops):
             loop.close()

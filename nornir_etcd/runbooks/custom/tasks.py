@@ -21,16 +21,16 @@ from nornir_etcd.runbooks.custom.session import Session
 logger = logging.getLogger(__name__)
 
 MOST_CHARACTERS = 100_000
-"""Of the output, and of the diff, of one step in the report. The end is kept."""
+"""Maximum length of a step's output, and of its diff, in the report. A longer text loses its beginning."""
 HIDDEN = "its output is hidden"
 
 
 class TaskCall(NamedTuple):
-    """A task with its arguments. `Member.run` describes the fields.
+    """A user's task with its arguments. `Member.run` describes the other fields.
 
     Attributes:
-        reads: whether the runbook has promised that it changes nothing.
-        action: of its steps in the report.
+        reads: whether the runbook has promised that the task changes nothing.
+        action: the action that the report shows for the task's steps.
     """
 
     task: Callable[..., object]
@@ -43,21 +43,21 @@ class TaskCall(NamedTuple):
 
     @property
     def short_name(self) -> str:
-        """Its name in the ID of a step, and for Nornir."""
+        """The task's name in step IDs and in Nornir's results."""
         return " ".join(self.name.split()) or getattr(self.task, "__name__", TASK)
 
     @property
     def description(self) -> str:
-        """What it does, for the report. Other arguments than a command may be secret."""
+        """The text for the report: the command of `shell`, or the task's name. Other arguments may be secret."""
         is_shown = self.task is shell and not self.name and not self.hide_output
         return str(self.arguments.get("command", self.short_name)) if is_shown else self.short_name
 
 
 def run_task(session: Session, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
-    """Run a task on some hosts at once, and add a step for each. A dry run only lists one that may change them.
+    """Run a task on some hosts at once, and add a step for each. A dry run only lists a task that may change hosts.
 
     Raises:
-        InventoryError: it is no function.
+        InventoryError: the task is not callable.
     """
     session.end_if_failed(reading_continues=call.reads)
     if not callable(call.task):
@@ -73,14 +73,14 @@ def run_task(session: Session, call: TaskCall, hosts: Sequence[str]) -> Aggregat
     if is_dry and not call.in_dry_run:
         for step in steps.values():
             session.add_step(step)
-        return _not_run(session.nr, call, hosts)
+        return _empty_results(session.nr, call, hosts)
     results = _run(session, call, steps, is_dry=is_dry)
     for host, step in steps.items():
         session.add_step(_with_results(step, call, results[host], is_dry=is_dry))
     return results
 
 
-def _not_run(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
+def _empty_results(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
     results = AggregatedResult(call.short_name)
     for host in hosts:
         results[host] = MultiResult(call.short_name)
@@ -89,19 +89,19 @@ def _not_run(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> AggregatedResu
 
 
 def _run(session: Session, call: TaskCall, steps: dict[str, StepReport], *, is_dry: bool) -> AggregatedResult:
-    """Run the task, and put its times into the steps. Nornir would log the arguments that it passes itself."""
+    """Run the task and record its times in `steps`. The arguments bypass Nornir, which would log them."""
     announce = session.run.announcer(session.cluster)
     arguments = dict(call.arguments)
     level = arguments.pop("severity_level", logging.INFO)
     if call.reads and call.task is shell:
         arguments.setdefault("changes", False)
 
-    def timed(task: Task) -> Result:
+    def run_timed(task: Task) -> Result:
         step = steps[task.host.name]
         announce("step-started", host=step.host, step=step.id)
         started_at = datetime.now(tz=timezone.utc)
         start = time.monotonic()
-        result = _result_of(call, task, arguments)
+        result = _call_task(call, task, arguments)
         steps[step.host] = step.model_copy(update={"started_at": started_at, "seconds": time.monotonic() - start})
         status = StepStatus.FAILED if result.failed else StepStatus.DONE
         announce("step-finished", host=step.host, step=step.id, status=status.value)
@@ -109,16 +109,16 @@ def _run(session: Session, call: TaskCall, steps: dict[str, StepReport], *, is_d
 
     nr = session.nr
     processors = [] if call.hide_output else nr.processors
-    own = Nornir(nr.inventory, nr.config, GlobalState(dry_run=is_dry), processors, nr.runner)  # type: ignore[arg-type]  # a list is enough
-    chosen = own.filter(filter_func=lambda host: host.name in steps)
-    return chosen.run(task=timed, name=call.short_name, severity_level=level)
+    task_nr = Nornir(nr.inventory, nr.config, GlobalState(dry_run=is_dry), processors, nr.runner)  # type: ignore[arg-type]  # a list is enough
+    chosen = task_nr.filter(filter_func=lambda host: host.name in steps)
+    return chosen.run(task=run_timed, name=call.short_name, severity_level=level)
 
 
-def _result_of(call: TaskCall, task: Task, arguments: Mapping[str, Any]) -> Result:
-    """Return the task's result. Nornir would make a traceback the result of a task that raises."""
+def _call_task(call: TaskCall, task: Task, arguments: Mapping[str, Any]) -> Result:
+    """Call the task, and convert an exception to a failed result. Nornir would put the traceback into the result."""
     try:
         result = call.task(task, **arguments)
-    except (Exception, SystemExit) as error:  # a user's task may raise anything
+    except (Exception, SystemExit) as error:  # A user's task may raise anything.
         if not call.hide_output and not isinstance(error, NornirEtcdError | NornirSubTaskError):
             logger.exception("%s: task %s", task.host.name, call.short_name)
         return Result(task.host, failed=True, exception=error)
@@ -126,16 +126,21 @@ def _result_of(call: TaskCall, task: Task, arguments: Mapping[str, Any]) -> Resu
 
 
 def _with_results(step: StepReport, call: TaskCall, results: MultiResult, *, is_dry: bool) -> StepReport:
-    """Return a step with the results of its task and subtasks. A subtask's failure that it has handled is none."""
+    """Return the step with the results of its task and subtasks. A subtask's handled failure does not fail the step."""
     has_failed = results[0].failed
-    status = StepStatus.FAILED if has_failed else StepStatus.PLANNED if is_dry and results.changed else StepStatus.DONE
+    if has_failed:
+        status = StepStatus.FAILED
+    elif is_dry and results.changed:
+        status = StepStatus.PLANNED
+    else:
+        status = StepStatus.DONE
     shown = [] if call.hide_output else [*results[1:], results[0]]
     outputs = (_as_text(result.result) for result in shown if not _is_traceback(result))
     update = {
         "status": status,
         "changed": None if status is StepStatus.PLANNED else results.changed and not is_dry,
-        "output": _end_of("\n".join(filter(None, outputs))),
-        "diff": _end_of("\n".join(dict.fromkeys(_as_text(result.diff) for result in shown if result.diff))),
+        "output": _truncate("\n".join(filter(None, outputs))),
+        "diff": _truncate("\n".join(dict.fromkeys(_as_text(result.diff) for result in shown if result.diff))),
         "error": _error_line(step, call, results[0]) if has_failed else "",
     }
     return step.model_copy(update=update)
@@ -147,34 +152,34 @@ def _is_traceback(result: Result) -> bool:
 
 
 def _as_text(value: object) -> str:
-    if value is None or isinstance(value, Result | MultiResult):  # a subtask's result is shown by itself
+    if value is None or isinstance(value, Result | MultiResult):  # A subtask's result is shown separately.
         return ""
     if isinstance(value, bytes):
         return value.decode(errors="replace")
     if isinstance(value, dict | list):
         try:
             return json.dumps(value, indent=2, ensure_ascii=False, default=str)
-        except (TypeError, ValueError):  # its keys are no text, or it contains itself
+        except (TypeError, ValueError):  # The value has keys that JSON does not allow, or contains itself.
             return str(value)
     return str(value)
 
 
-def _end_of(text: str) -> str:
-    """Return the end of a text, without what no file can store."""
+def _truncate(text: str) -> str:
+    """Return the last `MAX_OUTPUT_CHARACTERS` of a text, and replace characters that UTF-8 cannot encode."""
     text = text.encode(errors="replace").decode()
-    left_out = len(text) - MOST_CHARACTERS
-    return text if left_out <= 0 else f"[{left_out:,} earlier characters left out]\n{text[left_out:]}"
+    excess = len(text) - MOST_CHARACTERS
+    return text if excess <= 0 else f"[{excess:,} earlier characters left out]\n{text[excess:]}"
 
 
 def _error_line(step: StepReport, call: TaskCall, result: Result) -> str:
-    """Return which task failed and why, from its innermost subtask."""
+    """Return a line that names the failed task and the error of its innermost subtask."""
     while isinstance(result.exception, NornirSubTaskError):
         result = result.exception.result[0]
     host = step.host
     error = result.exception
     name = step.title.removeprefix(f"{TASK} ")
     failed = f'{host}: the task "{name}" failed'
-    last_line = "" if call.hide_output or _is_traceback(result) else failure_line(_end_of(_as_text(result.result)))
+    last_line = "" if call.hide_output or _is_traceback(result) else failure_line(_truncate(_as_text(result.result)))
     exit_code = getattr(result, "exit_code", None)
     if error is None or (isinstance(error, CommandFailed) and exit_code is not None):
         if exit_code is not None:
@@ -185,5 +190,5 @@ def _error_line(step: StepReport, call: TaskCall, result: Result) -> str:
         if last_line:
             reason += f"; its last output was: {last_line}"
         return f"{failed}: {reason}" if call.action == TASK else f"{host}: {reason}"
-    details = f"; {HIDDEN}" if call.hide_output else f": {_end_of(one_line(Exception(error)))[:300]}; see the log"
+    details = f"; {HIDDEN}" if call.hide_output else f": {_truncate(one_line(Exception(error)))[:300]}; see the log"
     return f"{host}: the task {call.short_name} raised {type(error).__name__}{details}"

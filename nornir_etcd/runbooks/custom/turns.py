@@ -1,4 +1,20 @@
-"""The turn of one member in a user's runbook: the gate before it, the user's tasks, and health after it."""
+"""Guards one member's turn in a user's runbook: the gate before the user's tasks, and a health check after them.
+
+A user's task may restart etcd, cut the network or reboot the host, and this package cannot tell which. So a turn is
+treated as a stop of the whole machine, including the members of other clusters on it.
+
+The invariant is that a task that may disturb a member only runs while the locks are held and the gate's permission is
+in `MemberTurn.allowed`. The permission ends when the turn waits for the machine's members to be healthy again. The next
+turn begins only after that wait has succeeded.
+
+For example, a runbook calls `member.run(install)` and then `member.reboot()` on the leader's host:
+
+1. `pass_gate` locks the other clusters on the machine, checks a new observation, and moves the leadership away.
+2. `run` runs `install`, and sets `is_disturbed`.
+3. `reboot` passes the gate again, because another member may have failed during the installation, and reboots.
+4. `await_health` waits for the members and the API server, and takes the host's lock again, which the reboot released.
+5. `end` marks the host as done, and unlocks the other clusters.
+"""
 
 import time
 from collections.abc import Iterator
@@ -40,7 +56,7 @@ def observed_machine(session: Session, host: str) -> Iterator[ObservedMachine]:
 
 
 def gate_refusal(session: Session, machine: ObservedMachine, *, has_begun: bool = False) -> Refusal | None:
-    """Return why a machine must not have its turn; None if it may."""
+    """Return the refusal if a user's task must not disturb the machine now, or else None."""
     refusal = machine_refusal(
         machine.question(),
         accept_downtime=session.run.options.accept_downtime,
@@ -51,7 +67,7 @@ def gate_refusal(session: Session, machine: ObservedMachine, *, has_begun: bool 
 
 
 def outages_beside(machine: ObservedMachine) -> list[Outage]:
-    """Return what serves on a machine, and is down on others."""
+    """Return the outages on other hosts of services that still work on this machine."""
     return list(outages([(tenant.state, tenant.hosts) for tenant in machine.tenants]))
 
 
@@ -61,15 +77,15 @@ def _outage_refusal(session: Session, down: list[Outage]) -> Refusal | None:
 
 @dataclass
 class MemberTurn:
-    """A member's turn.
+    """The period in which a user's runbook may disturb one member and its machine.
 
     Attributes:
-        session: the runbook on its cluster.
+        session: the state of the runbook on the member's cluster.
         host: the member's host.
-        situation: an earlier one of the cluster, for the steps of this package.
+        situation: a reading of the cluster from before the turn, for events and built-in steps.
         repaired: the hosts whose members a dry run expects to serve by now, even if they are down.
         is_over: whether the turn has ended.
-        allowed: the machine as the gate has allowed it to stop; None if the gate has to be asked.
+        allowed: the observation on which the gate has allowed the machine to stop; None if the gate must check first.
         is_disturbed: whether a task may have disturbed the member since it was last seen healthy.
         neighbours: the locks of the other clusters on the machine.
     """
@@ -107,14 +123,17 @@ class MemberTurn:
         self.session.end_if_failed()
 
     def pass_gate(self) -> None:
-        """Ask the gate on a new observation, and take the leadership away. A dry run only asks in advance."""
+        """Check on a new observation that the machine may stop, and move leadership away from it.
+
+        A refusal ends the runbook. A dry run observes nothing here, and only predicts a refusal.
+        """
         session = self.session
         if session.run.dry_run:
-            self._foresee_outages()
+            self._predict_outages()
             return
-        machine = self._observed()
+        machine = self._lock_and_observe()
         refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
-        if refusal and not session.run.interrupted():  # a member that has just returned may still be connecting
+        if refusal and not session.run.interrupted():  # A member that has just returned may still be connecting.
             time.sleep(SETTLES)
             machine = machine.observed_again()
             refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
@@ -156,7 +175,7 @@ class MemberTurn:
         session.add_step(step.model_copy(update=update))
 
     def end(self) -> None:
-        """End the turn. After a failure nothing follows, so it does not wait."""
+        """Wait until the machine's members are healthy, unless the runbook has failed, and end the turn."""
         try:
             if not self.session.has_failed:
                 self.await_health()
@@ -166,20 +185,20 @@ class MemberTurn:
             self.session.turn_of = ""
             self._resources.close()
 
-    def _foresee_outages(self) -> None:
-        """End a dry run at the turn at which a member that stays down would end the real one."""
+    def _predict_outages(self) -> None:
+        """End a dry run at this turn if a member that stays down would end the real run here."""
         down = outages([(self.situation.state, [self.host])])
         if refusal := _outage_refusal(self.session, [outage for outage in down if outage.host not in self.repaired]):
             raise self.session.refuse(refusal)
 
-    def _observed(self) -> ObservedMachine:
-        """Observe the machine, with the locks of the other clusters on it."""
+    def _lock_and_observe(self) -> ObservedMachine:
+        """Lock the other clusters on the machine, and return an observation that was made under these locks."""
         machine = self._resources.enter_context(observed_machine(self.session, self.host))
-        others = [tenant for tenant in machine.tenants[1:] if tenant.state.life == "live"]
-        if self.neighbours or not others:
+        other_clusters = [tenant for tenant in machine.tenants[1:] if tenant.state.life == "live"]
+        if self.neighbours or not other_clusters:
             return machine
         try:
-            for tenant in others:
+            for tenant in other_clusters:
                 locks = cluster_locks(
                     tenant.nr, tenant.state.cluster, runbook=self.session.run.name, etcd=True, hosts=()
                 )
@@ -195,21 +214,21 @@ class MemberTurn:
             return
         if refusal := wave_refusal(wave, tenant.state):
             raise self.session.refuse(refusal)
-        context = step_context(self.situation, self._lost)
+        context = step_context(self.situation, self._lost_lock_reason)
         context = context._replace(nr=tenant.nr, desired=context.desired._replace(cluster=tenant.state.cluster))
         on_hosts(context, wave, tenant.state.observation, self.session.applied)
 
-    def _lost(self) -> str:
-        held = [self.session.locks, *self.neighbours]
-        return "; ".join(why for locks in held if locks and (why := locks.lost()))
+    def _lost_lock_reason(self) -> str:
+        all_locks = [self.session.locks, *self.neighbours]
+        return "; ".join(reason for locks in all_locks if locks and (reason := locks.lost()))
 
     def _require_locks(self) -> None:
-        if lost := self._lost():
+        if lost := self._lost_lock_reason():
             problem = f"not changed: another operator may be changing the cluster: {lost}"
             raise self.session.refuse(Refusal("lock.lost", self.host, problem, remedy=AGAIN))
 
     def _lock_again(self) -> str:
-        """Take the host's lock again, which a reboot has ended. Return why that failed."""
+        """Take the host's lock again, because a reboot releases it. Return the error, or an empty string."""
         try:
             if self.session.locks:
                 self.session.locks.take_again(self.host)
