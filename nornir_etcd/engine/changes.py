@@ -114,10 +114,10 @@ class Change:
         if run.dry_run:
             return replace(prepared, applied=(yield from list_in_turns(situation.cluster, prepared.plan)))
         deadline = time.monotonic() + run.options.lock_seconds
-        progress = yield from self._lock_and_apply(prepared)
+        progress = yield from self._attempt(prepared)
         while progress.is_locked_out and time.monotonic() < deadline and not run.interrupted():
             time.sleep(LOCK_PAUSE)
-            progress = yield from self._lock_and_apply(self.prepare(situation.nr, situation.given, run))
+            progress = yield from self._attempt(self.prepare(situation.nr, situation.given, run))
         return progress
 
     def planned_for(self, situation: Situation) -> tuple[Plan, list[Finding]]:
@@ -157,7 +157,7 @@ class Change:
                 self.confirmed.add((consent.kind, consent.subject))
         return Plan(refusals=tuple(refusals), notes=planned.notes) if refusals else planned
 
-    def _lock_and_apply(self, prepared: Progress) -> Generator[Turn, None, Progress]:
+    def _attempt(self, prepared: Progress) -> Generator[Turn, None, Progress]:
         situation = prepared.situation
         if not prepared.plan.steps:
             return prepared

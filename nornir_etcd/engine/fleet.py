@@ -120,7 +120,7 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
             for future in [future for future in running if future.done()]:
                 report = workers.report(running[future], future)
                 del running[future]
-                tally = _add_to_tally(tally, report)
+                tally = _counted(tally, report)
                 yield report
     except KeyboardInterrupt:  # After a second Ctrl-C, the run no longer waits for steps in progress.
         interrupt()
@@ -147,7 +147,7 @@ def _without_shared_machines(
             yield cluster
 
 
-def _add_to_tally(tally: Tally, report: ClusterReport) -> Tally:
+def _counted(tally: Tally, report: ClusterReport) -> Tally:
     if without_security(report).exit_code:
         return tally._replace(bad=(*tally.bad, report.name))
     return tally._replace(changed=tally.changed + report.changed)

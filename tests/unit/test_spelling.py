@@ -107,7 +107,7 @@ def test_the_thread_of_a_cluster_has_the_spelling_of_the_command(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(reading, "observe", lambda *_, **__: deployed().observe())
-    monkeypatch.setattr("nornir_etcd.observe.exposure.observe_exposures", lambda *_, **__: {})
+    monkeypatch.setattr("nornir_etcd.engine.reading.observe_exposures", lambda *_, **__: {})
     monkeypatch.setattr("nornir_etcd.engine.all_clusters.check_access", lambda *_, **__: None)
 
     def notes(executor: Any) -> str:

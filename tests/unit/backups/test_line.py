@@ -146,7 +146,7 @@ def empty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Nornir:
     world = World()
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
-    monkeypatch.setattr("nornir_etcd.observe.exposure.observe_exposures", lambda *_, **__: {})
+    monkeypatch.setattr("nornir_etcd.engine.reading.observe_exposures", lambda *_, **__: {})
     monkeypatch.setattr(changes, "preflighted", lambda _required, _desired, _observation, planned: (planned, []))
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
     monkeypatch.setattr(changes.Change, "_attempt", attempt)

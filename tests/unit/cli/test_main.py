@@ -55,7 +55,6 @@ CHANGES = (
     "nornir_etcd.apply.waves",
     "nornir_etcd.cli.hosts",
     "nornir_etcd.cli.images",
-    "nornir_etcd.observe.containers",
     "nornir_etcd.plan.corruption",
     "nornir_etcd.plan.planner",
 )
