@@ -2,7 +2,7 @@
 
 import os
 from collections import deque
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Executor, Future, wait
 from contextlib import suppress
 from itertools import islice
@@ -19,50 +19,42 @@ from nornir_etcd.engine.one_cluster import run_command, unfinished
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.rollout import Rollout, Tally
-from nornir_etcd.report.model import ClusterReport, Outcome, Report
+from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.util.threads import in_this_context
 
 MAX_SESSIONS = 50
 """Maximum SSH sessions at the same time for all clusters (30 hosts take 0.42 s with 20 sessions, 0.37 s with 50)."""
 QUEUED = 1000
-"""Clusters that an executor gets at once, if nothing stops the run. It decides itself how many of them run."""
+"""Maximum number of clusters that a read-only run queues in an executor. The executor decides how many run at once."""
 AGAIN = "run the same command again"
 
 
-class Fleet(NamedTuple):
-    """Where the clusters of a run are processed, in which order, and who gets their reports. See `runbooks`."""
+def rollout_for(run: RunContext) -> Rollout:
+    """Return the canary, batch and failure limits of a run. A run that changes no host has no such limits.
 
-    executor: Executor | None = None
-    results: Callable[[Report], None] | None = None
-    canary: int = 0
-    batch: int = 0
-    max_failures: int = 0
-
-    def rollout(self, run: RunContext) -> Rollout:
-        """Return how a run spreads. If it changes no host, it covers all clusters.
-
-        Raises:
-            InventoryError: a number is invalid.
-        """
-        numbers = {name: getattr(self, name) for name in Rollout._fields}
-        if wrong := [name for name, number in numbers.items() if not isinstance(number, int) or number < 0]:
-            expected = "expected a whole number of 0 or more"
-            raise InventoryError(*(f"{argument(name)}: {expected}, found {numbers[name]!r}" for name in wrong))
-        return Rollout(**numbers) if run.changes_hosts else Rollout()
+    Raises:
+        InventoryError: a limit is not a whole number of 0 or more.
+    """
+    fleet = run.options.fleet
+    numbers = {"canary": fleet.canary, "batch": fleet.batch, "max_failures": fleet.max_failures}
+    if wrong := [name for name, number in numbers.items() if not isinstance(number, int) or number < 0]:
+        expected = "expected a whole number of 0 or more"
+        raise InventoryError(*(f"{argument(name)}: {expected}, found {numbers[name]!r}" for name in wrong))
+    return Rollout(**numbers) if run.changes_hosts else Rollout()
 
 
 class Workers(Protocol):
-    """What processes the clusters of a run."""
+    """The interface of the threads or processes that run a command on clusters."""
 
     def start(self, cluster: Cluster) -> Future[Any]:
-        """Start a cluster."""
+        """Start the command on a cluster, and return its future."""
 
     def report(self, cluster: Cluster, future: Future[Any], /) -> ClusterReport:
         """Return the report of a cluster that has ended."""
 
 
 class Threads(NamedTuple):
-    """Threads of this process."""
+    """Workers that run each cluster in a thread of this process."""
 
     pool: Executor
     command: Command
@@ -71,8 +63,8 @@ class Threads(NamedTuple):
     run: RunContext
 
     def start(self, cluster: Cluster) -> Future[ClusterReport]:
-        """Start a cluster."""
-        work = in_this_context(run_command)  # the pool may be the caller's
+        """Start the command on a cluster, and return its future."""
+        work = in_this_context(run_command)  # The caller's own pool would not pass on the context variables.
         return self.pool.submit(work, self.command, self.nr, self.inventory, cluster, self.run)
 
     def report(self, _cluster: Cluster, future: Future[ClusterReport], /) -> ClusterReport:
@@ -105,9 +97,10 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
     *,
     machines: Mapping[str, frozenset[Hashable]] = {},
 ) -> Iterator[ClusterReport]:
-    """Start the clusters in their order, and yield a report for each of them, also for those that do not start.
+    """Run the command on the clusters in parallel, and yield a report for each, even if it was not started.
 
-    Clusters with one of the same `machines`, by their names, do not run together: each would lock the other out.
+    Clusters start in their given order. `machines` has the shared machines by cluster name. Two clusters that share a
+    machine never run at the same time, because each would lock the other out.
     """
     waiting = deque(clusters)
     tally = Tally()
@@ -120,7 +113,7 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
                 running[workers.start(cluster)] = cluster
             if not running:
                 break
-            # Python handles a signal that arrives just before a wait only after it, which may be long after Ctrl-C.
+            # The wait has a timeout, because Python handles a signal that arrives just before a wait only afterwards.
             wait(running, timeout=0.5, return_when=FIRST_COMPLETED)
             if run.interrupted():
                 waiting.extend(running.pop(future) for future in list(running) if future.cancel())
@@ -129,7 +122,7 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
                 del running[future]
                 tally = _counted(tally, report)
                 yield report
-    except KeyboardInterrupt:  # the second one: it no longer waits for the running steps
+    except KeyboardInterrupt:  # After a second Ctrl-C, the run no longer waits for steps in progress.
         interrupt()
     for cluster in running.values():
         yield unfinished(cluster, f"{cluster.name}: interrupted while it was running; {AGAIN}")
@@ -146,11 +139,11 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
 def _without_shared_machines(
     waiting: Iterable[Cluster], running: Iterable[Cluster], machines: Mapping[str, frozenset[Hashable]]
 ) -> Iterator[Cluster]:
-    """Yield the clusters that share no machine with a running one, or with each other."""
+    """Yield the waiting clusters that share no machine with a running cluster, or with each other."""
     busy = {machine for cluster in running for machine in machines.get(cluster.name, ())}
     for cluster in waiting:
-        if busy.isdisjoint(own := machines.get(cluster.name, ())):
-            busy.update(own)
+        if busy.isdisjoint(needed := machines.get(cluster.name, ())):
+            busy.update(needed)
             yield cluster
 
 

@@ -46,9 +46,9 @@ def _add_learner(task: Task, work: Work) -> Result:
     undo="remove the learner; it has no vote",
 )
 def _start_learner(task: Task, work: Work) -> Result:
-    """Start the member that the live member list has as a learner. Wait until it answers and knows the leader.
+    """Start a learner that is already in the member list, and wait until it answers and knows the leader.
 
-    Its manifest names the members in the observation, which must be up to date.
+    The learner's definition lists the members of the observation, so the observation must be up to date.
     """
     member = work.cluster.member(task.host.name)
     live = live_list(work.observation)
@@ -97,7 +97,8 @@ def _remove_member(task: Task, work: Work) -> Result:
 )
 def _clear_member(task: Task, work: Work) -> Result:
     """Remove static Pod and certificates, and rename the data directory."""
-    return clear_member(task, work.cluster, work.observation, certificates=True, purge=work.desired.get(Removal).purge)
+    purge = work.desired.get(Removal, default=Removal()).purge
+    return clear_member(task, work.cluster, work.observation, certificates=True, purge=purge)
 
 
 @carries_out(
@@ -109,7 +110,8 @@ def _clear_member(task: Task, work: Work) -> Result:
 def _set_data_aside(task: Task, work: Work) -> Result:
     """Remove the static Pod, and rename the data directory."""
     keep_listed_urls(task, cluster_state(work.cluster, work.observation))
-    return clear_member(task, work.cluster, work.observation, purge=work.desired.get(Removal).purge)
+    purge = work.desired.get(Removal, default=Removal()).purge
+    return clear_member(task, work.cluster, work.observation, purge=purge)
 
 
 @carries_out(
@@ -130,7 +132,7 @@ def _update_peer_url(task: Task, work: Work) -> Result:
     undo="write the former manifest or unit again",
 )
 def _readdress_member(task: Task, work: Work) -> Result:
-    """Write files and manifest for the address in the member list, and wait until the member answers."""
+    """Write the certificates and the definition for the member's new address, and wait until the member answers."""
     task.run(task=place_member_files, work=work)
     return start_member(task, work)
 

@@ -1,15 +1,58 @@
-"""What a recovery reads beyond the usual."""
+"""Describes `recover` to the engine, and reads the raft logs from which the newest data is chosen."""
 
+from collections.abc import Iterable
 from dataclasses import replace
+from functools import partial
 
+from nornir.core.inventory import Host
+
+from nornir_etcd.checks import SUBJECTS
+from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.inventory import host_names
+from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.observe.disks import observe_raft_logs
-from nornir_etcd.plan.data.recovery import Recovery, disk_lines, rebuilt_member, source_of
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.access import access_refusal
+from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
+from nornir_etcd.plan.data.recovery import Recovery, disk_lines, plan_recovery, rebuilt_member, source_of
 from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.instructions.data import recover_quorum
+from nornir_etcd.plan.members.planner import Removal
+from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
+
+
+def recover_command(*, lost: str | Host | Iterable[str | Host], write_again: bool) -> Command:
+    """Return the `Command` that describes `recover` with these arguments."""
+    return Command(
+        "recover",
+        implies={"accept_no_margin": True},  # The new cluster grows from a single member.
+        inputs=(Recovery(frozenset(host_names(lost, "lost")), write_again), EndpointOptions(), Removal()),
+        hosts="with former",
+        deep="always",
+        reads=(raft_logs,),
+        plans=Planner(
+            refuses=(
+                guards.unknown_start,
+                guards.only_endpoints,
+                guards.differing_lists,
+                guards.unfinished_restore,
+                guards.newer_data,
+            ),
+            decides=plan_recovery,
+            needs_hosts=False,
+            covers_cluster=True,
+            rounds=MANY_ROUNDS,
+        ),
+        preflight=Preflight(access=partial(access_refusal, replaces_data=True)),
+        locks=Locks(respects_hold=False),
+        checks=SUBJECTS,
+        instead=recover_quorum,
+    )
 
 
 def raft_logs(situation: Situation) -> Situation:
-    """Read the end of the log on each disk, until a new cluster has replaced the lost one."""
+    """Read the end of the raft log on each host, if the quorum is lost or a recovery is still in progress."""
     is_live = situation.state.live is not None
     if is_live and rebuilt_member(situation.state) is None:
         return situation
@@ -19,6 +62,6 @@ def raft_logs(situation: Situation) -> Situation:
     source = source_of(situation.state, recovery)
     if source is not None:
         situation = situation.with_inputs(Restoration(f"the data of {source.member.name}", source.token, 0, ""))
-    if is_live and situation.notes:  # once the new cluster runs, the disks no longer show what was there
+    if is_live and situation.notes:  # The first notes stay, because the disks have changed once the new cluster runs.
         return situation
     return replace(situation, notes=tuple(disk_lines(situation.state, recovery)))

@@ -1,8 +1,10 @@
-"""What `undelete` reads: the deleted objects, and what the cluster has of those that they refer to."""
+"""Describes `undelete` to the engine, and reads the deleted objects and the existing objects that they refer to."""
 
-from collections.abc import Sequence
+import shutil
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, suppress
 from dataclasses import dataclass, field, replace
+from datetime import datetime, timezone
 from functools import cache, partial
 from pathlib import Path
 
@@ -24,27 +26,32 @@ from nornir_etcd.apply.undelete.search.source import Source
 from nornir_etcd.apply.undelete.search.terminating import terminating_namespaces
 from nornir_etcd.apply.undelete.search.timeline import Opener
 from nornir_etcd.apply.undelete.undeletion import Undeletion
-from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.isolation import isolated
 from nornir_etcd.engine.one_cluster import run_alone
+from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.etcd_client.rpc import linearizable_read
-from nornir_etcd.exceptions import NornirEtcdError, StepFailed, argument
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, StepFailed, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.objects import NAMESPACES, ObjectId, metadata
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import no_quorum
 from nornir_etcd.observe.apiserver import with_readiness
+from nornir_etcd.plan import guards
+from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.undelete.exclusion import apply_exclusions
-from nornir_etcd.plan.undelete.planner import Choice
-from nornir_etcd.plan.undelete.request import Request
+from nornir_etcd.plan.undelete.planner import Choice, plan_undelete
+from nornir_etcd.plan.undelete.request import Request, chosen_time, exclusions_in, targets_in
 from nornir_etcd.report.advised_commands import UNDELETE_COMMAND, with_options
-from nornir_etcd.report.data.objects import ObjectReport
-from nornir_etcd.report.model import ClusterReport
-from nornir_etcd.runbooks.commands.objects_question import with_plan_in_question
-from nornir_etcd.runbooks.commands.usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
+from nornir_etcd.report.commands import WIDTH
+from nornir_etcd.report.model import ClusterReport, ObjectReport, Outcome
+from nornir_etcd.report.undelete.console import question_text
+from nornir_etcd.runbooks.arguments import names_backup
+from nornir_etcd.runbooks.commands.live_usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
 from nornir_etcd.ssh.tunnel import Tunnel
 
 KEEP_HISTORY = "API servers compact etcd's history every 5 minutes; `nornir-etcd backup create` keeps it"
@@ -52,15 +59,15 @@ LISTED = "finished Jobs, and Pods and other objects that controllers make, are n
 
 
 @dataclass
-class Session:
-    """What a run keeps between its readings, and for its report.
+class UndeleteSession:
+    """The state that `undelete` keeps for one cluster between its readings, and for its report.
 
     Attributes:
-        opened: closes the connections when the run ends.
+        opened: the stack that closes the connections when the run ends.
         via: the host of the API server, if the operator has named one.
-        listed: the objects of a run without targets.
-        findings: what a run with targets has found.
-        undeletion: what becomes of that.
+        listed: the deleted objects, if the run only lists them.
+        findings: the result of the search, if the operator has named objects to bring back.
+        undeletion: the status of each object to bring back.
     """
 
     opened: ExitStack
@@ -70,10 +77,41 @@ class Session:
     undeletion: Undeletion | None = None
 
     def rows(self) -> list[ObjectReport]:
-        """Return each object for the report, with what has become of it so far."""
+        """Return a row of the report for each object, with the object's current status."""
         if self.undeletion and self.findings:
             return object_rows(self.undeletion.items.values(), self.findings)
         return self.listed
+
+
+def undelete_command(
+    *,
+    objects: str | Iterable[str] | None,
+    namespace: str,
+    source: str | Path | None,
+    at: str | datetime | None,
+    exclude: str | Iterable[str] | None,
+    to_folder: str | Path | None,
+    via: str,
+) -> Command:
+    """Return the `Command` that describes `undelete` with these arguments."""
+    targets = targets_in(objects, namespace or "")
+    for name, value in {"to_folder": to_folder, "at": at, "exclude": exclude}.items():
+        if value and not targets:
+            raise InventoryError(f"{argument(name)}: name the namespace or the objects to bring back")
+    time = chosen_time(at, datetime.now(timezone.utc))
+    saved = Path(source).expanduser() if source and not names_backup(source) else source or None
+    folder = Path(to_folder).expanduser() if to_folder else None
+    planner = Planner(plan_undelete, refuses=guards.UNCLEAR_CLUSTER, needs_hosts=False)
+    return Command(
+        "undelete",
+        inputs=(Request(targets, namespace or "", saved, folder, via or "", time, exclusions_in(exclude)),),
+        deep="never",
+        plans=planner if targets else None,
+        preflight=Preflight(without_tls=None, access=None, checks=()),
+        # A hold does not matter, because `undelete` disturbs no member.
+        locks=Locks(respects_hold=False) if targets and folder is None else None,
+        sequence=run_undelete,
+    )
 
 
 def run_undelete(
@@ -86,40 +124,69 @@ def run_undelete(
     if request.via and request.via not in inventory.hosts:
         raise StepFailed(argument("via"), expected="a host of the inventory", found=repr(request.via))
     with ExitStack() as opened:
-        session = Session(opened)
+        session = UndeleteSession(opened)
         if request.via and request.via not in {member.name for member in cluster.members}:
-            others = opened.enter_context(isolated(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
-            session.via = others.inventory.hosts[request.via]
+            via_nr = opened.enter_context(isolated(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
+            session.via = via_nr.inventory.hosts[request.via]
         command, run = with_plan_in_question(command, run, session.rows)
-        reads = (partial(_read, session),)
+        reads = (partial(_read_once, session),)
         report = run_alone(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
     report = report.model_copy(update={"objects": session.rows()})
-    return with_options(report, UNDELETE_COMMAND, _options(request, inventory, cluster))
+    return with_options(report, UNDELETE_COMMAND, _suggested_options(request, inventory, cluster))
 
 
-def _options(request: Request, inventory: Inventory, cluster: Cluster) -> list[str]:
-    """Return what an advised command needs to reach the same cluster and the same source."""
+def with_plan_in_question(
+    command: Command, run: RunContext, rows: Callable[[], list[ObjectReport]]
+) -> tuple[Command, RunContext]:
+    """Return copies of the command and the run whose confirmation prompt begins with the planned objects and notes.
+
+    Plan and prompt are one text, so that another cluster's plan cannot be printed between them.
+
+    Args:
+        command: the command for one cluster.
+        run: the run's context. It is returned unchanged if there is no prompt.
+        rows: a function that returns the objects after they have been read.
+    """
+    confirm = run.options.confirmations.confirm
+    if not callable(confirm):
+        return command, run
+    notes: list[str] = []
+
+    def keep_notes(plan: Plan, situation: Situation) -> Situation:
+        notes[:] = [*situation.notes, *plan.notes]
+        return situation
+
+    def ask(question: str) -> str:
+        planned = ClusterReport(name="", outcome=Outcome.PLANNED, members=[], objects=rows(), notes=notes)
+        return confirm(question_text(planned, question, shutil.get_terminal_size((WIDTH, 0)).columns or WIDTH))
+
+    options = run.options._replace(confirmations=run.options.confirmations._replace(confirm=ask))
+    return command._replace(asks=(*command.asks, keep_notes)), run._replace(options=options)
+
+
+def _suggested_options(request: Request, inventory: Inventory, cluster: Cluster) -> list[str]:
+    """Return the options that a suggested `undelete` command needs to use the same cluster and the same source."""
     members = [member.name for member in cluster.members]
     has_other_hosts = inventory.hosts.keys() - {*members, request.via}
     options = {"--hosts": has_other_hosts and ",".join(members), "--via": request.via, "--from": request.source}
     return [word for name, value in options.items() if value for word in (name, str(value))]
 
 
-def _read(session: Session, situation: Situation) -> Situation:
-    """Read the objects, once for a run: the history may be compacted while the operator confirms the plan."""
+def _read_once(session: UndeleteSession, situation: Situation) -> Situation:
+    """Read the deleted objects, only once in a run: etcd may be compacted while the operator confirms the plan."""
     if situation.desired.find(Choice):
         return situation
     if not situation.desired.get(Request).targets:
-        return _with_list(session, situation)
+        return _list_objects(session, situation)
     if situation.state.life != "live":
         return replace(situation, blocked=(no_quorum(situation.state, "make a majority of its members healthy first"),))
     try:
-        return _with_objects(session, situation)
+        return _read_objects(session, situation)
     except NornirEtcdError as error:
         return replace(situation, blocked=(Refusal.of("undelete.source", error, situation.cluster.name),))
 
 
-def _with_objects(session: Session, situation: Situation) -> Situation:
+def _read_objects(session: UndeleteSession, situation: Situation) -> Situation:
     request = situation.desired.get(Request)
     check = partial(_check_interrupt, situation.run)
     kubeconfig = f"{situation.cluster.members[0].settings.kube_base_dir}/admin.conf"
@@ -128,9 +195,9 @@ def _with_objects(session: Session, situation: Situation) -> Situation:
     api = session.opened.enter_context(closing(Api(plane.server(), tunnel)))
     catalogue = api.catalogue()
     with ExitStack() as temporary:
-        cluster = temporary.enter_context(_history(situation, plane.prefix))
+        cluster = temporary.enter_context(_open_history(situation, plane.prefix))
         _check_same_cluster(api, cluster)
-        reader = Reader(catalogue, cache(partial(_decoder, temporary, situation, plane)), check)
+        reader = Reader(catalogue, cache(partial(_start_decoder, temporary, situation, plane)), check)
         findings = find_objects(cluster, reader, request, partial(_openers, situation, plane.prefix))
     session.findings = findings._replace(objects=apply_exclusions(findings.objects, request.exclusions, catalogue))
     objects = [deleted.stored for deleted in session.findings.objects.values()]
@@ -149,7 +216,7 @@ def _check_same_cluster(api: Api, cluster: Source) -> None:
     """Check that an API server stores its objects in this etcd.
 
     Raises:
-        StepFailed: it does not.
+        StepFailed: the API server uses another etcd.
     """
     name = ObjectId(NAMESPACES, "", "kube-system")
     served = metadata(api.find(name.url("v1")) or {})
@@ -160,23 +227,23 @@ def _check_same_cluster(api: Api, cluster: Source) -> None:
         raise StepFailed("its API server does not use this etcd", host=api.host, remedy=remedy)
 
 
-def _with_list(session: Session, situation: Situation) -> Situation:
+def _list_objects(session: UndeleteSession, situation: Situation) -> Situation:
     request = situation.desired.get(Request)
     prefix = DEFAULT_PREFIX
-    with suppress(NornirEtcdError):  # the list needs no API server
+    with suppress(NornirEtcdError):  # Listing works without an API server.
         prefix = _control_plane(session, situation, "").prefix
-    with _history(situation, prefix) as cluster:
+    with _open_history(situation, prefix) as cluster:
         check = partial(_check_interrupt, situation.run)
         missing, notes = list_deleted(cluster, request, partial(_openers, situation, prefix), check)
     session.listed = list(map(listed_row, missing))
     return replace(situation, notes=(*situation.notes, *notes, LISTED))
 
 
-def _control_plane(session: Session, situation: Situation, kubeconfig: str) -> ControlPlane:
+def _control_plane(session: UndeleteSession, situation: Situation, kubeconfig: str) -> ControlPlane:
     via = situation.desired.get(Request).via
     state = situation.state
     ready = with_readiness(situation.nr, situation.observation).ready_apiservers if kubeconfig and not via else ()
-    # Where readiness is not known, health tells: kubeadm gives each API server only the member of its own host.
+    # If readiness is unknown, the member's health stands in for it: kubeadm's API servers use only the local member.
     members = sorted(
         state.on({via} if via else situation.run.scope),
         key=lambda member: (member.name not in ready, member.name not in state.healthy, member.name == state.leader),
@@ -186,15 +253,15 @@ def _control_plane(session: Session, situation: Situation, kubeconfig: str) -> C
     return find_control_plane([session.via] if session.via else hosts, situation.nr.config, kubeconfig, timeout)
 
 
-def _history(situation: Situation, prefix: bytes) -> AbstractContextManager[Source]:
+def _open_history(situation: Situation, prefix: bytes) -> AbstractContextManager[Source]:
     member = reading_member(situation.state, situation.run.scope)
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
-    if situation.state.life == "live":  # Afterwards, even a follower has every deletion that was confirmed.
+    if situation.state.life == "live":  # After a linearizable read, even a follower has every confirmed deletion.
         linearizable_read(client, timeout=member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR)
     return opened_history(client, member.settings.etcd_snapshot_timeout, prefix, _progress(situation, "read-history"))
 
 
-def _decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) -> Decoder:
+def _start_decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) -> Decoder:
     state = situation.state
     running = [member for member in state.on(state.healthy) if member.host.error is None]
     if not running:
@@ -205,14 +272,14 @@ def _decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) ->
 
 
 def _openers(situation: Situation, prefix: bytes) -> Sequence[Opener]:
-    """Return a function for each backup or file that opens it, the newest first."""
+    """Return functions that each open one backup or file to search, beginning with the newest."""
     request = situation.desired.get(Request)
     settings = situation.cluster.members[0].settings
     begin = _progress(situation, "read-backup")
     if isinstance(request.source, Path):
         return [partial(opened_source, settings, request.source, prefix, begin)]
     backups = chosen_backups(settings, situation.cluster.name, request.source or "")
-    # Of the backups after a chosen time, the first one has the most of what existed then.
+    # Only the first backup after the chosen time is searched, because later backups have less of what existed then.
     later = sum(backup.time > request.at for backup in backups) if request.at else 0
     backups = backups[max(0, later - 1) :][:MOST_BACKUPS]
     return [partial(opened_source, settings, backup, prefix, begin) for backup in backups]

@@ -1,4 +1,4 @@
-"""What maintenance reads beyond the usual, and how it finds out what had filled the database."""
+"""Describes `maintain` to the engine, with its readings, and reports what had filled a full database."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import replace
@@ -8,25 +8,48 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.apply.trial_start.run import try_starts
+from nornir_etcd.checks.data import database
 from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.engine.command import Command, has_quorum
+from nornir_etcd.checks.members import consensus, data, reachability
+from nornir_etcd.engine.command import Command, Locks, has_quorum
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import run_alone, run_command
+from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.offline_tool import find_tool
+from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.compaction import is_crowded
-from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop
+from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, plan_maintenance
 from nornir_etcd.plan.data.space import nospace_alarms
+from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.start.verdict import needed_trial
 from nornir_etcd.report.model import ClusterReport, Finding
 from nornir_etcd.report.usage.text import usage_sentence
+from nornir_etcd.runbooks.commands.live_usage import counting_live
+from nornir_etcd.runbooks.commands.move_leader import spread_leaders
+from nornir_etcd.runbooks.commands.other_tools import backups_of_others
 from nornir_etcd.runbooks.commands.saved_usage import counting_backup
-from nornir_etcd.runbooks.commands.usage import counting_live
+
+
+def maintain_command(*, accept_restart: bool) -> Command:
+    """Return the `Command` that describes `maintain` with these arguments."""
+    return Command(
+        "maintain",
+        inputs=(Maintenance(accept_restart),),
+        surveys=spread_leaders,
+        deep="always",
+        reads=(who_compacts, backups_of_others, how_members_start),
+        plans=Planner(plan_maintenance, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
+        preflight=Preflight(without_tls=None),
+        locks=Locks(etcd=accepts_writes),
+        checks=(reachability.check, data.check, database.check, consensus.check),
+        sequence=run_maintenance,
+    )
 
 
 def who_compacts(situation: Situation) -> Situation:
@@ -36,7 +59,10 @@ def who_compacts(situation: Situation) -> Situation:
 
 
 def how_members_start(situation: Situation) -> Situation:
-    """Read the hosts whose members would be stopped, so that the plan and a dry run show what prevents that."""
+    """Look for the offline tool and run a trial start on each host whose member must stop to be defragmented.
+
+    The plan, and so a dry run, can then show what prevents the defragmentation.
+    """
     unread = situation.desired.get(Maintenance)._replace(tools={}, trials={})
     hosts = hosts_to_stop(situation.desired.with_inputs(unread), situation.state)
     state = situation.state
@@ -46,18 +72,19 @@ def how_members_start(situation: Situation) -> Situation:
 
 
 def accepts_writes(state: ClusterState) -> bool:
-    """Whether etcd can hold a lock. A full database rejects it."""
+    """Whether the lock can be written to etcd, which requires a quorum and a database that is not full."""
     return has_quorum(state) and not nospace_alarms(state)
 
 
 def run_maintenance(
     command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
-    """Run the plan. If the database was full or nearly so, count its keys afterwards, so that the repair is first.
+    """Maintain a cluster. If its database was full or nearly full, report afterwards which keys had filled it.
 
-    The backup of this run has all that was there. Without it, or without its key, only present keys are left to count.
+    Counting comes last so that it does not delay the repair. It uses this run's backup, which still has the compacted
+    revisions. If there is no backup, or no key to decrypt it, the cluster's current keys are counted.
     """
-    checks = tuple(partial(_after_maintenance, check) for check in command.checks)
+    checks = tuple(partial(_check_after_maintenance, check) for check in command.checks)
     report = run_alone(command._replace(checks=checks), nr, inventory, cluster, run)
     was_full = any(step.action in (Action.COMPACT, Action.DISARM_NOSPACE) for step in report.plan)
     if not was_full or run.dry_run or run.interrupted():
@@ -75,6 +102,6 @@ def run_maintenance(
     )
 
 
-def _after_maintenance(check: Callable[[ClusterFacts], Iterable[Finding]], facts: ClusterFacts) -> list[Finding]:
+def _check_after_maintenance(check: Callable[[ClusterFacts], Iterable[Finding]], facts: ClusterFacts) -> list[Finding]:
     """Return the findings of a check, without the advice to run the command that has just run."""
     return list(check(replace(facts, is_maintained=True)))
