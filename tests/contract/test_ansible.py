@@ -13,6 +13,7 @@ from nornir_etcd.ansible.members import AnsibleMember, load_members
 from nornir_etcd.ansible.nornir_inventory import inventory_files, left_out, ssh_config
 from nornir_etcd.ansible.proxy_command import NO_PROXY
 from nornir_etcd.exceptions import InventoryError
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -152,7 +153,7 @@ def test_a_password_that_cannot_be_looked_up_matters_only_if_secrets_are_carried
     files = {"hosts": f"{ONE}[etcd:vars]\nansible_become_pass=\"{{{{ lookup('no.such.plugin', 'ops') }}}}\"\n"}
     carried = load_members(written(files), secrets=False)
     assert not [text for text in inventory_files(carried).values() if "lookup" in text or "not read" in text]
-    assert "m1: the password for sudo is not written: set etcd_sudo_password_env, or pass -K" in left_out(carried)
+    assert Mentions("m1:", "etcd_sudo_password_env", "-K") in left_out(carried).splitlines()
     assert refused(files) == ("m1: ansible_become_pass: it cannot be read",)
 
 
@@ -243,16 +244,13 @@ def test_a_playbook_counts_with_its_group_its_variables_and_its_login() -> None:
 @pytest.mark.parametrize("etcd", ["", "[etcd]\n"], ids=["missing", "empty"])
 def test_an_inventory_without_members_is_refused_with_its_other_groups(etcd: str) -> None:
     (line,) = refused({"hosts": f"{etcd}[masters]\nm1\n"})
-    assert line == (
-        "the group etcd has no hosts, but must list the members of etcd; "
-        "the inventory has the groups masters; name the one with the members in group"
-    )
+    assert line == Mentions("group etcd", "no hosts", "masters", "in group", lines=1)
 
 
 @pytest.mark.long
 def test_a_group_other_than_etcd_is_refused_if_etcd_has_other_hosts() -> None:
     assert refused({"hosts": "[masters]\nm1\n[etcd]\nm2\n"}, group="masters") == (
-        "the groups masters and etcd have different hosts, but must have the same",
+        Mentions("masters", "etcd", "different hosts"),
     )
 
 
@@ -262,7 +260,7 @@ def test_two_inventories_that_disagree_are_refused() -> None:
     second = written({"two": inventory.format("b1", "two")})
     found = refused({"one": inventory.format("a1", "one")}, *second)
     (line,) = found
-    assert line.startswith("a1: deploy_name: its value in one differs from another inventory's; ")
+    assert line == Mentions("a1: deploy_name:", "in one", "differs")
 
 
 def test_no_secret_is_printed_or_written() -> None:

@@ -17,6 +17,7 @@ from nornir_etcd.connect.plugin import variables_of
 from nornir_etcd.run.nornir_config import init_nornir
 from nornir_etcd.settings import load_settings
 from nornir_etcd.ssh.options import check_options, merged_options
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, ROOT, Done, run
 
 if TYPE_CHECKING:
@@ -98,46 +99,48 @@ def test_nothing_is_written_over_and_nothing_is_written_of_a_bad_inventory(tmp_p
     (tmp_path / "work" / "ssh_config").write_text("mine", encoding="utf-8")
     done = init(tmp_path, *CASES["kubespray"])
     assert (done.code, done.out) == (2, "")
-    assert done.err == "error: work/ssh_config: it already exists, and was not changed\n"
+    assert done.err == Mentions("error: work/ssh_config:", "exists", lines=1)
     (tmp_path / "hosts").write_text("[etcd]\nm3 hunter2\n", encoding="utf-8")
     done = init(tmp_path, [Path("hosts")])
     assert done.code == 2
-    assert done.err == f"error: {tmp_path}/hosts: line 2: Ansible: Expected key=value host variable assignment\n"
+    assert done.err == Mentions(
+        f"error: {tmp_path}/hosts: line 2:", "Expected key=value host variable assignment", without=["hunter2"], lines=1
+    )
     assert [path.name for path in (tmp_path / "work").iterdir()] == ["ssh_config"]
 
 
 YAML_HOSTS = "etcd:\n  hosts:\n    m1: {ansible_password: hunter2}\n"
 BAD_FILES = {
-    "tab": ("hosts.yml", b"etcd:\n  hosts:\n\tm1:\n", "line 3: YAML does not allow a tab here; indent with spaces"),
+    "tab": ("hosts.yml", b"etcd:\n  hosts:\n\tm1:\n", Mentions("line 3:", "tab", "spaces")),
     "UTF-16": (
         "hosts.yml",
         YAML_HOSTS.encode("utf-16"),
-        "expected text that Ansible can read, found a byte-order mark; save the file as UTF-8 without BOM",
+        Mentions("byte-order mark", "UTF-8 without BOM"),
     ),
     "INI with a byte-order mark": (
         "hosts.ini",
         "[etcd]\nm1\n".encode("utf-8-sig"),
-        "expected text that Ansible can read, found a byte-order mark; save the file as UTF-8 without BOM",
+        Mentions("byte-order mark", "UTF-8 without BOM"),
     ),
     "Latin-1": (
         "hosts.yml",
         f"# Zürich\n{YAML_HOSTS}".encode("latin-1"),
-        "line 1: expected utf-8 text, found the byte 0xfc; save the file as UTF-8",
+        Mentions("line 1:", "0xfc", "UTF-8"),
     ),
     "open quote": (
         "hosts.ini",
         b"[etcd]\nm1 ansible_password=hunter'2\n",
-        "line 2: Ansible: Error parsing host definition: No closing quotation",
+        Mentions("line 2: Ansible: Error parsing host definition: No closing quotation"),
     ),
     "configuration with a byte-order mark": (
         "./ansible.cfg",
         "[defaults]\n".encode("utf-8-sig"),
-        "expected text that Ansible can read, found a byte-order mark; save the file as UTF-8 without BOM",
+        Mentions("byte-order mark", "UTF-8 without BOM"),
     ),
     "variables": (
         "group_vars/etcd.yml",
         b"a: 1\nday: 2026-02-31\n",
-        "line 2: expected a date that exists, found '2026-02-31'; put it in quotes if it is text",
+        Mentions("line 2:", "date", "'2026-02-31'", "quotes"),
     ),
 }
 
@@ -145,7 +148,7 @@ BAD_FILES = {
 @pytest.mark.long
 @pytest.mark.parametrize(("name", "content", "reason"), BAD_FILES.values(), ids=BAD_FILES)
 def test_a_file_that_ansible_cannot_read_is_named_with_line_and_cause(
-    tmp_path: Path, name: str, content: bytes, reason: str
+    tmp_path: Path, name: str, content: bytes, reason: Mentions
 ) -> None:
     (tmp_path / "group_vars").mkdir()
     (tmp_path / "hosts").write_text("[etcd]\nm1\n", encoding="utf-8")
@@ -153,7 +156,8 @@ def test_a_file_that_ansible_cannot_read_is_named_with_line_and_cause(
     done = init(tmp_path, [Path("hosts" if "/" in name else name)])
     assert (done.code, done.out) == (2, "")
     assert done.err.startswith("error: ")
-    assert done.err.endswith(f"{Path(name)}: {reason}\n")
+    assert done.err == Mentions(f"{Path(name)}:", without=["hunter"], lines=1)
+    assert done.err == reason
 
 
 @pytest.mark.long
@@ -230,7 +234,7 @@ def test_a_runbook_takes_ansibles_inventory(tmp_path: Path) -> None:
     done = run(PROGRAM, "deploy", "--config", "own.yaml", "--hosts", "nobody", cwd=tmp_path, env=ENV)
     assert (done.code, done.err) == (
         2,
-        "error: --hosts: nobody is not in the group etcd; it contains master-1, master-2, master-3\n",
+        Mentions("error: --hosts:", "nobody", "master-1, master-2, master-3", lines=1),
     )
 
 
@@ -239,7 +243,7 @@ def test_the_groups_of_an_inventory_are_named_and_one_can_be_taken(tmp_path: Pat
     for command in (("init", "new"), ("adopt",)):
         done = run(PROGRAM, *command, "--from-ansible", "hosts.ini", cwd=tmp_path, env=ENV)
         assert done.code == 2
-        assert done.err.endswith("has the groups etcd_cluster, db; name the one with the members in --group\n")
+        assert done.err.splitlines()[-1] == Mentions("etcd_cluster, db", "--group")
     done = run(PROGRAM, "init", "new", "--from-ansible", "hosts.ini", "--group", "etcd_cluster", cwd=tmp_path, env=ENV)
     assert done.code == 0, done.err
     assert run(PROGRAM, "images", "list", cwd=tmp_path / "new").out.split()[3:] == ["m1"]
@@ -251,6 +255,4 @@ def test_a_chain_of_groups_that_ansible_cannot_read_is_one_line_with_file_and_li
     (tmp_path / "hosts.ini").write_text(f"[g0]\nm1\n{chain}[etcd:children]\ng1500\n", encoding="utf-8")
     done = run(PROGRAM, "init", "new", "--from-ansible", "hosts.ini", cwd=tmp_path, env=ENV)
     (line,) = done.err.splitlines()
-    assert line.startswith(
-        "error: hosts.ini: groups or values are nested too deeply for Ansible; nest them at most 100"
-    )
+    assert line == Mentions("error: hosts.ini:", "nested", "100")

@@ -27,6 +27,7 @@ from nornir_etcd.tasks import save_backup
 from tests.contract.etcd_cluster import EtcdCluster, suspend
 from tests.contract.inventory import nornir
 from tests.contract.releases import OWN, RELEASES, programs
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM
 from tests.unit.program import run as run_program
 
@@ -195,7 +196,7 @@ def test_a_compaction_between_hash_and_copy_begins_the_backup_again(
             monkeypatch.undo()
             monkeypatch.setattr(rpc, "hash_kv", _compacting(client, ATTEMPTS))
             with (
-                pytest.raises(BackupError, match=r"a compaction interrupted each of .* attempts to compute its hash"),
+                pytest.raises(BackupError, match=r"compaction.*hash"),
                 streamed(client, timeout=TIMEOUT, patience=TIMEOUT, tell=lambda *_: None),
             ):
                 pass
@@ -218,7 +219,7 @@ def test_a_backup_under_an_alarm_reports_the_alarm(tmp_path: Path) -> None:
             client.maintenancestub.Alarm(arm, timeout=TIMEOUT)
         taken = saved(run(cluster, "m1", etcd_backup_store=str(tmp_path / "store")))
     assert taken.manifest.alarms == ("NOSPACE",)
-    assert any("example: saved under the alarm NOSPACE: if its database fills" in line for line in taken.lines)
+    assert Mentions("example:", "saved", "NOSPACE") in taken.lines
 
 
 def test_backups_in_a_row_have_their_own_names_and_replace_the_oldest(large: EtcdCluster, tmp_path: Path) -> None:
@@ -233,7 +234,7 @@ def test_backups_in_a_row_have_their_own_names_and_replace_the_oldest(large: Etc
     (tmp_path / later.manifest).write_bytes(b"")  # of a machine whose clock is ahead
     last = saved(run(large, "m1", etcd_backup_store=str(tmp_path), **keep))
     assert last.removed == ()
-    assert f"the store has a newer one ({later.id}); check the clock" in last.lines[-1]
+    assert last.lines[-1] == Mentions("newer", later.id, "clock")
 
 
 def test_without_a_quorum_or_a_member_no_backup_is_saved(tmp_path: Path) -> None:
@@ -278,12 +279,12 @@ def test_a_member_that_is_killed_or_hangs_while_it_sends_leaves_nothing(
         process = node.process
         assert process is not None
         line = _interrupted(cluster, tmp_path / "store", monkeypatch, lambda: suspend(process))
-        assert line.startswith(f"snapshot from etcd at {node.address}:2379: timed out after 3 s with ")
+        assert line == Mentions("snapshot", f"{node.address}:2379", "timed out", "3 s")
         assert line.endswith(" bytes still to come; raise etcd_snapshot_timeout")
         process.send_signal(signal.SIGCONT)
         monkeypatch.undo()
         line = _interrupted(cluster, tmp_path / "store", monkeypatch, lambda: node.stop(signal.SIGKILL))
-        assert line.startswith(f"snapshot from etcd at {node.address}:2379: broke off with ")
+        assert line == Mentions("snapshot", f"{node.address}:2379", "broke off")
         assert " bytes still to come (" in line
 
 

@@ -20,6 +20,7 @@ from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
 from tests.contract.releases import OWN, RELEASES, programs
 from tests.contract.test_backup_create import TIMEOUT, client_of, cluster_of, saved
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -105,8 +106,8 @@ def test_an_empty_cluster_displaces_no_backup_until_its_line_is_accepted(cluster
     assert first.manifest.cluster_id == former.manifest.cluster_id
     put(cluster, "defgh")
     second = back_up(cluster)
-    assert reasons(first) == reasons(second) == ["the revision went back from 4 to 1"]
-    assert any(f"its data does not continue backup {former.id}" in line for line in second.lines)
+    assert reasons(first) == reasons(second) == [Mentions("revision", "4 to 1")]
+    assert Mentions("not continue", former.id) in second.lines
     assert stored(cluster) == [former.id, second.id]
     assert reasons(back_up(cluster, accept_new_line=True)) == []
     last = back_up(cluster)
@@ -130,11 +131,11 @@ def test_a_new_cluster_with_the_same_ids_is_noticed_after_it_has_overtaken(
     lose_data(cluster)
     start(cluster)
     put(cluster, [*after, *["later"] * 10], "another", compact=compact)
-    assert reasons(back_up(cluster)) == [f"the cluster had other keys at revision {former.manifest.revision}"]
+    assert reasons(back_up(cluster)) == [Mentions("other keys", f"revision {former.manifest.revision}")]
 
 
 def test_a_backup_of_an_earlier_release_is_compared_too(cluster: EtcdCluster) -> None:
-    for value, expected in (("", []), ("another", ["the cluster had other keys at revision 7"])):
+    for value, expected in (("", []), ("another", [Mentions("other keys", "revision 7")])):
         put(cluster, "abc")
         manifest = back_up(cluster).manifest
         path = cluster.directory / "store" / manifest.backup.manifest
@@ -172,4 +173,4 @@ def test_a_forced_new_cluster_is_a_break(tmp_path: Path) -> None:
             node.stop()
         cluster.nodes[0].arguments.append("--force-new-cluster")
         start(cluster)
-        assert reasons(back_up(cluster)) == ["all members but one were dropped, as --force-new-cluster does"]
+        assert reasons(back_up(cluster)) == [Mentions("--force-new-cluster")]

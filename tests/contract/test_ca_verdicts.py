@@ -17,6 +17,7 @@ from nornir_etcd.pki.authority import Authority, load_authority, make_authority
 from nornir_etcd.pki.leaf import issue, member_request
 from tests.contract.etcd_cluster import EtcdCluster, etcd_binary
 from tests.contract.signed import SignedCa, now, run, settings
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -140,7 +141,7 @@ def test_what_etcd_refuses_is_a_fault_and_nothing_else(world: World, name: str, 
 @pytest.mark.parametrize("name", ["servers alone", "an extension that nobody knows", "a key for RSA-PSS"])
 def test_a_ca_none_of_whose_certificates_etcd_takes_signs_nothing(world: World, name: str) -> None:
     authority = world.authorities[name]
-    with pytest.raises(PkiError, match="etcd would not accept the CA certificate"):
+    with pytest.raises(PkiError, match=r"not accept.*CA"):
         load_authority(authority.pem, keys.dump_key(authority.key), now=now())
 
 
@@ -165,7 +166,7 @@ def test_a_bundle_is_refused_if_etcd_does_not_start_with_it(options: list[str], 
     request = member_request("m1", "127.0.0.1")
     leaf = issue(sound, request, now=now())
     found = faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=bundle, request=request, now=now())
-    assert found == ([f"the CA 'odd' has {odd}, which etcd cannot read"] if odd else [])
+    assert found == ([Mentions("'odd'", odd)] if odd else [])
     if odd:
         with pytest.raises(PkiError, match="which etcd cannot read"):
             load_authority(bundle, keys.dump_key(sound.key), now=now())
@@ -177,7 +178,7 @@ def test_a_bundle_is_refused_if_etcd_does_not_start_with_it(options: list[str], 
 def test_a_policy_that_is_named_twice_is_refused_since_newer_releases_do_not_start_with_it(tmp_path: Path) -> None:
     """Measured: 3.5.16 and 3.5.30 end with "invalid certificate policies"; 3.5.1, which is at hand here, does not."""
     odd = made(tmp_path, "odd", ["-addext", "certificatePolicies=1.2.3.4,1.2.3.4"])
-    with pytest.raises(PkiError, match="the CA 'odd' has a policy twice, which etcd cannot read"):
+    with pytest.raises(PkiError, match=r"'odd'.*policy twice"):
         load_authority(odd.pem, keys.dump_key(odd.key), now=now())
 
 

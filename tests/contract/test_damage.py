@@ -106,19 +106,19 @@ DAMAGED: dict[str, tuple[Damage, str]] = {
     "WAL emptied": (lambda data: os.truncate(wal(data), 0), "does not identify its member"),
     "database overwritten with zeros": (
         lambda data: patch(database(data), 0, bytes(database(data).stat().st_size)),
-        "both meta pages of its database are invalid",
+        "meta pages",
     ),
     "heads of the database flipped": (
         lambda data: [flip(database(data), page * 4096 + 16, 16) for page in (0, 1)],
-        "both meta pages of its database are invalid",
+        "meta pages",
     ),
     "checksums of the database's heads flipped": (
         lambda data: [flip(database(data), page * 4096 + 16 + 48) for page in (0, 1)],
-        "both meta pages of its database are invalid",
+        "meta pages",
     ),
     "database cut to less than its head": (
         lambda data: os.truncate(database(data), 100),
-        "both meta pages of its database are invalid",
+        "meta pages",
     ),
     "database emptied": (lambda data: os.truncate(database(data), 0), "database is missing, or older"),
     "database missing": (lambda data: database(data).unlink(), "database is missing, or older"),

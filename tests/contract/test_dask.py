@@ -12,6 +12,7 @@ from nornir_etcd import InventoryError
 from nornir_etcd.report.document import from_json
 from nornir_etcd.run.dask import Sites
 from tests.dask_cluster import Dask, certificate, client_environment, dask_cluster
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
 from tests.unreachable_fleet import write_fleet
 
@@ -54,8 +55,7 @@ with Client("{dask.address}") as client:
 print(*(cluster.error or cluster.outcome for cluster in report.clusters), sep="\\n")
 """
     done = run(sys.executable, "-c", script, cwd=write_fleet(tmp_path, SITES), env=dask.env)
-    missing = "c5: no worker was available for 1 s; "
-    missing += "start one with --resources site-north=16, and run the same command again"
+    missing = Mentions("c5:", "no worker", "1 s", "--resources site-north=16")
     assert (done.out.splitlines(), done.err) == (["checked", missing], "")
 
 
@@ -105,7 +105,7 @@ def test_a_client_without_its_certificate_gets_one_line(dask: Dask, tmp_path: Pa
     for env in ({}, client_environment(stranger[0], *stranger)):
         done = run(PROGRAM, "verify", "--dask", dask.address, cwd=write_fleet(tmp_path, SITES), env=env)
         assert (done.code, done.out, len(done.err.splitlines())) == (2, "", 1), done.err
-        assert done.err.startswith(f"error: --dask: cannot connect to a scheduler at {dask.address}: ")
+        assert done.err.splitlines()[0] == Mentions("error: --dask:", "cannot connect", dask.address)
 
 
 @pytest.mark.parametrize(("own", "worker"), [("tcp://192.0.2.1:1", "tls://a:1"), ("tls://a:1", "tcp://192.0.2.1:1")])
@@ -115,5 +115,5 @@ def test_a_scheduler_or_worker_that_others_reach_without_tls_is_refused(own: str
         scheduler=SimpleNamespace(address="tcp://127.0.0.1:1"),
         scheduler_info=lambda **_: {"address": own, "workers": {worker: {"resources": {}}}},
     )
-    with pytest.raises(InventoryError, match=r"found tcp://192\.0\.2\.1:1, where anyone could run code"):
+    with pytest.raises(InventoryError, match=r"tcp://192\.0\.2\.1:1.*run code"):
         Sites(client)

@@ -24,6 +24,7 @@ from tests.contract.inventory import nornir
 from tests.contract.releases import OWN, RELEASES, programs
 from tests.contract.test_rehearsal import tools
 from tests.contract.test_usage import client_of, endpoints, live, offline, put, usage_in
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
 
 if TYPE_CHECKING:
@@ -115,4 +116,4 @@ def test_a_backup_is_proven_even_if_its_values_cannot_be_counted(
     restore = partial(restored_etcd, programs=tools(OWN, tmp_path), quota=manifest.quota, timeout=TIMEOUT)
     proof = prove.prove(store, manifest, restore, identity=None, timeout=TIMEOUT)
     assert proof.encryption is None
-    assert "; its Secrets were not counted (" in prove.proof_line(manifest, proof)
+    assert prove.proof_line(manifest, proof) == Mentions("Secrets", "not counted")

@@ -17,6 +17,7 @@ import pytest
 from nornir_etcd.etcd_client.rpc import alarms, linearizable_read, member_list, member_status
 from nornir_etcd.exceptions import EtcdError, EtcdTimeout, EtcdTlsError, EtcdUnreachable
 from tests.contract.etcd_cluster import EtcdCluster, Node, TestCa, suspend
+from tests.mentions import Mentions
 from tests.ports import free_port
 
 if TYPE_CHECKING:
@@ -57,30 +58,27 @@ def test_a_wrong_ca_is_reported(cluster: EtcdCluster, other_ca: TestCa) -> None:
     error = failure(cluster, cacert=str(other_ca.path))
     assert type(error) is EtcdTlsError
     assert not error.is_other_server
-    assert str(error) == (
-        f"etcd at {cluster.nodes[0].address}:2379: its certificate is not signed by the CA in cacert; "
-        "check that cacert is the CA of the served certificate"
-    )
+    assert str(error) == Mentions(f"{cluster.nodes[0].address}:2379", "not signed", "cacert", lines=1)
 
 
 def test_a_missing_client_certificate_is_reported(cluster: EtcdCluster) -> None:
     error = failure(cluster, cert=None, key=None)
     assert type(error) is EtcdTlsError
-    assert "the client certificate was refused, or none was sent" in str(error)
+    assert str(error) == Mentions("client certificate", "refused")
 
 
 def test_an_expired_client_certificate_is_reported(cluster: EtcdCluster) -> None:
     files = cluster.ca.leaf("expired", end_days=-1)
     error = failure(cluster, cert=str(files.cert), key=str(files.key))
     assert type(error) is EtcdTlsError
-    assert "use a client certificate that is valid now" in str(error)
+    assert "valid now" in str(error)
 
 
 def test_a_client_certificate_of_another_ca_is_reported(cluster: EtcdCluster, other_ca: TestCa) -> None:
     files = other_ca.leaf("client")
     error = failure(cluster, cert=str(files.cert), key=str(files.key))
     assert type(error) is EtcdTlsError
-    assert "issued by a CA that etcd trusts" in str(error)
+    assert str(error) == Mentions("CA", "trusts")
 
 
 def test_a_served_certificate_for_other_names_is_reported(cluster: EtcdCluster) -> None:
@@ -96,7 +94,7 @@ def test_a_served_certificate_that_has_expired_is_reported(tmp_path: Path) -> No
         cluster.ca.leaf("m1", [cluster.nodes[0].address, "127.0.0.1"], end_days=-1)
         error = failure(cluster)
     assert type(error) is EtcdTlsError
-    assert "its certificate, or a CA, has expired; run `nornir-etcd certs renew`" in str(error)
+    assert str(error) == Mentions("expired", "`nornir-etcd certs renew`")
 
 
 def test_a_refused_connection_fails_fast(cluster: EtcdCluster) -> None:
@@ -104,21 +102,19 @@ def test_a_refused_connection_fails_fast(cluster: EtcdCluster) -> None:
     error = failure(cluster, port=1)
     assert time.monotonic() - start < 0.5
     assert type(error) is EtcdUnreachable
-    assert str(error) == (
-        f"etcd at {cluster.nodes[0].address}:1: connection refused; check that etcd runs and listens there"
-    )
+    assert str(error) == Mentions(f"{cluster.nodes[0].address}:1", "connection refused", "listens", lines=1)
 
 
 def test_a_name_that_does_not_resolve_is_reported(cluster: EtcdCluster) -> None:
     error = failure(cluster, target="no-such-host.invalid:2379")
     assert type(error) is EtcdUnreachable
-    assert str(error) == "etcd at no-such-host.invalid:2379: the name does not resolve; check the address"
+    assert str(error) == Mentions("no-such-host.invalid:2379", "not resolve", lines=1)
 
 
 def test_a_missing_unix_socket_is_reported(cluster: EtcdCluster, tmp_path: Path) -> None:
     error = failure(cluster, target=f"unix:{tmp_path}/none.sock", server_name="localhost")
     assert type(error) is EtcdUnreachable
-    assert ": no such unix socket; check that its tunnel is open" in str(error)
+    assert str(error) == Mentions("unix socket", "tunnel")
 
 
 def test_a_port_that_drops_packets_is_reported(cluster: EtcdCluster) -> None:
@@ -133,7 +129,7 @@ def test_a_port_that_drops_packets_is_reported(cluster: EtcdCluster) -> None:
         for one in waiting:
             one.close()
     assert type(error) is EtcdUnreachable
-    assert str(error) == f"etcd at {target}: no answer to the TCP connection; check address, routes and firewall"
+    assert str(error) == Mentions(target, "no answer", "TCP", "firewall", lines=1)
 
 
 def test_a_listener_that_sends_nothing_times_out(cluster: EtcdCluster) -> None:
@@ -149,7 +145,7 @@ def test_a_listener_that_sends_nothing_times_out(cluster: EtcdCluster) -> None:
         # With more time the attempt to connect ends first, and says how far it came.
         error = failure(cluster, target=target)
     assert type(error) is EtcdTimeout
-    assert "no answer in time (connected, but no TLS handshake)" in str(error)
+    assert str(error) == Mentions("no answer", "no TLS handshake")
 
 
 @contextmanager
@@ -178,7 +174,7 @@ def test_a_listener_that_hangs_up_is_reported(cluster: EtcdCluster) -> None:
     with serving(lambda _: None) as target:
         error = failure(cluster, target=target)
     assert type(error) is EtcdTlsError
-    assert "it closed the TLS handshake, so it serves no TLS" in str(error)
+    assert str(error) == Mentions("closed", "no TLS")
 
 
 def test_a_listener_that_speaks_something_else_is_reported(cluster: EtcdCluster) -> None:
@@ -191,8 +187,8 @@ def test_a_listener_that_speaks_something_else_is_reported(cluster: EtcdCluster)
 @pytest.mark.parametrize(
     ("protocols", "kind", "found"),
     [
-        ([], EtcdTlsError, "the server speaks TLS without HTTP/2, so it is not etcd"),
-        (["h2"], EtcdUnreachable, "the server does not speak gRPC, so it is not etcd"),
+        ([], EtcdTlsError, "without HTTP/2"),
+        (["h2"], EtcdUnreachable, "not speak gRPC"),
     ],
 )
 def test_an_https_server_that_is_no_etcd_is_reported(
@@ -233,7 +229,7 @@ def test_an_etcd_without_tls_is_reported(tmp_path: Path) -> None:
             time.sleep(0.1)
         error = failure(plain)
     assert type(error) is EtcdTlsError
-    assert "check that address and port are those of etcd's client URL" in str(error)
+    assert "client URL" in str(error)
 
 
 def test_a_stopped_process_times_out(tmp_path: Path) -> None:

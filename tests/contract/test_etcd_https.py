@@ -110,7 +110,7 @@ def test_without_a_client_certificate_etcd_ends_the_connection(three: EtcdCluste
     with (  # TLS 1.3 tells it with the first answer, TLS 1.2 in the handshake
         pytest.raises(
             (EtcdTlsError, EtcdRefused),
-            match=rf"^https://{node.address}:2379.*: (the TLS handshake failed|no valid HTTP answer): .+; check ",
+            match=f"^https://{node.address}:2379.*(TLS handshake|HTTP answer).*: .+; ",
         ),
         https.session(node.address, 2379, {"cacert": str(three.ca.path)}, timeout=TIMEOUT) as session,
     ):

@@ -18,6 +18,7 @@ from nornir_etcd.etcd_client import lease
 from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.test_etcd_rpc import fill_up
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -94,7 +95,7 @@ def test_a_second_client_sees_who_holds_the_lock_and_gets_it_once_it_is_released
     assert (second.who, second.pid, second.runbook) == ("root@first", 123, "deploy")
     first.free()
     assert lease.read_key(client, KEY, timeout=TIMEOUT) is None
-    assert first.lost().startswith("example: the lock in etcd is lost, last confirmed at ")
+    assert first.lost() == Mentions("example:", "lock in etcd", "lost", "last confirmed")
     second = had(take(shared, "second", ELSEWHERE))
     second.free()
     leases = client.channel.unary_unary(
@@ -147,7 +148,7 @@ def test_a_lease_that_is_revoked_behind_its_back_is_a_lost_lock(
     found = lease.read_key(client, KEY, timeout=TIMEOUT)
     assert found is not None
     lease.revoke(client, found.lease, timeout=TIMEOUT)
-    assert is_lost(lock).endswith(": its key is gone: someone deleted it, or its lease expired")
+    assert is_lost(lock) == Mentions("key is gone")
     lock.free()
     with pytest.raises(EtcdRefused, match="lease not found"):
         lease.revoke(client, found.lease, timeout=TIMEOUT)

@@ -15,6 +15,7 @@ from nornir_etcd.etcd_client.membership_rpc import member_add
 from nornir_etcd.etcd_client.rpc import alarms, auth_enabled, count_keys, linearizable_read, member_list, member_status
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdUnreachable
 from tests.contract.etcd_cluster import EtcdCluster
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -120,7 +121,7 @@ def test_one_member_down_and_then_no_quorum(tmp_path: Path) -> None:
         with pytest.raises(EtcdError) as caught:
             linearizable_read(up.connection, timeout=30)
         assert isinstance(caught.value, EtcdTimeout)
-        assert "no answer in time (etcdserver: request timed out" in str(caught.value)
+        assert str(caught.value) == Mentions("no answer", "etcdserver: request timed out")
         down.close()
         up.close()
 

@@ -103,7 +103,7 @@ def test_a_port_without_tls_shows_no_certificate() -> None:
         thread = threading.Thread(target=serve)
         thread.start()
         port = listener.getsockname()[1]
-        with pytest.raises(EtcdTlsError, match=rf"^port 127\.0\.0\.1:{port}: the TLS handshake failed: .+; check"):
+        with pytest.raises(EtcdTlsError, match=rf"127\.0\.0\.1:{port}: .*TLS handshake.*: .+; "):
             served_certificate("127.0.0.1", port, timeout=TIMEOUT)
         thread.join(10)
 

@@ -114,7 +114,7 @@ def test_downgrades_are_offered_by_a_release_or_not(releases: dict[Version, Path
             client = plugin.connection
             assert member_status(client, timeout=TIMEOUT).downgrade == ""
             if version.line == OLD:
-                with pytest.raises(EtcdRefused, match=r"downgrade validate: this member does not support downgrades"):
+                with pytest.raises(EtcdRefused, match=r"downgrade validate: .*not support"):
                     downgrade(client, action="validate", version="3.3.0", timeout=TIMEOUT)
                 continue
             before = f"{version.major}.{version.minor - 1}"

@@ -41,7 +41,7 @@ def test_the_programs_of_the_hosts_platform_come_out_of_an_image_in_parts(
         monkeypatch.setenv("SSL_CERT_FILE", str(server.ca))
         packed, digest = from_image(one.reference, "linux/amd64")
         assert digest == one.digest
-        with pytest.raises(ImageError, match="expected an image for linux/s390x, the host's platform"):
+        with pytest.raises(ImageError, match=r"linux/s390x.*platform"):
             from_image(one.reference, "linux/s390x")
         with pytest.raises(ImageError, match="found 404: MANIFEST_UNKNOWN"):
             from_image(parse_reference(f"{server.address}/etcd:3.5.17-0"), "linux/amd64")

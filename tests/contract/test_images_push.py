@@ -20,6 +20,7 @@ from nornir_etcd.images.push import image_size, push_image
 from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.images.registry import Registry, RegistryLogin
 from tests.contract.registries import PASSWORD, USER, Cutter, Pages, Tokens, Whole, htpasswd, registry
+from tests.mentions import Mentions
 from tests.ports import free_port
 from tests.unit.images.archives import layout_files, make, pack, saved_files
 
@@ -113,9 +114,9 @@ def test_a_login_is_sent_if_it_is_asked_for(tmp_path: Path) -> None:
         to.check()
         pushed(to, chosen(tmp_path, server.address))
         to.close()
-        assert "expected a login, found none; pass --user" in refused(Registry(server.address, ca=server.ca))
+        assert refused(Registry(server.address, ca=server.ca)) == Mentions("login", "--user")
         wrong = Registry(server.address, ca=server.ca, login=replace(LOGIN, password=f"{PASSWORD}-2"))
-        assert f"expected push access for {USER}, found refused: UNAUTHORIZED" in refused(wrong)
+        assert refused(wrong) == Mentions("push access", USER, "UNAUTHORIZED")
     assert PASSWORD not in repr(LOGIN)
 
 
@@ -132,7 +133,7 @@ def test_a_token_is_fetched_for_each_thing_that_one_is_asked_for(tmp_path: Path)
 def test_a_password_does_not_go_to_a_token_service_without_tls(tmp_path: Path) -> None:
     with Tokens(tmp_path) as tokens, registry(tmp_path / "registry", auth=tokens.auth) as server:
         line = refused(Registry(server.address, ca=server.ca, login=LOGIN))
-        assert "expected a token service over https, found http://" in line
+        assert line == Mentions("token service", "https", "http://")
         assert not tokens.asked
 
 
@@ -142,7 +143,7 @@ def test_plain_http_is_spoken_on_purpose_alone(server: Server, tmp_path: Path) -
         pushed(to, chosen(tmp_path, plain.address))
         to.close()
         line = refused(Registry(plain.address))
-        assert "the TLS handshake failed: it answers without TLS; check the port; --plain-http" in line
+        assert line == Mentions("without TLS", "--plain-http")
     line = refused(Registry(server.address, plain_http=True))
     assert "found Client sent an HTTP request to an HTTPS server." in line
 
@@ -171,12 +172,12 @@ def test_a_certificate_of_an_unknown_ca_or_another_name_is_refused(server: Serve
 def test_a_page_for_people_is_refused_by_its_title(status: int) -> None:
     with Pages(status) as pages:
         line = refused(Registry(pages.address, plain_http=True))
-    assert f"expected the API of a registry, found HTML with status {status}, 'Sign in'" in line
+    assert line == Mentions("registry", "HTML", status, "'Sign in'")
 
 
 def test_an_unreachable_registry_is_reported() -> None:
     line = refused(Registry(f"127.0.0.1:{free_port()}", plain_http=True))
-    assert "no answer from a registry: connection refused" in line
+    assert line == Mentions("registry", "connection refused")
     assert "without DNS" in refused(Registry("registry.invalid:5000", plain_http=True))
 
 

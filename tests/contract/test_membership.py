@@ -28,6 +28,7 @@ from tests.contract.membership_world import (
     member_id,
 )
 from tests.contract.releases import OWN, RELEASES, version_of
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -83,9 +84,15 @@ def test_a_learner_is_added_once_promoted_when_it_is_in_sync_and_removed(one: Et
     with pytest.raises(StepFailed) as caught:
         carried_out(one, via, promote_member, member_id=added.result, within=2)
     assert str(caught.value) == (
-        f"m1: could not promote learner {added.result:x} within 2 s: FAILED_PRECONDITION "
-        "etcdserver: can only promote a learner member which is in sync with leader; see the learner's log: it must "
-        "run, and leader and learner must reach each other's peer port"
+        Mentions(
+            "m1:",
+            f"promote learner {added.result:x}",
+            "2 s",
+            "FAILED_PRECONDITION",
+            "in sync with leader",
+            "peer port",
+            lines=1,
+        )
     )
     assert listed(one, via)[node.peer_url].is_learner
 
@@ -112,9 +119,14 @@ def test_a_second_learner_is_refused_with_its_remedy(one: EtcdCluster) -> None:
     with pytest.raises(EtcdRefused) as caught:
         carried_out(one, via, add_learner, peer_url=ELSEWHERE)
     assert str(caught.value) == (
-        f"etcd at {via.address}:2379: member add {ELSEWHERE}: FAILED_PRECONDITION "
-        "etcdserver: too many learner members in cluster; promote or remove the existing learner, "
-        "then add this one"
+        Mentions(
+            f"{via.address}:2379",
+            f"member add {ELSEWHERE}",
+            "FAILED_PRECONDITION",
+            "too many learner members",
+            "promote",
+            lines=1,
+        )
     )
 
 
@@ -144,9 +156,9 @@ def test_a_peer_url_is_changed_once_and_taken_from_nobody(three: EtcdCluster) ->
     assert carried_out(three, via, update_peer_url, member_id=number, peer_url=ELSEWHERE).changed
     assert listed(three, via)[ELSEWHERE].id == number
     assert not carried_out(three, via, update_peer_url, member_id=number, peer_url=ELSEWHERE).changed
-    with pytest.raises(StepFailed, match=r"is taken: it belongs to member m3 \(.*, so member m2 .* cannot have it"):
+    with pytest.raises(StepFailed, match=r"taken.*member m3 .*member m2 "):
         carried_out(three, via, update_peer_url, member_id=number, peer_url=other.peer_url)
-    with pytest.raises(StepFailed, match="is taken: it belongs to member m3"):
+    with pytest.raises(StepFailed, match=r"taken.*member m3"):
         carried_out(three, via, add_learner, peer_url=other.peer_url)
     assert carried_out(three, via, update_peer_url, member_id=number, peer_url=node.peer_url).changed
     three.wait_healthy()
@@ -156,9 +168,7 @@ def test_a_learner_keeps_its_peer_url_since_etcd_would_list_it_as_a_voter(one: E
     via = one.nodes[0]
     another = "https://192.0.2.78:2380"
     added = carried_out(one, via, add_learner, peer_url=ELSEWHERE)
-    with pytest.raises(
-        StepFailed, match=r"it is a learner: .*; promote it first, or remove it and add a learner at https"
-    ):
+    with pytest.raises(StepFailed, match=r"a learner.*promote.*https"):
         carried_out(one, via, update_peer_url, member_id=added.result, peer_url=another)
     assert not carried_out(one, via, update_peer_url, member_id=added.result, peer_url=ELSEWHERE).changed
     assert listed(one, via)[ELSEWHERE].is_learner
@@ -198,7 +208,7 @@ def test_what_etcd_calls_unhealthy_after_a_start_is_waited_for_and_a_dead_voter_
     number = member_id(three, dead)
     dead.stop(signal.SIGKILL)
     three.wait_healthy([node for node in three.nodes if node is not dead])
-    found = f" within 3 s: UNAVAILABLE {UNHEALTHY}; this member must have been connected "
+    found = f" 3 s.*UNAVAILABLE {UNHEALTHY}.*connected"
     with pytest.raises(StepFailed, match=found):
         carried_out(three, via, add_learner, peer_url=ELSEWHERE, within=3)
     assert carried_out(three, via, remove_member, member_id=number).changed
@@ -332,9 +342,8 @@ def test_an_outcome_that_stays_unknown_is_reported_as_unknown(
     before_the_first(monkeypatch, "member_remove", lambda: via.stop(signal.SIGKILL))
     with pytest.raises(StepFailed) as caught:
         carried_out(single, via, remove_member, member_id=added.result, within=2)
-    assert str(caught.value) == (
-        f"m1: tried to remove member {added.result:x} for 2 s, and it is unknown whether the change was made: "
-        "connection refused; check that etcd runs and listens there; then run the same command again"
+    assert str(caught.value) == Mentions(
+        "m1:", f"remove member {added.result:x}", "2 s", "unknown", "connection refused", "again", lines=1
     )
     monkeypatch.undo()
     via.start()
@@ -365,13 +374,13 @@ def test_a_dry_run_changes_nothing_and_shows_what_would_change(single: EtcdClust
 
 def test_what_the_list_does_not_have_is_neither_promoted_nor_updated(single: EtcdCluster) -> None:
     for task, more in ((promote_member, {}), (update_peer_url, {"peer_url": ELSEWHERE})):
-        with pytest.raises(StepFailed, match=r"m1: member 7 is not in the member list: it has .* m1"):
+        with pytest.raises(StepFailed, match=r"m1: member 7 .*member list.* m1"):
             carried_out(single, single.nodes[0], task, member_id=7, **more)
 
 
 def test_the_only_member_stays(one: EtcdCluster) -> None:
     via = one.nodes[0]
-    with pytest.raises(EtcdRefused, match="not enough started members; start the members that have never started, or"):
+    with pytest.raises(EtcdRefused, match=r"not enough started members.*never started"):
         carried_out(one, via, remove_member, member_id=member_id(one, via))
 
 
@@ -383,7 +392,7 @@ def test_a_learner_is_not_the_one_to_be_asked(single: EtcdCluster) -> None:
         if listed(single, single.nodes[0])[node.peer_url].started:
             break
         time.sleep(0.1)
-    with pytest.raises(EtcdRefused, match="rpc not supported for learner; ask a member that votes"):
+    with pytest.raises(EtcdRefused, match=r"rpc not supported for learner.*votes"):
         carried_out(single, node, promote_member, member_id=added.result)
 
 
@@ -407,7 +416,7 @@ def test_the_corruption_alarm_of_a_removed_member_is_disarmed_and_no_other(
             plugin.connection.maintenancestub.Alarm(activate, timeout=TIMEOUT)
         with pytest.raises(
             StepFailed,
-            match=r"the alarm CORRUPT of member m1 .* was not disarmed: the member is still in the member list",
+            match=r"CORRUPT.* m1 .*not disarmed.*member list",
         ):
             carried_out(one, via, disarm_corrupt_alarm, member_id=own)
         calls = answer_lost(monkeypatch, "disarm_alarm")

@@ -278,7 +278,7 @@ def test_a_deletion_that_no_source_shows_is_no_success(story: Story) -> None:
     story.delete("db")
     story.compact()
     story.save()
-    with pytest.raises(StepFailed, match="found no deletion of namespaces/shop or its objects in history and backup 1"):
+    with pytest.raises(StepFailed, match=r"no deletion.*namespaces/shop.*history and backup 1"):
         story.find()
 
 

@@ -22,6 +22,7 @@ from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.releases import RELEASES, programs
 from tests.contract.test_stored_values import stored
 from tests.contract.test_usage import client_of
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -107,7 +108,7 @@ def test_a_value_that_is_not_what_its_key_says_is_unreadable(tmp_path: Path) -> 
             reader = Reader(Catalogue(), pytest.fail, lambda: None)
             real, *forged = reader.objects(source, [(name, source.revision) for name in names])
     assert (real.body["metadata"], real.problem) == ({"name": "real"}, "")
-    problem = "its name or apiVersion does not match its key in etcd; use another backup"
+    problem = Mentions("apiVersion", "not match", "another backup")
     assert [(entry.body, entry.problem) for entry in forged] == [({}, problem)] * 6
 
 

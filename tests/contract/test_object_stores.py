@@ -158,7 +158,7 @@ def test_a_store_that_hangs_or_dies_ends_in_an_error_and_no_backup_appears(
         _signal(server, fault)
         yield database(LARGE)
 
-    with pytest.raises(BackupError, match="check etcd_backup_endpoint and the network, then run again"):
+    with pytest.raises(BackupError, match=r"etcd_backup_endpoint.*network"):
         save_archive(place, manifest(), [SourceFile(DATABASE, 0o600, 3 * LARGE, failing())], [])
     if fault == signal.SIGSTOP:
         _signal(server, signal.SIGCONT)

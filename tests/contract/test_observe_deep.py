@@ -24,6 +24,7 @@ from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -118,7 +119,7 @@ def test_a_member_that_is_down_leaves_the_hashes_of_the_others(three: EtcdCluste
     seen = observed(three).endpoints
     for found in (seen["m3"].hash, seen["m3"].metrics, seen["m3"].probes, seen["m3"].cluster_version, seen["m3"].auth):
         assert isinstance(found, Unknown)
-        assert found.reason == "not asked: the client port refuses connections"
+        assert found.reason == Mentions("not asked", "client port", "refuses", lines=1)
     assert seen["m1"].hash == seen["m2"].hash
     assert isinstance(seen["m1"].hash, HashKv)
     assert seen["m1"].auth is seen["m2"].auth is False

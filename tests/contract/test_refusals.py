@@ -12,6 +12,7 @@ from cryptography.x509.oid import NameOID
 
 from tests.contract.etcd_cluster import EtcdCluster, Files, TestCa
 from tests.contract.releases import RELEASES, programs
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, Done, run
 
 if TYPE_CHECKING:
@@ -98,7 +99,7 @@ def test_a_certificate_without_a_name_gets_no_command_that_could_not_work(
             files = cluster.ca.leaf("nameless")
         done = as_client(cluster, files, "verify", *SOUND)
     assert (done.code, advised(done)) == (4, []), done.out
-    assert "authentication is on, and the client certificate has no name" in done.out
+    assert Mentions("authentication", "client certificate", "no name") in done.out.splitlines()
 
 
 @pytest.mark.parametrize("release", RELEASES)

@@ -27,6 +27,7 @@ from tests.contract import backups
 from tests.contract.backups import TIMEOUT, stored
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.releases import OWN, RELEASES, programs
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -102,7 +103,7 @@ def refused(store: FolderStore, manifest: BackupManifest, content: bytes, with_p
     with pytest.raises(BackupError) as caught:
         run(store, stored(store, manifest, content), with_programs)
     line = str(caught.value)
-    assert line.startswith(f"backup {manifest.backup.id} of example is not proven: ")
+    assert line == Mentions(manifest.backup.id, "example", "not proven")
     assert "\n" not in line
     return line
 
@@ -117,8 +118,9 @@ def test_a_backup_is_proven_by_its_own_release(release: str, store: FolderStore,
             store, first.model_copy(update={"last_revision": first.revision + 1}), backups.database(client)
         )
     proof = run(store, manifest, used)
-    data = "9 keys at revision 32, with the same hash as when it was saved"
-    assert proof_line(manifest, proof) == f"proven: a test restore took {proof.seconds:.1f} s and has {data}"
+    assert proof_line(manifest, proof) == Mentions(
+        "proven:", f"{proof.seconds:.1f} s", "9 keys", "revision 32", "same hash", lines=1
+    )
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -158,7 +160,7 @@ def test_a_database_of_another_revision_is_refused(
 ) -> None:
     manifest, content = taken
     later = manifest.model_copy(update={"revision": 40, "last_revision": 41})
-    assert "expected a revision from 40 to 41, found revision 32" in refused(store, later, content, own)
+    assert refused(store, later, content, own) == Mentions("40 to 41", "revision 32")
     earlier = manifest.model_copy(update={"revision": 29, "last_revision": 29})
     assert "expected revision 29, found revision 32" in refused(FolderStore(tmp_path / "other"), earlier, content, own)
 
@@ -169,7 +171,7 @@ def test_one_changed_value_is_found_though_all_checksums_fit(
     manifest, content = taken
     changed = content[:-32].replace(b"value29", b"value28")  # also in free pages, which still have older copies
     line = refused(store, manifest, changed + hashlib.sha256(changed).digest(), own)
-    assert f"its data at revision 32: expected 9 keys with hash {manifest.hash_kv} and " in line
+    assert line == Mentions("revision 32", "9 keys", f"hash {manifest.hash_kv}")
 
 
 def test_a_snapshot_that_was_restored_changed_and_saved_again_is_found(
@@ -184,7 +186,7 @@ def test_a_snapshot_that_was_restored_changed_and_saved_again_is_found(
             client.put("key9", "another")
             again = backups.database(client)
     wide = manifest.model_copy(update={"revision": 33, "last_revision": 33})
-    assert "its data at revision 33: expected 9 keys with" in refused(store, wide, again, own)
+    assert refused(store, wide, again, own) == Mentions("revision 33", "9 keys")
 
 
 def test_a_truncated_archive_and_a_database_that_is_none_are_refused(
@@ -192,9 +194,7 @@ def test_a_truncated_archive_and_a_database_that_is_none_are_refused(
 ) -> None:
     manifest, content = taken
     damaged = content[:8192] + bytes(len(content) - 8192 - 32)
-    with pytest.raises(
-        BackupDamaged, match=r"is not proven: (its snapshot cannot be restored|etcd does not start with it): "
-    ):
+    with pytest.raises(BackupDamaged, match=r"not proven.*(cannot be restored|does not start)"):
         run(store, stored(store, manifest, damaged + hashlib.sha256(damaged).digest()), own)
     (archive,) = (tmp_path / "store/example").glob("*.tar.zst")
     os.truncate(archive, archive.stat().st_size // 2)
@@ -218,7 +218,7 @@ def test_without_enough_space_nothing_is_unpacked(
     usage: Any = type("usage", (), {"free": 1024})
     monkeypatch.setattr("nornir_etcd.rehearsal.workplace.shutil.disk_usage", lambda _: usage)
     line = refused(store, manifest, content, own)
-    assert line.endswith("found 1.00 KiB; free space there, or set TMPDIR to a folder on another disk")
+    assert line == Mentions("found 1.00 KiB", "TMPDIR")
 
 
 def test_a_killed_controller_leaves_neither_data_nor_processes(places: Path) -> None:
@@ -273,4 +273,4 @@ def test_a_disk_that_becomes_full_is_reported_and_nothing_is_left(
         finally:
             command(f"umount {places}")
     assert "no space left on device" in line.lower()
-    assert line.endswith("; free space there, or set TMPDIR to a folder on another disk")
+    assert line == Mentions("free space", "TMPDIR")

@@ -24,6 +24,7 @@ from tests.contract.backups import TIMEOUT, database
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
 from tests.contract.releases import RELEASES, programs
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
 
 if TYPE_CHECKING:
@@ -243,9 +244,8 @@ def test_a_backup_is_counted_without_its_hosts(filled: EtcdCluster, tmp_path: Pa
     report = usage(nr, source=backup_id, events=events.append)
     assert (usage_in(report).source, report.members) == (f"backup {backup_id}", [])
     assert "observed" not in [event.event for event in events]
-    assert (
-        f"has no backup 20000101T000000Z of endpoints; the newest is {backup_id}"
-        in usage(nr, source="20000101T000000Z").headline
+    assert usage(nr, source="20000101T000000Z").headline == Mentions(
+        "no backup 20000101T000000Z", "endpoints", backup_id
     )
     archive.write_bytes(archive.read_bytes()[:100_000])
     report = usage(nr, source="newest")

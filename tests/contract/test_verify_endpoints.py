@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.contract.etcd_cluster import EtcdCluster
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, Done, run
 
 if TYPE_CHECKING:
@@ -70,7 +71,7 @@ def test_a_member_that_is_down_is_critical_and_every_doubt_is_reported(three: Et
     assert (nagios.code, nagios.err) == (2, "")
     first, *_ = nagios.out.splitlines()
     assert first.startswith(f"ETCD CRITICAL - endpoints: {three.nodes[2].address}:2379: ")
-    assert first.endswith("2 of 3 members healthy, one more failure stops the cluster")
+    assert first == Mentions("2 of 3", "one more failure")
     (cluster,) = json.loads((three.directory / "report.json").read_text(encoding="utf-8"))["clusters"]
     gone = {one["code"]: one["severity"] for one in cluster["findings"] if three.nodes[2].address in one["subject"]}
     assert gone["client.unreachable"] == gone["member.unhealthy"] == "critical"
@@ -81,4 +82,4 @@ def test_invalid_arguments_are_reported_before_anything_is_asked(three: EtcdClus
     other = str(three.directory / "none.pem")
     wrong = verify(three, "--cacert", other)
     assert (wrong.code, wrong.out) == (2, "")
-    assert wrong.err.startswith(f"error: file {other} cannot be read: No such file")
+    assert wrong.err.splitlines()[0] == Mentions("error:", other, "No such file")

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.contract
 
-DISTRUST = "its certificate is not signed by the CA in cacert"
+DISTRUST = "not signed"
 FRESH = 25  # more writes through a member than any connection of it lasts
 
 

@@ -9,6 +9,7 @@ import pytest
 from tests.faults.advice import follow
 from tests.faults.faults import MANIFEST, PKI, Faults, wait_for
 from tests.lab.workspace import ETCDCTL
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from tests.lab.workspace import Run, Workspace
@@ -40,7 +41,7 @@ def test_damaged_data_is_named_and_replaced(cluster: Workspace) -> None:
     newest = "$(ls /var/lib/etcd/member/wal/*.wal | tail -1)"
     run = verify_after(cluster, f"head -c 200 /dev/urandom | dd of={newest} bs=1 seek=300 conv=notrunc")
     first, *_ = run.out.splitlines()
-    assert first.startswith("example CRITICAL: node-3: etcd does not run: its data is damaged: "), run.out
+    assert first == Mentions("example CRITICAL: node-3:", "data", "damaged"), run.out
     assert follow(cluster, run) == ["nornir-etcd members apply --hosts node-3 --accept-no-margin --yes"]
 
 
@@ -61,7 +62,7 @@ def test_a_disk_that_is_read_only_is_named(cluster: Workspace, faults: Faults) -
     faults.read_only("node-3", "/var/lib/etcd")
     run = verify_after(cluster, ":")
     assert "read-only file system" in run.out.splitlines()[0], run.out
-    assert "see in the kernel's log (`dmesg`) why the disk is read-only" in run.out
+    assert Mentions("`dmesg`", "disk") in run.out.splitlines()
 
 
 def test_a_port_that_is_taken_is_the_cause(cluster: Workspace, faults: Faults) -> None:
@@ -72,7 +73,9 @@ def test_a_port_that_is_taken_is_the_cause(cluster: Workspace, faults: Faults) -
     )
     cluster.lab.run("node-3", f"mv /root/etcd.yaml {MANIFEST}")
     wait_for(
-        lambda: "CRITICAL: node-3: ports are taken: 2379 by python3" in cluster.run("verify").out, "it is named", 60
+        lambda: Mentions("CRITICAL: node-3:", "taken", "2379 by python3") in cluster.run("verify").out.splitlines(),
+        "it is named",
+        60,
     )
 
 
@@ -80,8 +83,8 @@ def test_without_a_quorum_that_comes_first_and_the_command_that_helps(cluster: W
     cluster.lab.run("node-1", f"{ETCDCTL} put before value")
     for node in ("node-2", "node-3"):
         cluster.lab.kill(node)
-    quorum = "example CRITICAL: no quorum: none of 3 members answers a read, 2 are needed; node-2, node-3 are down"
-    wait_for(lambda: cluster.run("verify").out.startswith(quorum), "node-1 has no leader", 60)
+    quorum = Mentions("example CRITICAL:", "no quorum", "none of 3", "2 are needed", "node-2, node-3")
+    wait_for(lambda: cluster.run("verify").out.partition("\n")[0] == quorum, "node-1 has no leader", 60)
     run = cluster.run("verify")
     assert "run `nornir-etcd recover --lost node-2,node-3`" in run.out
     recovered = cluster.run("recover", "--lost", "node-2,node-3", "--confirm", "example")

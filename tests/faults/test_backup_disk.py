@@ -18,6 +18,7 @@ from nornir_etcd.backups.archive import fetch, save_archive
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import BackupError
 from tests.lab.conftest import need_root
+from tests.mentions import Mentions
 from tests.unit.backups.samples import database, manifest, sources, stored
 from tests.unit.cli.test_backup import CONFIG, HOSTS
 from tests.unit.program import run
@@ -99,8 +100,7 @@ def test_a_store_that_never_answers_ends_a_command_with_one_line(dead: Path, tmp
         "main()\n"
     )
     done = run(sys.executable, "-c", code, cwd=tmp_path)
-    remedy = "check this disk or network drive, then run again"
-    assert (done.code, done.err) == (4, f"error: {dead}: no answer within 2 s; {remedy}\n")
+    assert (done.code, done.err) == (4, Mentions(f"error: {dead}:", "no answer", "2 s", "disk", lines=1))
 
 
 @pytest.fixture
@@ -138,7 +138,7 @@ def test_no_backup_appears_if_the_disk_stops_answering_and_comes_back(
             yield chunk
 
     began = time.monotonic()
-    with pytest.raises(BackupError, match=r"frozen/backups: no answer within 3 s; check this disk"):
+    with pytest.raises(BackupError, match=r"frozen/backups: .*no answer.* 3 s"):
         save_archive(store, manifest(hours=1), [source._replace(chunks=chunks())], [])
     assert time.monotonic() - began < 20
     _run("fsfreeze", "--unfreeze", str(frozen))

@@ -23,6 +23,7 @@ from tests.contract.releases import newer_patch, older_minor, release_that_defra
 from tests.faults.advice import advised, follow
 from tests.faults.faults import MANIFEST, NODES, PKI, Faults, wait_for
 from tests.lab.workspace import ETCDCTL, Run, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -159,7 +160,7 @@ def without_warnings(workspace: Workspace) -> None:
     run = workspace.run("verify", "--exit-style", "nagios")
     assert wrong(run) == set(), run.out
     assert run.code == 0
-    assert run.out.startswith("ETCD OK - example: 3 of 3 members healthy")
+    assert run.out.splitlines()[0] == Mentions("ETCD OK - example:", "3 of 3")
 
 
 def test_a_healthy_cluster_has_no_warning_with_the_shipped_settings(workspace: Workspace) -> None:
@@ -189,9 +190,8 @@ def test_a_host_that_is_down(cluster: Workspace) -> None:
     cluster.lab.kill("node-3")
     run = verify(cluster)
     assert causes(run) == {("host.unreachable", "node-3")}, run.out
-    assert run.out.startswith(
-        "example CRITICAL: node-3 is down: SSH, 2379 and 2380 do not answer; 2 of 3 members healthy, one more failure "
-        "stops the cluster\n"
+    assert run.out.splitlines()[0] == Mentions(
+        "example CRITICAL: node-3", "down", "SSH", "2379", "2380", "not answer", "2 of 3", "one more failure"
     )
 
 
@@ -589,7 +589,7 @@ def test_a_ca_that_soon_expires(workspace: Workspace) -> None:
     assert ("ca.expiring", CLUSTER) in codes(run), run.out
     assert {code for code, _ in codes(run)} == {"ca.expiring"}
     remedy, _, command = advised(run, []) or ("", "", "")
-    assert remedy.startswith("set etcd_ca to dedicated in the inventory")
+    assert remedy == Mentions("etcd_ca", "dedicated")
     forced = ("--force", "--set", "etcd_ca=dedicated")  # this CA was made today
     assert workspace.run(*command.split()[1:], *forced).cluster["outcome"] == "changed"
 

@@ -9,6 +9,7 @@ import pytest
 
 from tests.faults.boundaries import Watched
 from tests.faults.faults import MANIFEST, Faults, completes, nothing_is_half, wait_for
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -102,6 +103,6 @@ def test_after_a_power_failure_verify_names_it_and_the_same_command_puts_it_back
         run.kill()
     workspace.lab.start(NODE)
     verified = workspace.verify(code=1)
-    assert f"run the interrupted command again, or on {NODE}: `mv {OUT} {MANIFEST}`" in verified.out
+    assert Mentions("interrupted", NODE, f"`mv {OUT} {MANIFEST}`") in verified.out.splitlines()
     assert [step["action"] for step in completes(workspace, *change(5001))] == ["put-manifest-back"]
     is_back(workspace, 5001)

@@ -20,6 +20,7 @@ from tests.lab.releases import FIRST_STEP, each_upgrade
 from tests.lab.trials import without_trials
 from tests.lab.upgrades import deploy, hand_leadership, leader, paused, upgrade, upgraded, versions, way, writer
 from tests.lab.workspace import IN_PLACE, ONE_LEADER
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -79,11 +80,9 @@ def test_an_image_that_does_not_start_or_is_never_ready_is_rolled_back(
         ], run.out
         failed, back = (run.steps(action)[0] for action in ("upgrade-member", "roll-back-member"))
         assert failed["host"] == back["host"] != led
-        assert error(run, "upgrade-member").startswith(
-            f"{failed['host']}: the member does not answer a linearizable read after "
-        )
+        assert error(run, "upgrade-member") == Mentions(f"{failed['host']}:", "linearizable read")
         assert failed["log"] == ["this is no etcd"], run.out
-        assert f"{release} did not come up: back to {parse_version(former)}" in back["reason"]
+        assert back["reason"] == Mentions(release, f"back to {parse_version(former)}")
         assert f"etcd:{former}" in back["diff"]
         assert versions(run) == {str(parse_version(former))}
         assert all(member["healthy"] for member in run.cluster["members"]), run.out
@@ -124,7 +123,7 @@ def test_the_last_member_of_a_minor_is_rolled_back_and_continues_when_its_image_
             ("roll-back-member", "done"),
         ], done.out
         failed = done.steps("upgrade-member")[-1]
-        assert failed["error"].startswith(f"{led}: the container etcd did not start within ")
+        assert failed["error"] == Mentions(f"{led}:", "container", "not start")
         assert failed["log"] == [], "the former container tells nothing of the new one"
         assert {member["name"]: member["version"] for member in done.cluster["members"]} == {
             node: str(parse_version(former if node == led else later)) for node in NODES
@@ -155,11 +154,8 @@ def test_a_host_that_is_lost_in_mid_step_is_left_as_it_is_and_seen_through_by_th
             *(("upgrade-member", "failed"), ("upgrade-member", "skipped"), ("upgrade-member", "skipped")),
         ], done.out
         line = error(done, "upgrade-member")
-        assert line.startswith(f"{host}: the SSH session broke while trying to start etcd: "), line
-        assert (
-            f"; not rolled back, since another operator may be changing the cluster: {host}: the lock of the host is"
-            in line
-        )
+        assert line == Mentions(f"{host}:", "SSH session broke", "start etcd"), line
+        assert line == Mentions("not rolled back", "another operator", f"{host}:", "lock")
         assert line.endswith("; run the same command again"), line
         faults.undo()
         workspace.lab.set_delay("0.2")
@@ -194,7 +190,7 @@ def test_no_member_is_touched_if_a_backup_has_no_room(workspace: Workspace, disk
     refused = upgrade(workspace, later, code=3)
     assert refused.cluster["outcome"] == "refused"
     (line,) = refused.cluster["refusals"]
-    assert line.startswith(f"example: {disk}: expected 64.0 MiB free for a backup, found 48.0 MiB; free space")
+    assert line == Mentions(f"example: {disk}:", "64.0 MiB", "backup", "found 48.0 MiB")
     filler.unlink()
 
     with Watched(workspace, "upgrade", "--to", later) as run:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import threading
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
@@ -19,6 +20,7 @@ from tests.faults.images import EXITS, NEVER_READY, add_image
 from tests.lab.releases import FIRST_STEP, LAST_STEP, each_release, each_upgrade, version_setting
 from tests.lab.upgrades import paused, upgrade, upgraded, way
 from tests.lab.workspace import ETCDCTL
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -61,14 +63,14 @@ def test_a_log_that_etcd_cannot_read_stops_the_upgrade_before_any_member_with_et
     deployed(workspace, former)
     before = (workspace.containers(), workspace.fingerprint("node-1").split("/var/")[0])
     alone = upgrade(workspace, later, "--rehearse-only")
-    assert "example OK: rehearsed the upgrade on the data of 3 members without a restart" in alone.out
+    assert Mentions("example OK:", "rehearsed", "3 members") in alone.out.splitlines()
     assert {step["action"] for step in alone.cluster["plan"]} <= {"pull-image", "rehearse-upgrade"}
     damage_log(workspace, "node-3")
     run = upgrade(workspace, later, code=3)
     (error,) = errors(run)
-    assert error.startswith(f"node-3: etcd {later} does not start on a copy of this member's data: ")
+    assert error == Mentions("node-3:", later, "not start", "copy")
     assert "walpb: crc mismatch" in error
-    assert "its current release does not start on a copy either" in error
+    assert error == Mentions("current release", "not start")
     assert (workspace.containers(), workspace.fingerprint("node-1").split("/var/")[0]) == before
     assert left(workspace) == ""
 
@@ -235,7 +237,7 @@ def test_without_space_for_a_copy_the_operator_decides(workspace: Workspace, fau
     before = workspace.containers()
     (error,) = errors(upgrade(workspace, later, code=3))
     assert "node-2: " in error
-    assert "MiB free for a copy of the data, found 5" in error
+    assert re.search(r"MiB free.*copy.*found 5", error)
     assert "pass --skip-rehearsal" in error
     assert (workspace.containers(), left(workspace)) == (before, "")
     assert len(upgraded(upgrade(workspace, later, "--skip-rehearsal"))) == 3

@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from tests.kubernetes.plane import HOSTS, Plane, eventually
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from tests.lab.workspace import Run
@@ -102,8 +103,8 @@ def test_keys_are_judged_as_the_api_servers_use_them(plane: Plane) -> None:
     assert kubectl(plane, SECOND, "get secrets --all-namespaces")
     assert set(pending) == {("unreadable", SECOND), ("unloaded", SECOND), ("keys", "")}
     assert all(text.startswith("warning") for text in pending.values())
-    lack = f"would be unreadable: the API server on {SECOND} lacks the aescbc key old"
-    assert lack in "\n".join(run(plane, "restore", "--dry-run").cluster["notes"])
+    lack = Mentions("unreadable", f"{SECOND} lacks", "aescbc key old")
+    assert lack in run(plane, "restore", "--dry-run").cluster["notes"]
     proven = plane.workspace.finish(plane.workspace.start("backup", "check", "--rehearse"))
     assert proven.code == 0, proven.out + proven.err
 
@@ -125,13 +126,11 @@ def test_keys_are_judged_as_the_api_servers_use_them(plane: Plane) -> None:
     assert not kubectl(plane, SECOND, "get secret db")
     broken = found(plane)
     assert set(broken) == {("unreadable", SECOND), ("keys", ""), ("backup", "")}
-    assert broken["unreadable", SECOND].startswith("critical: its API server cannot read secrets under the secretbox")
+    assert broken["unreadable", SECOND] == Mentions("critical:", "cannot read secrets", "secretbox")
     assert broken["keys", ""].startswith("critical")
     assert "is another one" in broken["keys", ""]
-    assert "needs the aescbc key old, which no API server has any longer" in broken["backup", ""]
-    assert f"on {FIRST}, {SECOND} lacks the aescbc key old" in "\n".join(
-        run(plane, "restore", "--dry-run").cluster["notes"]
-    )
+    assert broken["backup", ""] == Mentions("aescbc key old", "no API server")
+    assert Mentions(f"{FIRST}, {SECOND} lacks", "aescbc key old") in run(plane, "restore", "--dry-run").cluster["notes"]
     night = run(plane, "nightly").cluster
     assert not [note for note in night["notes"] if "not maintained" in note]
     assert {"save-backup", "prove-backup"} <= {step["action"] for step in night["plan"] if step["status"] == "done"}

@@ -369,7 +369,7 @@ def test_an_api_server_without_etcd_is_named(small: Plane, api: Api, monkeypatch
         # For a moment, the server repeats the result of its last check of etcd.
         is_live = "curl -fsk --noproxy '*' https://127.0.0.1:6443/livez"
         eventually(lambda: small.lab.run("node-1", is_live, check=False).returncode, "a failing /livez", timeout=20)
-        with pytest.raises(StepFailed, match="node-1: the API server at api:6443 is still starting, or does not reach"):
+        with pytest.raises(StepFailed, match=r"node-1: .*api:6443.*starting"):
             api.find("/api/v1/namespaces/kube-system")
     finally:
         small.lab.run("node-1", "pkill -CONT -x etcd")

@@ -20,6 +20,7 @@ from nornir_etcd.objects.present import living, read_items
 from tests.kubernetes.plane import Plane, eventually
 from tests.kubernetes.shop import PASSWORD, POD, VOLUMES, Shop
 from tests.kubernetes.test_undelete import api, password, rows, secret, shop, small, states, undelete  # noqa: F401
+from tests.mentions import Mentions
 from tests.needs import helm_program, kubernetes_programs
 
 if TYPE_CHECKING:
@@ -431,7 +432,7 @@ def test_webhooks_and_node_ports_are_no_dead_end(admin: Admin, shop: Shop) -> No
     admin.sh(f"kubectl create service nodeport taker -n default --tcp 80 --node-port {port}")
 
     plan = rows(admin.undelete(returning, "--dry-run"))
-    assert plan["services/door"]["reason"] == f"its healthCheckNodePort {port} is taken by the Service default/taker"
+    assert plan["services/door"]["reason"] == Mentions(f"healthCheckNodePort {port}", "default/taker", lines=1)
     assert "blocks its Pods" in plan["services/hook"]["reason"]
     run = admin.undelete(returning, code=3)
     blocked = ("configmaps/hook", "services/door", returning)

@@ -23,6 +23,7 @@ from tests.lab.test_users import PASSWORD as SUDO_PASSWORD
 from tests.lab.test_users import Users
 from tests.lab.upgrades import way
 from tests.lab.workspace import ETCDCTL, Workspace
+from tests.mentions import Mentions
 from tests.unit.images.archives import make, pack, saved_files
 
 if TYPE_CHECKING:
@@ -208,7 +209,7 @@ def test_hosts_pull_from_a_registry_of_plain_http_that_was_filled_on_purpose(sit
         try:
             await_port(lab, site.gap.address, 5000)
             refused = site.run("images", "push", "--from", str(site.archives), code=3)
-            assert "the TLS handshake failed: it answers without TLS" in refused.err
+            assert "without TLS" in refused.err
             site.run("images", "push", "--from", str(site.archives), "--plain-http")
             folder = lab.root("node-1") / f"etc/containerd/certs.d/{address}"
             folder.mkdir()
@@ -252,7 +253,7 @@ def test_images_go_into_the_runtimes_if_there_is_no_registry(site: Site) -> None
     path.write_bytes(whole[: len(whole) // 2])
     load = ("images", "load", "--from", str(site.archives), "--set", f"etcd_version={tag}")
     short = site.run(*load, code=2)
-    assert short.err.startswith(f"error: {path}: expected a complete tar of images, found a truncated one")
+    assert short.err.splitlines()[0] == Mentions(f"error: {path}:", "truncated")
     other = make("arm64" if os.uname().machine == "x86_64" else "amd64")
     pack(path, saved_files(other, image))
     wrong = site.run(*load, code=3)

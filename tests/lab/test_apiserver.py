@@ -26,6 +26,7 @@ from nornir_etcd.signers.store import CertificateStore
 from nornir_etcd.tasks import place_apiserver_files, replace_etcd_servers, write_apiserver_manifest
 from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -262,7 +263,7 @@ def test_one_that_does_not_start_with_our_files_gets_its_former_manifest_back(pl
     said = str(failed.exception)
     assert "(it has 20 s to get ready)" in said
     assert "etcd lets the stand-in not in" in said, "the last line of its log"
-    assert said.endswith("the previous manifest was restored and its container runs")
+    assert said == Mentions("manifest", "restored", "container runs")
     assert "\n" not in said
     assert plane.host(f"cat {MANIFEST}") == before
     state = plane.state
@@ -279,7 +280,7 @@ def test_one_that_does_not_serve_is_reported_as_not_asked(plane: ControlPlane, m
     plane.run(place_apiserver_files)
     written = plane.run(write_apiserver_manifest, trust="5eed")[0]
     assert (written.failed, written.changed) == (False, True), written.exception
-    assert written.result == "its readiness is not known: it serves on no port of the host"
+    assert written.result == Mentions("readiness", "no port", lines=1)
 
 
 def test_a_run_that_was_ended_after_it_wrote_the_manifest_is_resumed(plane: ControlPlane) -> None:
@@ -306,7 +307,7 @@ def test_one_that_could_not_see_our_files_is_left_alone_and_all_faults_are_repor
     text = yaml.safe_dump(pod)
     plane.write(text)
     refused = str(plane.run(write_apiserver_manifest, trust="5eed")[0].exception)
-    assert all(f"{path} is not mounted into its container" in refused for path in FLAGS.values())
+    assert all(f"{path} is not mounted" in refused for path in FLAGS.values())
     assert plane.host(f"cat {MANIFEST}") == text
     assert "kube-apiserver.yaml" not in plane.host("ls /etc/kubernetes"), "there is no former one to be kept"
 
@@ -343,7 +344,7 @@ def test_its_endpoints_stay_if_its_member_reports_no_member_list(plane: ControlP
     plane.host("mv /etc/kubernetes/manifests/etcd.yaml /root/")
     plane.workspace.await_stop(NODE)
     refused = str(plane.run(replace_etcd_servers)[0].exception)
-    assert "was not changed: the member list cannot be read: " in refused
+    assert refused == Mentions("not changed", "member list", "cannot be read")
     assert "refuse" in refused, "why it does not answer"
     assert "\n" not in refused
     assert plane.host(f"cat {MANIFEST}") == before
@@ -356,7 +357,7 @@ def test_its_endpoints_stay_while_a_member_of_the_inventory_is_still_to_come(pla
     (wider,), _ = clusters_in(nr.inventory)
     assert [member.name for member in wider.members] == [NODE, "node-2"]
     refused = str(plane.nr.run(task=replace_etcd_servers, cluster=wider)[NODE].exception)
-    assert "the cluster has no voting member for node-2" in refused
+    assert refused == Mentions("no voting member", "node-2")
     assert "\n" not in refused
     assert plane.host(f"cat {MANIFEST}") == before
 

@@ -20,6 +20,7 @@ from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.faults.faults import wait_for
 from tests.lab import apiserver
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
@@ -130,7 +131,7 @@ def test_an_api_server_that_cannot_see_our_files_makes_a_rotation_pause(fresh_la
     assert run.cluster["authority"]["phase"] == "trust-both"
     *left, pause = run.cluster["notes"]
     assert any(line.startswith("node-1: kube-apiserver: ") and "is not mounted" in line for line in left), left
-    assert pause.startswith("paused: make every client of etcd trust ")
+    assert pause == Mentions("paused:", "client", "trust")
     assert "--clients-trust-new" in pause
     assert all(line in run.out for line in ("is not mounted", "paused: make"))
     assert manifest(workspace, "node-1") == before

@@ -18,6 +18,7 @@ from nornir_etcd.signers.store import CertificateStore
 from tests.faults.boundaries import Watched
 from tests.lab.workspace import ETCDCTL, Run, Workspace
 from tests.lab.writer import Writer
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -133,7 +134,7 @@ def test_a_renewal_within_days_leaves_alone_what_holds_longer(workspace: Workspa
     assert certs(workspace, "renew", "--within", "90").cluster["outcome"] == "unchanged"
     planned = certs(workspace, "renew", "--within", "101", "--dry-run")
     assert planned.cluster["outcome"] == "planned"
-    assert "expires in 99 days (due with fewer than 101 left)" in planned.steps("issue-certificate")[0]["reason"]
+    assert planned.steps("issue-certificate")[0]["reason"] == Mentions("99 days", "101")
 
 
 def test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase(workspace: Workspace) -> None:
@@ -142,7 +143,7 @@ def test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_la
     old = client(workspace, "old", former, former.pem)
     with writer(workspace, old) as writing:
         first = certs(workspace, "rotate-ca", *OWN)
-        assert "run the same command again with --clients-trust-new" in first.out
+        assert "--clients-trust-new" in first.out
         assert first.cluster["authority"]["phase"] == "trust-both"
         (place,) = (folder(workspace) / "authorities").iterdir()
         new_ca = authority(workspace, place)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lab.workspace import ETCDCTL, Run, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -81,4 +82,4 @@ def test_a_name_or_an_address_that_changes_leads_to_a_new_certificate_and_restar
     assert workspace.containers() == containers
     is_whole(workspace)
     (refused,) = workspace.deploy(code=3).cluster["refusals"]
-    assert "run `nornir-etcd members apply` to move the member to " in refused
+    assert refused == Mentions("`nornir-etcd members apply`", "move")

@@ -13,6 +13,7 @@ from nornir_etcd.lab.clusters.site import Site
 from tests.faults.boundaries import Watched
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
 from tests.lab.writer import Writer
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
@@ -67,9 +68,7 @@ def planned_alone(workspace: Workspace) -> Run:
     assert {severity for severity, _, _ in found.amiss} == {"warning"}
     planned = workspace.deploy("--dry-run")
     told = "\n".join(planned.cluster["notes"])
-    assert (
-        f"{', '.join(NODES)}: deployed by the Ansible role, with one certificate and key for {', '.join(NODES)}" in told
-    )
+    assert Mentions(f"{', '.join(NODES)}:", "Ansible role", f"key for {', '.join(NODES)}") in told.splitlines()
     assert "flag: --tls-min-version=TLS1.2, not set before (etcd_tls_min_version)" in told
     assert [step["host"] for step in planned.steps("place-files")] == list(NODES)
     rolled = planned.steps("replace-manifest")

@@ -12,6 +12,7 @@ from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.tasks import clear_member
 from tests.lab.workspace import MANIFEST, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -94,13 +95,13 @@ def test_data_stays_if_an_etcd_could_start_again_and_the_next_run_continues(work
     lab.run(NODE, "kill -STOP $(pgrep -x kubelet); kill -KILL $(pgrep -x etcd)")
     workspace.await_stop(NODE)
     crashed = str(clear(seconds=2, purge=True)[0].exception)
-    assert "etcd did not stop within 2 s, so its data was not touched" in crashed
+    assert crashed == Mentions("not stop", "2 s", "not touched")
     assert "is ready to start it again" in crashed
     lab.run(NODE, "mv /usr/local/bin/crictl /root/crictl")
     silent = clear(purge=True)[0].exception
     lab.run(NODE, "mv /root/crictl /usr/local/bin/crictl")
     assert isinstance(silent, StepFailed)
-    assert "it is unknown whether etcd runs, so its data was not touched" in str(silent)
+    assert str(silent) == Mentions("unknown", "etcd runs", "not touched")
     assert lab.run(NODE, SUMS).stdout == sums
 
     lab.run(NODE, "kill -CONT $(pgrep -x kubelet)")

@@ -16,6 +16,7 @@ from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.containers import observe_crash_logs
 from nornir_etcd.plan.corruption import damages, doubts
 from tests.lab.workspace import MANIFEST, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -56,7 +57,7 @@ def test_a_member_whose_wal_is_damaged_is_found_by_its_log(fresh_lab: Lab, tmp_p
                 break
             time.sleep(0.2)
         assert set(found) == {"node-3"}, doubts(cluster_state(cluster, observation))
-        assert "it refuses to start: a record of its WAL does not have the checksum" in found["node-3"]
+        assert found["node-3"] == Mentions("refuses to start", "WAL", "checksum")
     finally:
         nr.close_connections()
 
@@ -77,8 +78,5 @@ def test_a_member_that_no_kubelet_starts_is_not_blamed_on_its_image(fresh_lab: L
         # Without its kubelet the host serves no further test: it is switched on anew for the next.
         fresh_lab.kill("node-1")
     said = {name: str(result[0].exception) for name, result in ended.items()}
-    assert (
-        " s: no kubelet runs on the host; find out why it stopped (systemctl status kubelet), and start it"
-        in said["node-1"]
-    )
-    assert " s; check the kubelet's log: the image was not pulled" in said["node-2"]
+    assert said["node-1"] == Mentions("no kubelet", "systemctl status kubelet")
+    assert said["node-2"] == Mentions("kubelet's log", "not pulled")

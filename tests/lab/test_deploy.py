@@ -16,6 +16,7 @@ from tests.contract.releases import newer_release, older_minor
 from tests.lab import leaks
 from tests.lab.trials import without_trials
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
@@ -130,7 +131,7 @@ def test_a_flag_that_etcd_refuses_stops_the_roll_at_the_first_follower_and_shows
 
 def test_a_host_that_only_one_member_may_change_changes_alone(workspace: Workspace) -> None:
     refused = workspace.deploy("--hosts", "node-1", code=3)
-    assert "a new cluster starts on all its hosts" in refused.cluster["refusals"][0]
+    assert refused.cluster["refused"][0]["code"] == "selection.partial"
     assert not any(workspace.containers().values())
     workspace.deploy()
     run = workspace.deploy("--hosts", "node-2", "--set", "etcd_snapshot_count=20000")
@@ -186,7 +187,7 @@ def test_the_oldest_and_the_newest_version_of_the_lab_are_deployed(workspace: Wo
     other = DEFAULT_VERSION if which == 0 else releases[0]
     refusals = workspace.deploy("--set", f"etcd_version={other}", code=3).cluster["refusals"]
     if which == 0:
-        assert [f"etcd_version is {other}, but the member has " in line for line in refusals] == [True] * 3
+        assert [line == Mentions("etcd_version", other, "member has") for line in refusals] == [True] * 3
     else:  # the inventory may only be outdated
         assert [f"set etcd_version to {tag}" in line for line in refusals] == [True]
 

@@ -12,6 +12,7 @@ from tests.lab.conftest import lab_of
 from tests.lab.trials import without_trials
 from tests.lab.upgrades import upgrade, upgraded, way
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -101,11 +102,12 @@ def test_a_runtime_other_than_the_inventorys_is_reported_in_both_directions_and_
             "node-3", "echo 'containerRuntimeEndpoint: unix:///run/cri-dockerd.sock' >>/var/lib/kubelet/config.yaml"
         )
     found = {one["subject"]: one["message"] for one in told.findings("preflight.runtime", "critical")}
-    kubelet = "the kubelet runs its Pods with"
     assert found == {
-        "node-1": f"{kubelet} containerd (unix:///run/containerd/containerd.sock), but container_runtime is docker",
-        "node-2": f"{kubelet} docker (unix:///run/cri-dockerd.sock), but container_runtime is containerd",
-        "node-3": "another container runtime answers: expected containerd, found docker",
+        "node-1": Mentions(
+            "kubelet", "containerd (unix:///run/containerd/containerd.sock)", "container_runtime is docker"
+        ),
+        "node-2": Mentions("kubelet", "docker (unix:///run/cri-dockerd.sock)", "container_runtime is containerd"),
+        "node-3": Mentions("runtime answers", "expected containerd", "found docker"),
     }
     assert told.cluster["outcome"] == "refused"
     assert told.cluster["plan"] == []

@@ -15,6 +15,7 @@ import pytest
 
 from tests.lab.conftest import fresh
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
@@ -111,7 +112,7 @@ def test_an_example_prints_what_it_promises(workspace: Workspace, title: str) ->
 def test_the_chat_gets_what_is_critical(workspace: Workspace, posted: list[str]) -> None:
     run(workspace, "Send a summary to a chat")
     (text,) = posted
-    assert text.startswith("etcd CRITICAL example: all members: its certificate expires on ")
+    assert text.splitlines()[0] == Mentions("etcd CRITICAL example: all members:", "certificate expires")
 
 
 def test_the_own_format_has_every_finding(workspace: Workspace) -> None:

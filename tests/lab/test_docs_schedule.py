@@ -16,6 +16,7 @@ import yaml
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.lab.workspace import OF_ANY_LAB
+from tests.mentions import Mentions
 from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
@@ -105,7 +106,7 @@ class Operator:
 def test_an_operator_gets_backups_in_the_workspace_metrics_and_one_mail_for_each_change(systemd_lab: Lab) -> None:
     operator = Operator(systemd_lab, "ops")
     operator.type("ssh-keygen -q -p -N secret -f ~/.ssh/id_ed25519")
-    with pytest.raises(AssertionError, match="it is encrypted and no passphrase is set"):
+    with pytest.raises(AssertionError, match=r"encrypted.*no passphrase"):
         operator.type(operator.prepare())
     create, _copy = BLOCKS["Prepare"][1].splitlines()
     public = operator.type(f"{create} >/dev/null\ncat ~/.ssh/nornir-etcd.pub")
@@ -134,7 +135,7 @@ def test_an_operator_gets_backups_in_the_workspace_metrics_and_one_mail_for_each
 
     operator.set()
     (mail,) = operator.mails_of("verify")
-    assert mail["Subject"] == "etcd: OK example: 1 of 1 member healthy"
+    assert mail["Subject"] == Mentions("etcd: OK example:", "1 of 1", lines=1)
     systemd_lab.kill(MEMBER)
     (mail,) = operator.mails_of("verify")
     assert mail["Subject"].startswith("etcd: CRITICAL example: ")
@@ -150,7 +151,7 @@ def test_root_gets_the_same_from_systemd_without_a_mail_server_and_from_cron(sys
     root.type("rm /usr/local/sbin/sendmail")
     root.set(etcd_ca_warning_days=4000)
     root.type(root.prepare() + "\n" + BLOCKS["With systemd"][0] + BLOCKS["Every night"][0])
-    assert "no mail to root: expected the program sendmail" in root.type("journalctl -u nornir-etcd-verify")
+    assert Mentions("no mail", "root", "sendmail") in root.type("journalctl -u nornir-etcd-verify").splitlines()
 
     root.type("mkdir -p /etc/cron.d\n" + BLOCKS["With cron"][0])
     for job in ("verify", "nightly"):

@@ -100,7 +100,7 @@ def test_a_host_joins_a_live_cluster_only_with_confirmation_and_none_leaves_by_d
 def test_a_filtered_nornir_never_makes_a_cluster_of_one(workspace: Workspace) -> None:
     report = deploy(nornir(workspace).filter(name="node-1"))
     assert report.exit_code == 3
-    assert "a new cluster starts on all its hosts" in report.clusters[0].refusals[0]
+    assert report.clusters[0].refused[0].code == "selection.partial"
     assert [member.name for member in report.clusters[0].members] == ["node-1", "node-2", "node-3"]
 
 

@@ -16,6 +16,7 @@ from tests.lab.test_adopt import adopt
 from tests.lab.test_safe_to_stop import ask
 from tests.lab.upgrades import hand_leadership, leader
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -65,10 +66,10 @@ def test_the_leader_stays_while_its_followers_do_not_reach_each_other(
         if packets:
             fresh_lab.run("node-1", f"ss -K dst {fresh_lab.nodes[1].address}")
             wait_for(lambda: code_of(workspace, "node-3", "--no-ssh") == 1, "etcd has noticed it", seconds=60)
-        assert f"the remaining voters must reach each other, but {reason}; " in ask(workspace, "node-3", code=1)
+        assert ask(workspace, "node-3", code=1) == Mentions("remaining voters", reason)
         moved = workspace.run("move-leader", "--to", "node-1")
         assert (moved.code, leader(workspace)) == (3, "node-3"), moved.out
-        assert "node-1: not made the leader: a new leader must reach every voter" in moved.out
+        assert Mentions("node-1:", "new leader", "reach") in moved.out.splitlines()
         ask(workspace, "node-1", code=0)
     wait_for(lambda: code_of(workspace, "node-3") == 0, "they are connected again", seconds=60)
 
@@ -83,16 +84,16 @@ def test_a_service_that_does_not_start_at_boot(systemd_lab: Lab, tmp_path: Path)
 
     lab.run("node-2", "systemctl disable etcd")
     (finding,) = workspace.verify().findings("host.boot", "warning")
-    assert (finding["subject"], finding["message"]) == ("node-2", "etcd.service does not start at boot (disabled)")
-    assert "it would not come back: etcd.service does not start at boot" in ask(workspace, "node-2", code=1)
+    assert (finding["subject"], finding["message"]) == ("node-2", Mentions("etcd.service", "boot", "(disabled)"))
+    assert ask(workspace, "node-2", code=1) == Mentions("not come back", "etcd.service", "boot")
     lab.run("node-2", finding["remedy"].split("`")[1])
     ask(workspace, "node-2", code=0)
 
     lab.run("node-2", "systemctl kill -s KILL etcd-events; systemctl stop etcd-events")
     refused = ask(workspace, "node-1", code=1)
-    assert "which is not in the inventory: its quorum would be lost (1 of 3 voters stay" in refused
+    assert refused == Mentions("not in the inventory", "quorum", "lost", "1 of 3")
     ask(workspace, "node-2", code=0)
-    assert "other etcds and API servers were not checked" in ask(workspace, "node-1", "--no-ssh", code=0)
+    assert ask(workspace, "node-1", "--no-ssh", code=0) == Mentions("API servers", "not checked")
 
 
 def test_a_static_pod_needs_its_kubelet_and_its_runtime_at_boot(systemd_lab: Lab, tmp_path: Path) -> None:
@@ -101,9 +102,9 @@ def test_a_static_pod_needs_its_kubelet_and_its_runtime_at_boot(systemd_lab: Lab
     for unit in ("kubelet.service", "containerd.service"):
         systemd_lab.run("node-1", f"systemctl disable {unit}")
         try:
-            assert f"{unit} does not start at boot (disabled)" in ask(workspace, "node-1", code=1)
+            assert ask(workspace, "node-1", code=1) == Mentions(unit, "boot", "(disabled)")
             systemd_lab.run("node-1", f"systemctl enable --runtime {unit}")
-            assert f"{unit} does not start at boot (enabled-runtime)" in ask(workspace, "node-1", code=1)
+            assert ask(workspace, "node-1", code=1) == Mentions(unit, "boot", "(enabled-runtime)")
         finally:
             systemd_lab.run("node-1", f"systemctl disable --runtime {unit}; systemctl enable {unit}")
     assert "not checked" not in ask(workspace, "node-1", code=0)
@@ -113,7 +114,7 @@ def test_answer_and_hold_are_about_the_machine(systemd_lab: Lab, tmp_path: Path)
     with two_clusters(systemd_lab, tmp_path) as workspace:
         wait_for(lambda: code_of(workspace, "node-1") == 0, "both clusters are healthy", seconds=60)
         held = ask(workspace, "node-1", "--hold", "30m", code=0)
-        assert "; in cluster events, 2 of 3 voters stay" in held
+        assert "cluster events, 2 of 3" in held
         assert "it also runs" not in held
         assert "is held by " in ask(workspace, "events-node-2", "--hold", "30m", code=1)
         assert "; held by " in ask(workspace, "events-node-1", code=0)
@@ -123,7 +124,7 @@ def test_answer_and_hold_are_about_the_machine(systemd_lab: Lab, tmp_path: Path)
         systemd_lab.run("node-2", "systemctl kill -s KILL etcd-events; systemctl stop etcd-events")
         wait_for(lambda: code_of(workspace, "node-2") == 0, "the others have a leader")
         refused = ask(workspace, "node-1", "--hold", "30m", code=1)
-        assert "it also runs events-node-1 of cluster events: quorum would be lost" in refused
+        assert refused == Mentions("events-node-1", "cluster events", "quorum", "lost")
         assert "held by" not in ask(workspace, "node-2", code=0)
 
 

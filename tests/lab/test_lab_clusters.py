@@ -113,9 +113,7 @@ def holds(lab: Lab, kind: str) -> None:
 @pytest.mark.parametrize("hosts", [0], indirect=True, ids=["containerd"])
 def test_a_cluster_of_kubespray_has_its_names_files_and_owners(hosts: Lab) -> None:
     holds(hosts, "kubespray")
-    with pytest.raises(
-        LabError, match="kubespray-docker needs other hosts; run `nornir-etcd lab up --systemd --docker 3`"
-    ):
+    with pytest.raises(LabError, match=r"kubespray-docker.*`nornir-etcd lab up --systemd --docker 3`"):
         build(hosts, "kubespray-docker")
 
 

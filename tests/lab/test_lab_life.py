@@ -306,7 +306,7 @@ def test_a_command_that_hangs_is_ended_in_the_host(lab: Lab) -> None:
 
 
 def test_every_error_is_one_line_that_names_the_lab(lab: Lab) -> None:
-    with pytest.raises(LabError, match=rf"lab {lab.name}: node-9: no such host; it has node-1, node-2"):
+    with pytest.raises(LabError, match=f"{lab.name}: node-9: .*node-1, node-2"):
         lab.run("node-9", "true")
     with pytest.raises(LabError, match="lab nosuch: not up"):
         _ = Lab("nosuch").nodes

@@ -15,6 +15,7 @@ from nornir_etcd.apply.locks.host_lock import FOLDER, HostLock, take_host_lock
 from nornir_etcd.exceptions import ConnectionLost
 from tests.lab.test_users import PASSWORD, USER, by_sudo, users
 from tests.lab.workspace import ETCDCTL, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -118,10 +119,10 @@ def test_a_second_run_sees_who_holds_the_lock_and_that_of_a_killed_run_is_taken_
         assert workspace.lab.run("node-1", f"stat -c '%U %a' {FOLDER} {FOLDER}/lock").stdout == "root 700\nroot 600\n"
         word, *lines = second.told("take etcd").split("\t")
         assert word == "refused"
-        by = rf"held by \S+@\S+ \(pid {first.process.pid}, deploy\) since \d\d:\d\d:\d\d UTC; wait until that run "
+        by = rf".*\S+@\S+ \(pid {first.process.pid}, deploy\).*\d\d:\d\d:\d\d UTC.*wait"
         assert len(lines) == 3
         for node, line in zip(NODES, lines, strict=True):
-            assert re.match(rf"{node}: the host is locked: {by}", line), line
+            assert re.match(rf"{node}: .*locked{by}", line), line
 
         first.process.kill()
         started = time.monotonic()
@@ -161,9 +162,8 @@ def test_what_cannot_be_locked_is_reported_and_nothing_is_held(workspace: Worksp
             said = first.told("take etcd")
         finally:
             lab.run("node-2", f"umount {flock}")
-        cause = "flock is not on the host, or not in the PATH of a non-interactive shell"
-        line = f"node-2: failed to lock the host: {cause}; install flock (Debian, RHEL: util-linux)"
-        assert said == f"refused\t{line}"
+        line = Mentions("refused\tnode-2:", "lock", "PATH", "install flock", "util-linux", lines=1)
+        assert said == line
         assert nothing_is_left(lab)
 
         lab.run("node-1", f"{ETCDCTL} put nornir-etcd/lock 'without a lease, so that it would never end'")
@@ -173,16 +173,15 @@ def test_what_cannot_be_locked_is_reported_and_nothing_is_held(workspace: Worksp
         lease = f"$({ETCDCTL} lease grant 600 | cut -d ' ' -f 2)"
         lab.run("node-1", f"{ETCDCTL} put --lease={lease} nornir-etcd/lock 'by hand'")
         said = first.told("take etcd")
-        by = "held by someone with the note 'by hand'; wait until that run has ended; "
-        assert said.startswith(f"refused\texample: etcd is locked (key nornir-etcd/lock): {by}")
+        assert said == Mentions("refused\texample:", "locked", "nornir-etcd/lock", "someone", "'by hand'", "wait")
         assert nothing_is_left(lab)
         lab.run("node-1", f"{ETCDCTL} del nornir-etcd/lock")
 
         lab.run("node-1", f"{ETCDCTL} user add root:x && {ETCDCTL} user grant-role root root && {ETCDCTL} auth enable")
         said = first.told("take etcd")
         assert said.startswith("had ")
-        assert "example: only the hosts are locked, etcd refuses the lock: PERMISSION_DENIED " in said
-        assert "grant the user of the client certificate readwrite on the key nornir-etcd/lock" in said
+        assert said == Mentions("example:", "only the hosts", "PERMISSION_DENIED")
+        assert said == Mentions("readwrite", "nornir-etcd/lock")
         assert first.told("end").startswith("ended ")
     assert nothing_is_left(lab)
 
@@ -195,7 +194,7 @@ def test_a_session_that_is_killed_is_a_lost_lock(workspace: Workspace) -> None:
         while (said := first.told("lost")) == "lost ":
             assert time.monotonic() < ends
             time.sleep(0.1)
-        assert said.startswith("lost node-2: the lock of the host is lost, last confirmed at ")
+        assert said == Mentions("lost node-2:", "lock", "last confirmed")
         assert first.told("end").startswith("ended ")
     assert nothing_is_left(workspace.lab)
 

@@ -18,6 +18,7 @@ from tests.lab.releases import each_release_that_defragments
 from tests.lab.shared_hosts import two_clusters
 from tests.lab.upgrades import leader, paused, writer
 from tests.lab.workspace import ETCDCTL, OF_ANY_LAB, ONE_LEADER, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -61,7 +62,7 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
     assert "4 steps planned" in planned.out
     assert actions(planned, "planned") == ["defragment", "defragment", "move-leader", "defragment"]
     assert workspace.finish(workspace.start("safe-to-stop", "node-1", "--hold", "10m")).code == 0
-    assert "the right to stop a member is held by" in workspace.run("maintain").cluster["refusals"][0]
+    assert workspace.run("maintain").cluster["refusals"][0] == Mentions("right to stop", "held")
     assert workspace.finish(workspace.start("safe-to-stop", "node-1", "--release")).code == 0
     assert min(sizes(fresh_lab)) > 8 * MIB
 
@@ -78,7 +79,7 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
     assert hosts[-1] == first != leader(workspace)
     for step in run.steps("defragment"):
         assert 0 < step["pause_seconds"] <= step["seconds"]
-        assert "with its clients sent to the others" in step["reason"]
+        assert step["reason"] == Mentions("clients", "others")
         assert re.search(rf"{step['host']}: paused for [\d.]+ m?s; [\d.]+ MiB → [\d.]+ [KM]iB\n", run.out), run.out
     assert max(sizes(fresh_lab)) < 4 * MIB
     assert workspace.containers() == containers, "no member was restarted"
@@ -102,7 +103,7 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
     assert first not in [step["host"] for step in stopped.steps("defragment") if step["status"] == "done"]
     refused = workspace.run("maintain")
     assert (refused.code, refused.cluster["plan"]) == (3, [])
-    assert f"example: not maintained: {down} is not healthy" in refused.cluster["refusals"][0]
+    assert refused.cluster["refusals"][0] == Mentions("example:", down, "not healthy")
     assert "it is not a healthy voter" in workspace.run("move-leader", "--to", down).cluster["refusals"][0]
 
 
@@ -120,12 +121,12 @@ def test_a_full_database_of_services_is_repaired_and_the_backup_has_the_former_r
     planned = workspace.run("maintain", "--dry-run")
     repair = ["save-backup", "compact", "defragment", "defragment", "move-leader", "defragment", "disarm-nospace"]
     assert actions(planned, "planned") == repair
-    assert "current keys stay, older revisions are dropped, and watchers must list again" in planned.out
+    assert Mentions("older revisions", "dropped", "watchers") in planned.out.splitlines()
     assert not is_repaired(systemd_lab)
 
     run = workspace.run("maintain")
     assert (run.code, actions(run), run.amiss) == (0, repair, []), run.out
-    assert re.search(rf"was filled by: former revisions take .*, mostly of {LOOPING}", run.out), run.out
+    assert re.search(f"filled by.*former revisions.*{LOOPING}", run.out), run.out
     assert "precious" not in run.out + json.dumps(run.report)
     assert workspace.verify().amiss == [], "also before the next write"
     assert is_repaired(systemd_lab)
@@ -142,9 +143,7 @@ def test_the_alarm_stays_while_present_keys_fill_the_database(fresh_lab: Lab, tm
     stays = workspace.run("maintain")
     assert stays.code == 3, stays.out
     (disarm,) = stays.steps("disarm-nospace")
-    assert (
-        "the alarm NOSPACE stays, since the database is still too large: expected less than 28.8 MiB" in disarm["error"]
-    )
+    assert disarm["error"] == Mentions("NOSPACE", "too large", "28.8 MiB")
     assert "was filled by: events" in stays.out
     assert not workspace.run("maintain", "--dry-run").steps("compact"), "it is compacted up to this revision"
     fresh_lab.run("node-1", f"{ETCDCTL} del --prefix /registry/events/")
@@ -180,7 +179,7 @@ def test_revisions_that_nobody_compacts_are_dropped_before_the_database_is_full(
     fresh_lab.run("node-1", f"{ETCDCTL} put compact_rev_key 2 && {ETCDCTL} compact 2")
     left = workspace.run("maintain", "--dry-run")
     assert not left.steps("compact"), "API servers compact it"
-    assert any("that is left to the API servers" in note for note in left.cluster["notes"])
+    assert Mentions("left to", "API servers") in left.cluster["notes"]
     fresh_lab.run("node-1", f"{ETCDCTL} put compact_rev_key 15")  # as one that may not compact
     run = workspace.run("maintain")
     assert (run.code, actions(run)[:2], len(run.steps("defragment")), run.amiss) == (

@@ -18,6 +18,7 @@ from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, fragment, is_repaired, sizes
 from tests.lab.test_maintain import NODES, QUOTA, actions, deployed
 from tests.lab.upgrades import leader, writer
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -172,33 +173,33 @@ def test_services_of_others(kind: str, systemd_lab: Lab, tmp_path: Path) -> None
 
 UNIT = "/etc/systemd/system/etcd.service"
 OBSTACLES = [
-    ("mv /usr/local/bin/etcd /root", "mv /root/etcd /usr/local/bin", "/usr/local/bin/etcd is missing"),
+    ("mv /usr/local/bin/etcd /root", "mv /root/etcd /usr/local/bin", Mentions("/usr/local/bin/etcd is missing")),
     (
         "cd /usr/local/bin; mv etcd /root; cp /bin/true etcd",
         "mv /root/etcd /usr/local/bin",
-        "a trial start failed",
+        Mentions("a trial start failed"),
     ),
     (
         "mv /usr/local/bin/etcd?tl /root",
         "mv /root/etcd?tl /usr/local/bin",
-        "the host has no etcdutl of 3.5.16",
+        Mentions("no etcdutl", "3.5.16"),
     ),
     (
         "cd /etc/etcd/pki; chown root ca.crt; chmod 600 ca.crt",
         "chown etcd /etc/etcd/pki/ca.crt",
-        "etcd's user can no longer open /etc/etcd/pki/ca.crt",
+        Mentions("user", "open", "/etc/etcd/pki/ca.crt"),
     ),
     (
         "systemd-run --unit=bound --property=BindsTo=etcd.service sleep 3600",
         "systemctl stop bound",
-        "bound.service would stop with etcd.service",
+        Mentions("bound.service would stop with etcd.service"),
     ),
     (
         f"sed -i 's/--name=/--log-level=none &/' {UNIT}",
         ":",
-        f"{UNIT} has changed since etcd started, and a trial start failed",
+        Mentions(UNIT, "changed", "trial start failed"),
     ),
-    (f"mv {UNIT} /root; systemctl mask etcd", ":", "etcd.service is masked"),
+    (f"mv {UNIT} /root; systemctl mask etcd", ":", Mentions("etcd.service is masked")),
 ]
 """How to make a service unfit, how to undo that, and the cause that is named."""
 
@@ -211,7 +212,7 @@ def test_a_service_that_would_not_start_again_is_not_stopped(systemd_lab: Lab, t
         systemd_lab.run("node-2", harm)
         run = workspace.run("maintain", *ASKED, "--hosts", "node-2")
         assert run.cluster["plan"] == [], run.out
-        assert any(cause in note for note in run.cluster["notes"]), run.out
+        assert cause in run.cluster["notes"], run.out
         systemd_lab.run("node-2", repair)
     assert systemd_lab.run("node-2", "pgrep -x etcd").stdout == process
 

@@ -9,6 +9,7 @@ import yaml
 
 from tests.lab.membership import joined, steps
 from tests.lab.workspace import MANIFEST, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -81,7 +82,7 @@ def test_the_plan_grows_first_and_shrinks_at_the_end(workspace: Workspace) -> No
         ("node-3", "remove-member"),
         ("node-3", "clear-member"),
     ]
-    assert planned.cluster["plan"][-1]["margin"] == "4 of 4 voters stay, quorum 3: survives 1 more failure"
+    assert planned.cluster["plan"][-1]["margin"] == Mentions("4 of 4", "quorum 3", "1 more", lines=1)
     assert not any("needs confirmation" in note for note in planned.cluster["notes"])
     assert "node-4" in planned.out
 

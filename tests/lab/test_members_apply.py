@@ -28,6 +28,7 @@ from tests.lab.membership import (
 )
 from tests.lab.upgrades import hand_leadership, leader
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -134,7 +135,7 @@ def test_a_killed_member_is_replaced_and_neither_its_data_nor_those_of_another_c
         told = refused.cluster["refusals"]
         assert not refused.cluster["plan"]
         assert not any(line.startswith("node-3: ") for line in told), told  # alone, it could join again
-        assert any("node-5: its data directory is not empty: member " in line for line in told), told
+        assert Mentions("node-5:", "data directory", "not empty", "member") in told, told
         assert (state(workspace, 1, 2, 4, 5), entries(workspace)) == (before, listed)
         assert at_rest(workspace, "node-3") == held
 
@@ -216,7 +217,7 @@ def test_lost_and_damaged_data_are_repaired_and_a_foreign_learner_is_left_alone(
         assert any(f"https://{nowhere}:2380" in note and "left unchanged" in note for note in left.cluster["notes"])
         want(workspace, 1, 2, 3, 4)
         refused = apply(workspace, code=3)
-        assert any("has not started yet; wait until it has joined" in line for line in refused.cluster["refusals"])
+        assert Mentions("not started", "wait") in refused.cluster["refusals"]
         assert (state(workspace, 1, 2, 3), entries(workspace)) == (before, listed)
         (foreign,) = (number for number, (_, url, _) in listed.items() if nowhere in url)
         lab.run("node-1", f"{ETCDCTL} member remove {foreign}")

@@ -10,6 +10,7 @@ from nornir_etcd.lab.clusters import DEFAULT_VERSION, KINDS, kubespray
 from nornir_etcd.lab.clusters.site import Site
 from tests.contract.releases import programs
 from tests.lab.in_place import adopted, vary, writer
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -43,7 +44,7 @@ def replace(workspace: Workspace, kind: str, *words: str) -> None:
         assert len(workspace.lab.run("node-1", names).stdout.split()) == len(before) - 1
         left = workspace.lab.run("node-3", f"ls {CA_KEYS}", check=False).stdout.splitlines()
         assert all(".removed-" in path for path in left)
-        assert sum("the key of etcd's CA stays in" in note for note in notes) == len(left)
+        assert sum(note == Mentions("key", "CA stays") for note in notes) == len(left)
         workspace.lab.run("node-3", LOST)
         vary(workspace, "node-3", etcd_member=None)
         apply(workspace, *words)
@@ -66,7 +67,7 @@ def test_a_member_of_a_service_is_replaced(systemd_lab: Lab, tmp_path: Path, kin
     workspace = adopted(systemd_lab, kind, tmp_path)
     source = programs(DEFAULT_VERSION, tmp_path / "programs")
     replace(workspace, kind, "--set", f"etcd_programs={source}")
-    told = "kubespray's inventory needs these hosts in the group etcd" in workspace.run("members", "plan").out
+    told = Mentions("kubespray's inventory", "group etcd") in workspace.run("members", "plan").out.splitlines()
     assert told == (kind == "kubespray")
     if kind == "kubespray":
         ask = f"cat {kubespray.PKI}/ca.pem"

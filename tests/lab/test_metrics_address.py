@@ -23,6 +23,7 @@ from tests.lab.test_adopt import wrong
 from tests.lab.test_several_urls import APPLY, succeed
 from tests.lab.test_upgrade_in_place import ENVIRONMENT, changes, serve_kubeadm_config, texts
 from tests.lab.workspace import MANIFEST, Workspace
+from tests.mentions import Mentions
 from tests.unit.program import ROOT
 from tests.unit.tools import need
 
@@ -150,7 +151,7 @@ def test_kubesprays_members_are_scraped_once_the_port_is_free(systemd_lab: Lab, 
     hold = "import socket, time; held = socket.create_server(('127.0.0.1', 2381)); time.sleep(300)"
     lab.run("node-2", f'systemd-run --unit=holder /usr/bin/python3 -c "{hold}" && sleep 2')
     (refusal,) = workspace.deploy(code=3).cluster["refusals"]
-    assert refusal.startswith("node-2: port 2381 at 127.0.0.1 is taken by python3")
+    assert refusal == Mentions("node-2:", "2381", "127.0.0.1", "taken", "python3")
     lab.run("node-2", "systemctl stop holder")
     notes = " ".join(workspace.deploy().cluster["notes"])
     assert scraped(lab) == HOSTS

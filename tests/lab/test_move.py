@@ -12,6 +12,7 @@ from nornir_etcd.lab.provision import ETCD_IMAGE
 from tests.faults.boundaries import Watched
 from tests.lab.in_place import adopted, writer
 from tests.lab.trials import without_trials
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -131,6 +132,6 @@ def test_a_move_is_finished_after_a_power_failure_that_left_both_files(kubespray
         run.kill()
     lab.start(host)
     lab.run(host, "until pgrep -x etcd; do sleep 0.2; done", timeout=60)
-    assert "its move to the service etcd.service is not finished" in kubespray.run("verify", "-v").out
+    assert Mentions("move", "etcd.service", "not finished") in kubespray.run("verify", "-v").out.splitlines()
     assert kubespray.deploy("--hosts", host).cluster["outcome"] == "changed"
     assert kubespray.deploy().cluster["outcome"] == "unchanged"

@@ -15,6 +15,7 @@ from tests.lab.in_place import vary
 from tests.lab.test_adopt import adopt, wrong
 from tests.lab.test_move import deploy_as
 from tests.lab.workspace import MANIFEST, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -115,11 +116,11 @@ def test_a_lost_quorum_is_rebuilt_from_the_data_that_was_in_use(workspace: Works
 def test_data_that_was_moved_after_adopt_is_not_looked_for_at_its_former_path(workspace: Workspace) -> None:
     for node in FOLDERS:
         vary(workspace, node, etcd_data_dir=None)
-    expected = "node-3: etcd_data_dir is /var/lib/etcd, but etcd keeps its data in /data/ssd/etcd"
+    expected = Mentions("node-3:", "etcd_data_dir", "/var/lib/etcd", "/data/ssd/etcd")
     running = workspace.containers()
     for words in (["deploy"], ["restore", "--confirm", "etcd"], ["members", "apply"], ["recover", "--confirm", "etcd"]):
         run = workspace.run(*words)
-        assert (run.code, expected in run.out) == (3, True), run.out
+        assert (run.code, expected in run.out.splitlines()) == (3, True), run.out
     assert "member.data" in wrong(workspace.run("verify"))
     assert workspace.containers() == running
 

@@ -23,6 +23,7 @@ from tests.lab.test_adopt import adopt, wrong
 from tests.lab.test_several_urls import succeed
 from tests.lab.test_ways_to_start import WAYS, adopted
 from tests.lab.workspace import MANIFEST, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -92,7 +93,9 @@ def test_a_user_who_takes_the_ports_of_a_stopped_member_is_not_that_member(fresh
         ]
         (tmp_path / "again").mkdir()
         refused = adopt(fresh_lab, tmp_path / "again")
-        assert (refused.code, f"(pid {pid}) is known to be this host's member" in refused.err) == (2, True), refused.err
+        assert (refused.code, Mentions(f"(pid {pid})", "this host's") in refused.err.splitlines()) == (2, True), (
+            refused.err
+        )
 
 
 def test_verify_and_backups_continue_if_it_is_unclear_which_process_is_the_member(
@@ -106,7 +109,7 @@ def test_verify_and_backups_continue_if_it_is_unclear_which_process_is_the_membe
     assert "does not have /var/lib/elsewhere/member/snap/db open" in str(verified.report)
     night = workspace.run("nightly")
     assert [step["status"] for step in night.cluster["plan"]] == ["done", "skipped"], night.out
-    assert "it is unclear which process that is" in night.out
+    assert Mentions("unclear", "process") in night.out.splitlines()
 
 
 def test_another_users_etcd_is_asked_with_its_own_files_only(systemd_lab: Lab, tmp_path: Path) -> None:
@@ -127,7 +130,7 @@ def test_another_users_etcd_is_asked_with_its_own_files_only(systemd_lab: Lab, t
         forget_use(node)
         answer = workspace.finish(workspace.start("safe-to-stop", "node-1"))
         assert answer.code == 1, answer.out
-        assert f"the etcd other (pid {pid}), which is not in the inventory: its quorum would be lost" in answer.out
+        assert Mentions(f"other (pid {pid})", "not in the inventory", "quorum", "lost") in answer.out.splitlines()
         assert not wrong(workspace.verify())
 
 

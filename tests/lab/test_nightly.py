@@ -13,6 +13,7 @@ from tests.lab import in_place
 from tests.lab.databases import MIB, fill, fragment, is_repaired, safe, sizes
 from tests.lab.test_maintain import WAIVED, actions, deployed
 from tests.lab.upgrades import leader, writer
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -54,9 +55,9 @@ def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal
     assert verdict.ok, verdict
     assert run.code == 0, run.out
     assert in_order(run) == [*SAVED, "defragment", "issue-client", "issue-certificate", "place-files"]
-    saved = f"saved backup {run.cluster['backup']['id']}, test-restored it"
-    done = f"{saved}, renewed 4 certificates, defragmented 3 members"
-    assert run.out.startswith(f"CHANGED example: {done}; 3 of 3 members healthy\ndone in example:\n")
+    headline, heading, *_ = run.out.splitlines()
+    done = (f"backup {run.cluster['backup']['id']}", "test-restored", "renewed 4", "defragmented 3")
+    assert (headline, heading) == (Mentions("CHANGED example:", *done, "3 of 3"), "done in example:")
     assert run.out.count("paused for") == 3
     assert min(days_left(run)) > 700
     assert run.findings("member.db.fragmentation", "warning") == [], "it is verified at the end"
@@ -74,8 +75,8 @@ def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal
     later = ("--set", "etcd_cert_days=1600", "--set", "etcd_renew_days=1000")
     unwell = workspace.run("nightly", *MAIL, *later, "--without", "prove")
     assert (unwell.code, actions(unwell)) == (1, ["save-backup"]), unwell.out
-    assert "not maintained, because the cluster is not well" in unwell.out
-    assert "certificates are not renewed until fewer than 7 days are left" in unwell.out
+    assert Mentions("not maintained", "not well") in unwell.out.splitlines()
+    assert Mentions("not renewed", "7 days") in unwell.out.splitlines()
     urgent = workspace.run("nightly", *later, "--set", "etcd_cert_critical_days=900", "--without", "backup,prove")
     assert in_order(urgent) == ["issue-client", "issue-certificate", "place-files"], urgent.out
     assert min(days_left(urgent)) > 1500
@@ -91,7 +92,7 @@ def test_without_a_backup_nothing_is_changed_and_a_full_database_is_not_proven(f
     fill(fresh_lab)
     run = workspace.run("nightly")
     assert (run.code, in_order(run)) == (0, ["save-backup", "compact", "defragment", "disarm-nospace"]), run.out
-    assert "is not proven: its database is full" in run.out
+    assert Mentions("not proven", "full") in run.out.splitlines()
 
 
 def test_it_is_completed_under_a_writer_if_it_is_killed_at_every_boundary(fresh_lab: Lab, tmp_path: Path) -> None:

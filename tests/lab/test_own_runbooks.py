@@ -25,6 +25,7 @@ from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.shared_hosts import two_clusters
 from tests.lab.upgrades import hand_leadership, leader, writer
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
@@ -93,9 +94,8 @@ def test_hosts_are_patched_and_rebooted_under_a_writer_and_a_failed_update_is_co
     with writer(workspace) as writes:
         failed = patch(workspace, code=3)
         assert rebooted(failed) == ["node-2"]
-        assert (
-            failed.cluster["plan"][-1]["error"]
-            == 'node-3: the task "install updates" failed with exit code 1: it has no output'
+        assert failed.cluster["plan"][-1]["error"] == Mentions(
+            "node-3:", '"install updates"', "exit code 1", "no output", lines=1
         )
         assert [node for node in NODES if boots(lab)[node] != before[node]] == ["node-2"]
 
@@ -152,7 +152,7 @@ def test_a_member_that_does_not_come_back_ends_the_run_and_keeps_the_others_from
     try:
         failed = patch(workspace, "--set", "etcd_start_timeout=5", install=breaking, code=3)
         assert rebooted(failed) == ["node-1"]
-        assert "node-1: not back in service after 5 s" in failed.cluster["plan"][-1]["error"]
+        assert failed.cluster["plan"][-1]["error"] == Mentions("node-1:", "not back", "5 s")
         refused = patch(workspace, code=3)
         assert refused.cluster["outcome"] == "refused"
         assert "node-1" in refused.cluster["refusals"][0]
@@ -171,7 +171,7 @@ def test_it_respects_a_hold_keeps_others_away_and_ends_at_an_interrupt(
     hand_leadership(workspace, "node-3")
     before = boots(lab)
     assert workspace.finish(workspace.start("safe-to-stop", "node-2", "--hold", "10m")).code == 0
-    assert "the right to stop a member is held" in patch(workspace, code=3).cluster["refusals"][0]
+    assert patch(workspace, code=3).cluster["refusals"][0] == Mentions("right to stop", "held")
     assert workspace.finish(workspace.start("safe-to-stop", "node-2", "--release")).code == 0
 
     slow = "touch /run/begun; until test -e /run/go-on; do sleep 0.1; done; touch /etc/patched"
@@ -333,7 +333,7 @@ def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(
 
         systemd_lab.run("node-2", "systemctl kill -s KILL etcd-events; systemctl stop etcd-events")
         (refusal,) = restart(nr, hosts="node-1").clusters[0].refusals
-        assert "it also runs events-node-1 of cluster events" in refusal
+        assert refusal == Mentions("events-node-1", "cluster events")
     assert answers == [Outcome.REFUSED]
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from tests.lab.membership import NARROW, apply, lossless, steps, urls, writer
 from tests.lab.workspace import MANIFEST, ONE_LEADER, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -103,10 +104,9 @@ def test_an_address_of_another_machine_is_refused_before_a_member_moves_there(wo
     other = f"{workspace.lab.nodes[0].address.rpartition('.')[0]}.1"  # the controller's
     workspace.inventory(hosts={"node-1": {"etcd_address": other}})
     for run in (workspace.deploy(code=3), apply(workspace, code=3)):
-        (refused,) = run.cluster["refusals"]
-        assert (
-            refused == f"node-1: etcd_address is {other}, which is not an address of this host; correct the inventory"
-        )
+        (refused,) = run.cluster["refused"]
+        assert (refused["code"], refused["host"]) == ("origin.address", "node-1")
+        assert refused["problem"] == Mentions("etcd_address", other)
     assert workspace.containers() == before
 
 

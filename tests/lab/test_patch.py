@@ -14,6 +14,7 @@ from tests.lab import pages
 from tests.lab.apt import Apt
 from tests.lab.test_own_runbooks import rebooted, script, services
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
@@ -135,7 +136,7 @@ def test_only_hosts_with_updates_or_a_due_reboot_get_a_turn(systemd_lab: Lab, tm
     current.run("apt-mark hold pinned")
 
     first_line = script(workspace, "patch", "--hosts", "node-1", code=3).out.splitlines()[0]
-    assert '"install updates" failed with exit code 100: dpkg: error processing package linux-image-2' in first_line
+    assert first_line == Mentions('"install updates"', "exit code 100", "dpkg: error processing package linux-image-2")
     outdated.run("test ! -e /run/reboot-required; touch /srv/apt/repaired")
     patched = script(workspace, "patch")
     assert sorted(rebooted(patched)) == ["node-1", "node-2"]

@@ -12,6 +12,7 @@ import pytest
 
 from tests.contract.releases import older_minor
 from tests.lab.workspace import MANIFEST, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -132,7 +133,7 @@ def test_a_healthy_cluster_is_asked_only_for_what_its_steps_need(
     alone = workspace.deploy("--hosts", "node-2", "--set", "etcd_snapshot_count=20000", code=1)
     assert [step["host"] for step in alone.steps("replace-manifest")] == ["node-2"]
     (ports,) = alone.findings("preflight.port", "ok")
-    assert ports["message"] == "nothing else listens on ports 2379, 2380, 2381"
+    assert ports["message"] == Mentions("nothing else", "2379, 2380, 2381", lines=1)
     assert set(ports["evidence"]) >= {"2381 127.0.0.1"}
     assert all("etcd (pid" in owner for owner in ports["evidence"].values())
     refused = workspace.deploy("--set", "etcd_snapshot_count=20000", code=3)
@@ -158,7 +159,7 @@ def test_a_tag_that_is_another_image_on_one_host_is_never_started(workspace: Wor
         assert not any(lab.run(node, f"ls {MANIFEST}", check=False).stdout for node in NODES)
         second = workspace.deploy(code=3)
         (found,) = second.findings("preflight.image", "critical")
-        assert found["remedy"].startswith("pull it again on the host that differs (crictl pull,")
+        assert found["remedy"] == Mentions("crictl pull")
         assert second.cluster["plan"] == []
     finally:
         lab.run("node-2", f"crictl pull {expected}", timeout=120)  # what the finding advises

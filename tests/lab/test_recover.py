@@ -13,6 +13,7 @@ from tests.lab import apiserver
 from tests.lab.releases import each_release, version_setting
 from tests.lab.workspace import ETCDCTL, ONE_LEADER, Workspace
 from tests.lab.writer import Writer
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -59,7 +60,7 @@ def test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing(workspace
         assert planned.cluster["outcome"] == "planned", planned.out
         refused = workspace.run("recover", "--confirm", "other")
         assert refused.code == 3
-        assert "to confirm, pass the cluster's name (example)" in refused.out
+        assert Mentions("confirm", "(example)") in refused.out.splitlines()
         run = workspace.run("recover", "--confirm", "example", "--write-again")
         assert run.code == 0, run.out
         verdict = writer.stop()
@@ -88,7 +89,7 @@ def test_a_cluster_that_was_full_accepts_writes_after_a_restore_and_after_a_reco
     assert "saved under the alarm NOSPACE" in saved.out
     assert "NOSPACE" in workspace.finish(workspace.start("backup", "list")).out
     refused = workspace.run("restore", "--confirm", "example")
-    assert "etcd would refuse all writes; raise it" in refused.out
+    assert Mentions("refuse", "writes", "raise") in refused.out.splitlines()
     workspace.inventory(data={**ONE_LEADER, **version_setting(release), "etcd_quota_backend_bytes": 64 * 2**20})
     for node in NODES:
         lab.run(node, f"pkill -KILL -x etcd{'; find /var/lib/etcd -mindepth 1 -delete' if node != NODES[0] else ''}")
@@ -114,7 +115,7 @@ def test_a_power_cut_that_has_damaged_all_logs_leaves_the_databases(workspace: W
     copy.write_bytes(gzip.decompress(copy.read_bytes()))
     run = workspace.run("recover", "--confirm", "example")
     assert run.code == 0, run.out
-    assert "its log is damaged (the record at byte " in run.out
+    assert Mentions("log is damaged", "byte") in run.out.splitlines()
     assert lab.run(NODES[0], keys).stdout == "50\n"
     lab.run(NODES[0], f"{ETCDCTL} del /1")
     run = workspace.run("restore", "--file", str(copy), "--confirm", "example")

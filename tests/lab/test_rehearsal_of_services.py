@@ -10,6 +10,7 @@ from tests.faults.test_upgrade_rehearsal import errors
 from tests.lab.releases import LAST_STEP, each_upgrade
 from tests.lab.test_systemd import machines, provide, workspace, write_inventory
 from tests.lab.upgrades import upgrade
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from tests.lab.workspace import Workspace
@@ -27,4 +28,4 @@ def test_the_present_programs_show_that_the_log_is_at_fault(workspace: Workspace
     workspace.lab.run("node-3", damage)
     (error,) = errors(upgrade(workspace, later, "--rehearse-only", code=3))
     assert error.startswith("node-3: ")
-    assert "its current release does not start on a copy either" in error
+    assert error == Mentions("current release", "not start")

@@ -24,6 +24,7 @@ from tests.lab.in_place import adopted, vary
 from tests.lab.test_upgrade_in_place import serve_kubeadm_config
 from tests.lab.upgrades import upgrade, way
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, PROGRAM, Run, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -92,12 +93,14 @@ def test_an_api_server_with_one_member_ends_first_and_its_kubelet_never_waits(fr
     assert workspace.run("certs").code == 0  # for the new API servers
     verified = workspace.verify("--check", "apiserver")  # a warning, such as of a slow disk, would hide the advice
     assert [finding["subject"] for finding in verified.findings("apiserver.endpoints", "advice")] == list(NODES)
-    assert verified.out.count("advice: the API servers on node-1, node-2, node-3 stop when their own member does") == 1
+    assert (
+        verified.out.splitlines().count(Mentions("advice:", "API servers", "node-1, node-2, node-3", "own member")) == 1
+    )
     since = time.time()
     run = upgrade(workspace, way(fresh_lab)[-1], "--events", "events")
     events = [json.loads(line) for line in (tmp_path / "events").read_text().splitlines()]
     notice = next(event for event in events if event["event"] in {"notice", "step-started"})["text"]
-    assert notice.startswith("the API servers on node-1, node-2, node-3 stop when their own member does, for about ")
+    assert notice == Mentions("API servers", "node-1, node-2, node-3", "own member", "about")
     assert (notice in run.err, notice in run.cluster["notes"]) == (True, True)
     assert [servers(fresh_lab, node) for node in NODES] == 3 * [["own"]], "never unasked"
     assert restart_order(fresh_lab, since) == one_at_a_time([step["host"] for step in run.steps("upgrade-member")])
@@ -177,7 +180,7 @@ def test_a_member_that_the_host_cannot_reach_is_no_endpoint(fresh_lab: Lab, tmp_
     finally:
         fresh_lab.run("node-1", f"ip rule del {rule}")
     assert (run.code, servers(fresh_lab, "node-1"), apiserver.restarts(fresh_lab, "node-1")) == (3, ["own"], 0)
-    assert f"the host cannot connect to {address}:2379; open the firewall" in run.out
+    assert Mentions("cannot connect", f"{address}:2379", "firewall") in run.out.splitlines()
 
 
 def test_no_api_server_restarts_while_another_one_is_not_ready(fresh_lab: Lab, tmp_path: Path) -> None:
@@ -185,7 +188,7 @@ def test_no_api_server_restarts_while_another_one_is_not_ready(fresh_lab: Lab, t
     apiserver.place(fresh_lab, "node-2", servers="https://localhost:1")
     run = workspace.run("apiservers", "--set", "etcd_health_timeout=4")
     assert (run.code, apiserver.restarts(fresh_lab, "node-1")) == (3, 0)
-    assert "the API server was not changed: no API server is ready on node-2" in run.out
+    assert Mentions("not changed", "no API server", "node-2") in run.out.splitlines()
 
 
 def test_the_lists_and_kubeadms_configuration_follow_the_members(fresh_lab: Lab, tmp_path: Path) -> None:

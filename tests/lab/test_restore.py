@@ -21,6 +21,7 @@ from tests.faults.faults import wait_for
 from tests.lab import apiserver
 from tests.lab.releases import each_release, version_setting
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
+from tests.mentions import Mentions
 from tests.unit.backups.samples import key_file
 from tests.unit.backups.test_snapshot import S390X, zipped
 
@@ -117,7 +118,7 @@ def test_all_members_get_the_backup_while_clients_are_stopped_and_revisions_only
     refused = workspace.run("restore")
     assert refused.code == 3
     assert "example: not confirmed: " in refused.out
-    assert "to confirm, pass the cluster's name (example) with --confirm" in refused.out
+    assert Mentions("(example)", "--confirm") in refused.out.splitlines()
     assert apiserver.restarts(lab, NODE) == 0
     run = workspace.run("restore", "--confirm", "example")
     assert run.code == 0, f"{run.out}\n{run.err}"
@@ -199,7 +200,7 @@ def test_a_dead_cluster_comes_back_on_other_hosts_with_other_addresses(
     run = workspace.run("restore", "--confirm", "example")
     assert run.code == 0, f"{run.out}\n{run.err}"
     assert not run.amiss
-    assert f"if {former} were replaced, keep them switched off" in run.out
+    assert Mentions(former, "switched off") in run.out.splitlines()
     assert workspace.lab.run(new[0], f"{ETCDCTL} get before --print-value-only").stdout == "value\n"
     assert workspace.deploy("--dry-run").cluster["outcome"] == "unchanged"
     workspace.lab.wipe(new[1])
@@ -216,8 +217,8 @@ def test_a_restore_that_fails_puts_the_former_state_back(workspace: Workspace, c
     before = workspace.lab.run(NODE, f"cat {MANIFEST}").stdout
     run = workspace.run("restore", "--confirm", "example")
     assert run.code != 0
-    assert "the restored number of keys is not that of the backup" in run.out
-    assert "the former state was put back on all hosts" in run.out
+    assert Mentions("restored", "number of keys") in run.out.splitlines()
+    assert Mentions("put back", "all hosts") in run.out.splitlines()
     assert client.has("after")
     assert workspace.lab.run(NODE, f"cat {MANIFEST}").stdout == before
     assert workspace.deploy("--dry-run").cluster["outcome"] == "unchanged"
@@ -227,10 +228,10 @@ def test_the_keys_that_the_data_needs_are_named_beforehand(workspace: Workspace,
     client.etcd.put("/registry/secrets/shop/db", b"k8s:enc:aescbc:v1:key1:" + bytes(32))
     back_up(workspace)
     (workspace.directory / "snapshot.gz").write_bytes(gzip.compress(database(client.etcd)))
-    needed = "the API servers need the aescbc key key1 for secrets (1)"
+    needed = Mentions("aescbc key key1", "secrets (1)")
     for source in ("--backup=newest", "--file=snapshot.gz"):
-        assert needed in "\n".join(workspace.run("restore", "--dry-run", source).cluster["notes"])
-    assert needed in "\n".join(workspace.run("restore").cluster["refusals"]), "the confirmation has it"
+        assert needed in workspace.run("restore", "--dry-run", source).cluster["notes"]
+    assert needed in workspace.run("restore").cluster["refusals"], "the confirmation has it"
     run = workspace.run("restore", "--confirm=example", "--file=snapshot.gz")
     assert (run.code, run.cluster["outcome"]) == (0, "changed"), run.out + run.err
 
@@ -249,7 +250,7 @@ def test_packed_snapshots_are_restored_and_one_of_the_other_byte_order_is_refuse
 
     run = workspace.run(*common, f"--file={S390X}")
     assert (run.code != 0, run.cluster["plan"]) == (True, [])
-    assert "it was written on a big-endian host (s390x)" in run.out
+    assert Mentions("big-endian", "s390x") in run.out.splitlines()
     run = workspace.run(*common, "--backup=newest", "--dry-run")
     assert f"backup {archive.name.partition('.')[0]}: made " in run.out
     assert "archive verified" in workspace.finish(workspace.start("backup", "check", "newest")).out

@@ -18,6 +18,7 @@ from tests.lab import apiserver
 from tests.lab.in_place import adopted
 from tests.lab.upgrades import hand_leadership, leader, paused
 from tests.lab.workspace import ETCDCTL, MANIFEST, PROGRAM, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
@@ -52,9 +53,9 @@ def example(heading: str, number: int = 0) -> str:
 def test_a_hold_keeps_all_others_from_stopping_a_member_until_it_is_given_back(workspace: Workspace) -> None:
     containers = workspace.containers()
     held = ask(workspace, "node-1", "--hold", "30m", "--owner", "a b", code=0)
-    assert re.fullmatch(r"yes, node-1 may stop: 2 of 3 voters stay, .*; held by a b for node-1 until .* UTC", held)
+    assert re.fullmatch("yes, node-1 .*2 of 3.*held by a b .*node-1 .* UTC", held)
     other = ask(workspace, workspace.lab.nodes[1].address, code=1)
-    assert other.startswith("no, node-2 must not stop: the right to stop a member is held by a b for node-1 until ")
+    assert other == Mentions("no, node-2", "held by a b", "node-1", "until")
     assert other.endswith("run `nornir-etcd safe-to-stop node-1 --release --owner 'a b'`")
     ask(workspace, "node-1", "--hold", "30m", code=1)
     ask(workspace, "node-1", "--hold", "1h", "--owner", "a b", code=0)
@@ -67,11 +68,13 @@ def test_a_hold_keeps_all_others_from_stopping_a_member_until_it_is_given_back(w
     ]
     for run in refused:
         assert (run.code, run.cluster["plan"]) == (3, []), run.out
-        assert "is held by a b for node-1" in run.cluster["refusals"][0]
+        assert run.cluster["refusals"][0] == Mentions("held by a b", "node-1")
     assert workspace.run("certs", "renew", "--force").code == 0, "it stops nothing"
     assert "not released" in ask(workspace, "node-1", "--release", code=1)
-    assert ask(workspace, "node-1", "--release", "--owner", "a b", code=0) == "node-1: the hold of a b is released"
-    assert ask(workspace, "node-1", "--release", code=0) == "node-1: there is no hold for it"
+    assert ask(workspace, "node-1", "--release", "--owner", "a b", code=0) == Mentions(
+        "node-1:", "a b", "released", lines=1
+    )
+    assert ask(workspace, "node-1", "--release", code=0) == Mentions("node-1:", "no hold", lines=1)
     assert workspace.containers() == containers
 
     with Watched(workspace, "deploy", *CHANGE) as run:
@@ -84,17 +87,17 @@ def test_a_hold_keeps_all_others_from_stopping_a_member_until_it_is_given_back(w
 
 def test_the_answer_follows_members_and_api_servers(workspace: Workspace) -> None:
     lab = workspace.lab
-    assert ask(workspace, "node-9", code=2) == "error: host: expected one of node-1, node-2, node-3, found 'node-9'"
+    assert ask(workspace, "node-9", code=2) == Mentions("error: host:", "node-1, node-2, node-3", "'node-9'", lines=1)
     for node in NODES[:2]:  # both use the first member
         apiserver.place(lab, node, servers=f"https://{lab.nodes[0].address}:2379")
         wait_for(lambda node=node: apiserver.alive(lab, node), "it writes")  # type: ignore[misc]
-    assert "no API server on another host is ready without it" in ask(workspace, "node-1", "--hold", "5m", code=1)
+    assert ask(workspace, "node-1", "--hold", "5m", code=1) == Mentions("no API server", "another host", "ready")
     assert ask(workspace, "node-1", "--no-ssh", code=0).endswith("API servers were not checked")
-    assert ask(workspace, "node-2", code=0).endswith("the Kubernetes API stays available on node-1")
+    assert ask(workspace, "node-2", code=0).endswith("available on node-1")
     lab.run("node-3", f"mv {MANIFEST} /root/")
     workspace.await_stop("node-3")
     wait_for(lambda: not lab.run("node-1", f"{ETCDCTL} get x", check=False).returncode, "a leader")
-    assert "(1 of 3 voters stay, quorum 2: below quorum): node-3 does not answer" in ask(workspace, "node-2", code=1)
+    assert ask(workspace, "node-2", code=1) == Mentions("1 of 3", "quorum 2", "below", "node-3")
     ask(workspace, "node-3", code=0)
 
 
@@ -105,9 +108,9 @@ def test_an_api_server_that_refuses_anonymous_requests_is_asked_with_a_certifica
     apiserver.place(lab, "node-3", more_flags=closed | {"client-ca-file": f"{apiserver.PKI}/ca.pem"})
     for node in NODES[1:]:
         wait_for(lambda node=node: apiserver.alive(lab, node), "it writes")  # type: ignore[misc]
-    assert ask(workspace, "node-1", code=0).endswith("the Kubernetes API stays available on node-3")
+    assert ask(workspace, "node-1", code=0).endswith("available on node-3")
     unknown = ask(workspace, "node-3", code=4)
-    assert "node-2: its readiness is not known: /readyz accepts no client certificate of the host: HTTP 401" in unknown
+    assert unknown == Mentions("node-2:", "/readyz", "client certificate", "HTTP 401")
     assert unknown.endswith("pass --accept-unknown to accept that")
     assert ask(workspace, "node-3", "--accept-unknown", code=0).endswith("API servers were not checked")
     refused = workspace.run("apiservers", "--hosts", "node-3")

@@ -15,6 +15,7 @@ from tests.contract.releases import programs
 from tests.lab.in_place import vary, vary_group
 from tests.lab.test_adopt import wrong
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 from tests.needs import cannot_run
 
 if TYPE_CHECKING:
@@ -128,7 +129,7 @@ def test_a_member_is_repaired_with_its_urls_and_a_new_one_has_only_its_own(works
     third.run(f"{LOSE_DATA} && mount --bind -o ro /opt/etcd /opt/etcd")
     refused = workspace.run(*APPLY)
     third.run("umount /opt/etcd")
-    assert "node-3: /etc/default/etcd cannot be written: read-only file system at /opt/etcd" in refused.out
+    assert Mentions("node-3:", "/etc/default/etcd", "read-only", "/opt/etcd") in refused.out.splitlines()
     assert (refused.cluster["plan"], listed(lab)) == ([], before[0])
     succeed(workspace, *APPLY)
     assert (listed(lab), third.run(FILES).stdout) == before

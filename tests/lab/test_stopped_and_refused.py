@@ -14,6 +14,7 @@ from tests.faults.faults import MANIFEST, wait_for
 from tests.lab.in_place import adopted
 from tests.lab.test_adopt import adopt
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -39,7 +40,7 @@ def test_manifests_that_were_moved_out_are_put_back_or_written_again(fresh_lab: 
         workspace.await_stop(node)
     run = workspace.run("verify")
     assert not re.search(GUESSES, run.out), run.out
-    assert f"put the file back at {MANIFEST}; if the file is lost, run `nornir-etcd deploy`" in run.out
+    assert Mentions("back", MANIFEST, "`nornir-etcd deploy`") in run.out.splitlines()
     deployed = workspace.run("deploy")
     assert [member["healthy"] for member in deployed.cluster["members"]] == [True] * 3, deployed.out
 
@@ -97,9 +98,9 @@ def test_services_that_are_stopped_moved_or_masked_start_again(systemd_lab: Lab,
     systemd_lab.run("node-3", "systemctl mask etcd")
     run = workspace.run("verify")
     assert not re.search(GUESSES, run.out), run.out
-    assert f"put the file back at {UNIT}, and run `systemctl daemon-reload && systemctl enable --now" in run.out
+    assert Mentions("back", UNIT, "`systemctl daemon-reload && systemctl enable --now") in run.out.splitlines()
     (refusal,) = workspace.run("deploy").cluster["refusals"]
-    assert refusal.startswith("node-3: etcd.service is masked, so nothing starts etcd; on node-3, run `systemctl unm")
+    assert refusal == Mentions("node-3:", "etcd.service", "masked", "systemctl unmask")
     systemd_lab.run("node-3", "systemctl unmask etcd.service")
     for node in ("node-2", "node-3"):
         systemd_lab.run(node, f"mv /root/etcd.service {UNIT}")

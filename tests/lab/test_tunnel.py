@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lab.workspace import OF_ANY_LAB, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -103,7 +104,7 @@ def test_a_controller_that_is_cut_off_deploys_and_verifies_over_one_ssh_session_
         assert handshakes(workspace.lab) == one_more(before)
         assert [member["healthy"] for member in run.cluster["members"]] == [True, True, True]
         assert run.amiss == []
-        assert any("through the host's SSH session: node-1, node-2, node-3" in note for note in run.cluster["notes"])
+        assert Mentions("SSH session", "node-1, node-2, node-3") in run.cluster["notes"]
         assert "through the host's SSH session" in run.out
 
         before = handshakes(workspace.lab)
@@ -178,7 +179,7 @@ def test_an_ssh_outage_gives_unknown_if_etcd_is_asked_through_ssh_alone(workspac
             workspace.lab.run(node, "mv /root/.ssh/away /root/.ssh/authorized_keys")
     assert len(run.findings("client.unreachable", "unknown")) == 2
     (line,) = everywhere.err.splitlines()  # a key that no host accepts is the operator's mistake
-    assert line.startswith("error: all hosts: authentication failed for user root with key ")
+    assert line == Mentions("error: all hosts:", "authentication failed", "root", "key")
     assert all("authentication failed" in one["message"] for one in run.findings("client.unreachable", "unknown"))
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from tests.lab import apiserver
 from tests.lab.in_place import adopted
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -49,14 +50,14 @@ def test_a_cluster_that_was_given_up_comes_home_and_its_data_are_kept(fresh_lab:
     backup = workspace.run("backup", "create")
     assert "etcd CRITICAL: two clusters run: " in first
     assert " on node-1 is the recovered one, " in first
-    assert " on node-2, node-3 the former one; API servers on node-2 may write to it" in first
+    assert first == Mentions("node-2, node-3 the former", "API servers on node-2", "write")
     assert "verify: 1 of 3 members healthy" in seen.out
     assert [step["host"] for step in backup.steps("save-backup")] == ["node-1"]
     assert "two clusters run" in workspace.deploy(code=3).out.splitlines()[0]
 
     command = re.findall("`nornir-etcd (.*)`", remedy)[0].split()
     home = workspace.run(*command)
-    assert home.out.startswith("etcd CHANGED: added 2 members; 3 of 3 members healthy"), home.out
+    assert home.out.splitlines()[0] == Mentions("etcd CHANGED:", "added 2", "3 of 3"), home.out
     assert workspace.verify().findings("cluster.split", "ok")
     for node in ("node-2", "node-3"):
         keys = lab.run(node, f"{ETCDCTL} get --prefix --keys-only /").stdout.split()

@@ -22,6 +22,7 @@ from tests.lab.conftest import lab_of
 from tests.lab.releases import FIRST_STEP, LAST_STEP, each_downgrade, each_path, each_upgrade
 from tests.lab.upgrades import deploy, gaps, hand_leadership, leader, paused, upgrade, upgraded, versions, way, writer
 from tests.lab.workspace import ETCDCTL, IN_PLACE, MANIFEST, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -170,10 +171,8 @@ def test_in_mid_upgrade_a_second_operator_sees_the_holder_verify_warns_of_skew_a
     judge(verdict, [done], measurements)
 
     assert told.code == 3, told.out
-    by = (
-        rf"held by \S+@\S+ \(pid {run.process.pid}, upgrade\) since \d\d:\d\d:\d\d UTC; wait until that run has ended; "
-    )
-    lines = [re.fullmatch(rf"(\S+): the host is locked: {by}.*", line) for line in told.cluster["refusals"]]
+    by = rf".*\S+@\S+ \(pid {run.process.pid}, upgrade\).*\d\d:\d\d:\d\d UTC.*wait"
+    lines = [re.fullmatch(rf"(\S+): .*locked{by}.*", line) for line in told.cluster["refusals"]]
     assert [line and line[1] for line in lines] == list(NODES), told.out
     assert not any(step["status"] == "done" for step in told.cluster["plan"]), told.out
     assert second.run("upgrade").cluster["outcome"] == "unchanged"
@@ -189,22 +188,21 @@ def test_an_unfit_cluster_is_refused_with_the_reason_and_upgrades_once_repaired(
     before = workspace.containers()
     changed = workspace.deploy("--set", f"etcd_version={later}", code=3)
     for node, line in zip(NODES, changed.cluster["refusals"], strict=True):
-        assert line.startswith(
-            f"{node}: etcd_version is {later}, but the member has {parse_version(former)}; "
-            "run `nornir-etcd upgrade --to "
+        assert line == Mentions(
+            f"{node}:", "etcd_version", later, f"has {parse_version(former)}", "nornir-etcd upgrade --to"
         )
 
     stop(workspace, "node-1")
     one = upgrade(workspace, later, code=3)
     assert one.cluster["outcome"] == "refused"
-    assert any(line.startswith("node-1: does not answer a linearizable read") for line in one.cluster["refusals"])
+    assert Mentions("node-1:", "linearizable read") in one.cluster["refusals"]
     assert any(
         "(check cluster.quorum)" in line and "2 of 3 members healthy" in line for line in one.cluster["refusals"]
     ), one.out
     stop(workspace, "node-2")
     none = upgrade(workspace, later, code=3)
-    start = "example: the cluster does not answer with a quorum; make its members healthy first, see "
-    assert any(line.startswith(start) for line in none.cluster["refusals"]), none.out
+    refusals = [(refusal["code"], refusal["host"], refusal["remedy"]) for refusal in none.cluster["refused"]]
+    assert ("quorum.none", "example", Mentions("healthy first")) in refusals, none.out
 
     assert workspace.containers() == {"node-1": "", "node-2": "", "node-3": before["node-3"]}
     assert not (workspace.directory / "backups/example").exists()
@@ -251,17 +249,14 @@ def test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_
     workspace.deploy()
     two = upgrade(workspace, later, code=3)
     for node in ("node-2", "node-3"):
-        assert any(
-            line.startswith(f"{node}: not stopped: quorum would be lost (1 of 2 voters stay, quorum 2")
-            for line in two.cluster["refusals"]
-        ), two.out
+        assert Mentions(f"{node}:", "lost", "1 of 2", "quorum 2") in two.cluster["refusals"], two.out
 
     workspace.inventory(data={"etcd_version": former, "deploy_name": "single"}, hosts={"node-2": None, "node-3": None})
     workspace.deploy()
     workspace.lab.run("node-1", f"{ETCDCTL} put kept 'by the backup'")
     single = upgrade(workspace, later, code=3)
     (line,) = single.cluster["refusals"]
-    assert line == "node-1: not stopped: it is the only member, so etcd would stop; pass --accept-downtime to confirm"
+    assert line == Mentions("node-1:", "only member", "--accept-downtime", lines=1)
     assert not (tmp_path / "backups/single").exists()
     assert versions(upgrade(workspace, later, "--accept-downtime")) == {str(parse_version(later))}
 

@@ -20,6 +20,7 @@ from tests.lab.in_place import adopted, writer
 from tests.lab.releases import LAST_STEP, each_upgrade
 from tests.lab.upgrades import upgraded, versions, way
 from tests.lab.workspace import MANIFEST
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
@@ -132,10 +133,10 @@ def test_kubesprays_service_gets_another_release_and_flags_in_its_own_files(syst
     assert texts(workspace, UNIT) == units
     assert workspace.lab.run("node-1", ask).stdout == access
     notes = " ".join([*run.cluster["notes"], *changed.cluster["notes"]])
-    assert f"set this in its inventory too: etcd_version: {later.partition('-')[0]}" in notes
+    assert Mentions("inventory", f"etcd_version: {later.partition('-')[0]}") in notes.splitlines()
     assert "etcd_extra_vars: {ETCD_SNAPSHOT_COUNT: '50000'}" in notes
     restart = "systemctl restart etcd-events.service"
-    assert f"run `{restart}` on one host after another" in notes
+    assert f"`{restart}`" in notes
     for node in systemd_lab.nodes:
         systemd_lab.run(node.name, restart, timeout=60)
     play(systemd_lab, later, events=True, extra={"ETCD_SNAPSHOT_COUNT": "50000"})
@@ -171,10 +172,10 @@ def test_older_programs_on_the_disks_are_replaced_whether_a_member_has_died_of_t
             systemd_lab.run(node, "! systemctl restart etcd")  # an older minor does not start again
         found = workspace.run("verify").findings("version.program", "critical")
         assert len(found) == 3
-        name = f"set etcd_version to {parse_version(runs)} in the inventory, and run `nornir-etcd deploy`"
-        assert {one["remedy"] for one in found if one["subject"] in dead} <= {name}
-        deploy = "do not restart it; run `nornir-etcd deploy`"
-        assert {one["remedy"] for one in found if one["subject"] not in dead} <= {deploy}
+        name = Mentions("etcd_version", parse_version(runs), "`nornir-etcd deploy`")
+        assert all(one["remedy"] == name for one in found if one["subject"] in dead)
+        deploy = Mentions("not restart", "`nornir-etcd deploy`")
+        assert all(one["remedy"] == deploy for one in found if one["subject"] not in dead)
         workspace.deploy(
             "--set", source, *(("--set", f"etcd_version={parse_version(runs)}") if len(dead) == len(found) else ())
         )

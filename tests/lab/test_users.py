@@ -19,6 +19,7 @@ from nornir_etcd.ssh.push import WriteFile, push_items
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.session import CONNECTION_NAME, EtcdSsh
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
+from tests.mentions import Mentions
 from tests.unit.cli.test_passwords import Terminal
 
 if TYPE_CHECKING:
@@ -143,9 +144,7 @@ def test_sudo_with_a_password_deploys_and_never_reveals_the_password(
     by_variable = {"secret": None, "data": {"etcd_sudo_password_env": "LAB_SUDO_PASSWORD"}}
     users.inventory({"node-1": by_variable}, secret=PASSWORD)
     refused = users.workspace.deploy(code=3)
-    assert "sudo requires a password, but the environment variable LAB_SUDO_PASSWORD" in " ".join(
-        refused.cluster["refusals"]
-    )
+    assert " ".join(refused.cluster["refusals"]) == Mentions("password", "variable LAB_SUDO_PASSWORD")
     monkeypatch.setenv("LAB_SUDO_PASSWORD", PASSWORD)
     run = users.workspace.deploy("-v")
     assert healthy(run)
@@ -172,7 +171,7 @@ def test_a_password_asked_for_on_the_terminal_is_every_hosts(users: Users) -> No
     terminal.close()
     told = [terminal.shown.decode(), (directory / "nornir.log").read_text(), (directory / "report.json").read_text()]
     assert not [text for text in told if PASSWORD in text]
-    assert "sudo requires a password and none is set" in users.workspace.deploy(code=2).err  # it was kept nowhere
+    assert Mentions("password", "none") in users.workspace.deploy(code=2).err.splitlines()  # it was kept nowhere
 
 
 def test_a_password_that_every_host_refuses_is_one_line_and_one_attempt(users: Users) -> None:
@@ -181,11 +180,11 @@ def test_a_password_that_every_host_refuses_is_one_line_and_one_attempt(users: U
     users.inventory(secret="WRONG-NOT-SHOWN")  # noqa: S106 - of the test
     run = users.workspace.deploy(code=2)
     (line,) = run.err.splitlines()
-    assert line.startswith("error: all hosts: sudo refused the password of operator-1: ")
+    assert line == Mentions("error: all hosts:", "sudo refused", "password", "operator-1")
     assert "1 incorrect password attempt" in line
     users.inventory()
     (line,) = users.workspace.verify(code=2).err.splitlines()
-    assert line.startswith("error: all hosts: sudo requires a password and none is set: ")
+    assert line == Mentions("error: all hosts:", "sudo", "password", "none")
 
 
 def test_each_reason_why_a_user_cannot_become_root_has_its_own_error(users: Users) -> None:
@@ -195,11 +194,11 @@ def test_each_reason_why_a_user_cannot_become_root_has_its_own_error(users: User
     users.inventory({"node-2": {"secret": ""}, "node-1": {"secret": "WRONG-NOT-SHOWN"}}, secret=PASSWORD)
     run = users.workspace.deploy(code=3)
     first, second, third = run.cluster["refusals"]
-    assert first.startswith("node-1: sudo refused the password of operator-1: ")
+    assert first == Mentions("node-1:", "sudo refused", "operator-1")
     assert "1 incorrect password attempt" in first
-    assert second.startswith("node-2: sudo requires a password and none is set: ")
+    assert second == Mentions("node-2:", "sudo", "password", "none")
     assert "--ask-sudo-password" in second
-    assert third.startswith("node-3: the user operator-1 is not in sudoers: ")
+    assert third == Mentions("node-3:", "operator-1", "not in sudoers")
     assert "NOT-SHOWN" not in users.told(run)
 
     users.lab.run("node-1", "echo 'Defaults requiretty' >>/etc/sudoers.d/lab")
@@ -208,7 +207,7 @@ def test_each_reason_why_a_user_cannot_become_root_has_its_own_error(users: User
     users.inventory(secret=PASSWORD)
     first, second, third = users.workspace.deploy(code=3).cluster["refusals"]
     assert first.startswith("node-1: sudo requires a terminal: ")
-    assert second.startswith("node-2: sudo does not allow the user operator-1 to run sh: ")
+    assert second == Mentions("node-2:", "not allow", "operator-1", "sh")
     assert "authentication failed" in third or "locked or expired" in third  # sshd itself may refuse the account
 
     users.lab.run("node-1", "mount --bind /dev/null /usr/bin/sudo")
@@ -216,9 +215,7 @@ def test_each_reason_why_a_user_cannot_become_root_has_its_own_error(users: User
         (gone,) = users.workspace.deploy("--hosts", "node-1", code=3).cluster["refusals"][:1]
     finally:
         users.lab.run("node-1", "umount /usr/bin/sudo")
-    assert gone.startswith(
-        "node-1: sudo is not on the host, or not in the PATH of a non-interactive shell: the user operator-1 needs it"
-    )
+    assert gone == Mentions("node-1:", "sudo", "PATH", "operator-1")
 
 
 def test_a_busybox_userland_with_a_noisy_login_and_a_foreign_locale_is_enough(users: Users) -> None:

@@ -14,6 +14,7 @@ from nornir_etcd.observe.disks import observe_v2store
 from nornir_etcd.unknown import Unknown
 from tests.contract.releases import newer_patch, version_of
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -56,7 +57,7 @@ def test_every_member_is_checked_by_its_containers_etcdutl_or_by_the_hosts(
         assert (found["node-1"], found["node-2"]) == (True, False)
         in_containers = version_of(newer_patch())
         if in_containers < disks.V2_CHECK:
-            assert found["node-3"] == Unknown("no etcdutl 3.5.32 (or later, of 3.5) in the container or in PATH")
+            assert found["node-3"] == Unknown(Mentions("no etcdutl", "3.5.32", "container", "PATH"))
         monkeypatch.setattr(disks, "V2_CHECK", in_containers)
         assert observe_v2store(nr, expected, observation) == dict.fromkeys(("node-1", "node-2", "node-3"), True)
     finally:

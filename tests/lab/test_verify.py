@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lab.workspace import PROGRAM, Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -53,11 +54,11 @@ def test_verify_without_ssh_turns_to_no_host_and_a_member_that_stops_is_worse_un
     assert {one["code"] for one in stopped.cluster["findings"] if one["severity"] == "critical"} >= DOWN
     worse = diff(workspace, "good.json", "bad.json")
     assert worse.returncode == 1
-    assert "new: example node-3 manifest.drift: - → critical: there is no manifest on the host" in worse.stdout
+    assert Mentions("new: example node-3 manifest.drift: - → critical:", "no manifest") in worse.stdout.splitlines()
     assert diff(workspace, "bad.json", "good.json").returncode == 0
 
     waivers = [{"code": "*", "subject": whom, "reason": "node-3 is being moved"} for whom in ("node-3", "example")]
     workspace.inventory(data={"etcd_waivers": waivers})
     nagios = workspace.verify("--exit-style", "nagios", "--skip", "peer.mesh", "--min-severity", "critical")
-    assert nagios.out.startswith("ETCD OK - example: 2 of 3 members healthy")
+    assert nagios.out.splitlines()[0] == Mentions("ETCD OK - example:", "2 of 3")
     assert "waived: node-3 is being moved" in nagios.out

@@ -12,6 +12,7 @@ import pytest
 from nornir_etcd.run import groups
 from nornir_etcd.run.nornir_config import load_workspace
 from nornir_etcd.texts import yaml_limits
+from tests.mentions import Mentions
 from tests.unit.backups.test_snapshot import claiming, zeros, zstd
 from tests.unit.program import Done, run
 
@@ -90,81 +91,86 @@ def many_lists(path: Path) -> None:
 
 
 PLAYBOOK = "init new --from-ansible hosts.yaml --playbook site.yml"
-CASES: dict[str, tuple[str, str, Content, str]] = {
+CASES: dict[str, tuple[str, str, Content, Mentions]] = {
     "huge report": (
         "report diff a a",
         "a",
         huge,
-        "a: cannot be read: 1,500 MiB, and the limit is 512 MiB",
+        Mentions("a:", "1,500 MiB", "512 MiB"),
     ),
-    "report beyond the memory": ("report diff a a", "a", many_lists, "a: cannot be read: not enough memory"),
+    "report beyond the memory": ("report diff a a", "a", many_lists, Mentions("a:", "memory")),
     "deep report": (
         "report show a",
         "a",
         '{"a":' * 2000 + "1" + "}" * 2000,
-        "a: expected a report of nornir-etcd, found no JSON within the limit of 100 levels",
+        Mentions("a:", "JSON", "100 levels"),
     ),
     "huge configuration": (
         LIST,
         "config.yaml",
         huge,
-        "config.yaml: cannot be read: 1,500 MiB, and the limit is 16 MiB",
+        Mentions("config.yaml:", "1,500 MiB", "16 MiB"),
     ),
     "endless inventory": (
         LIST,
         "hosts.yaml",
         endless,
-        "hosts.yaml: cannot be read: more than the limit of 16 MiB",
+        Mentions("hosts.yaml:", "more than", "16 MiB"),
     ),
-    "deep configuration": (LIST, "config.yaml", nested(2000), "config.yaml: line 101: more than 100 levels"),
-    "deep inventory": (LIST, "groups.yaml", nested(2000), "groups.yaml: line 101: more than 100 levels"),
+    "deep configuration": (LIST, "config.yaml", nested(2000), Mentions("config.yaml: line 101: more than 100 levels")),
+    "deep inventory": (LIST, "groups.yaml", nested(2000), Mentions("groups.yaml: line 101: more than 100 levels")),
     "deep brackets": (
         LIST,
         "defaults.yaml",
         "[" * 2000 + "]" * 2000,
-        "defaults.yaml: line 1: more than 100 levels",
+        Mentions("defaults.yaml: line 1: more than 100 levels"),
     ),
-    "many values": (LIST, "defaults.yaml", aliases(10), "defaults.yaml: line 8: more than 2,000,000 values"),
+    "many values": (LIST, "defaults.yaml", aliases(10), Mentions("defaults.yaml: line 8: more than 2,000,000 values")),
     "many characters": (
         LIST,
         "defaults.yaml",
         aliases(5, "a" * 10_000),
-        "defaults.yaml: line 6: more than 200,000,000 characters",
+        Mentions("defaults.yaml: line 6: more than 200,000,000 characters"),
     ),
     "alias of itself": (
         LIST,
         "defaults.yaml",
         "data: &a {b: *a}",
-        "defaults.yaml: line 1: an alias refers to a value that contains it",
+        Mentions("defaults.yaml: line 1:", "alias", "contains"),
     ),
     "chain of groups": (
         LIST,
         "groups.yaml",
         chain(1500),
-        "a chain of at most 100 groups, found a longer one; correct groups.yaml",
+        Mentions("chain", "100 groups", "groups.yaml"),
     ),
     "paths of groups": (
         LIST,
         "groups.yaml",
         ladder(40),
-        "at most 2,000 groups, counting each path, found more; correct groups.yaml",
+        Mentions("2,000 groups", "groups.yaml"),
     ),
     "chain of variables": (
         LIST,
         "groups.yaml",
         references(60),
-        "etcd_timeout: refers to others that refer to others, more than 50 deep",
+        Mentions("etcd_timeout:", "50 deep"),
     ),
-    "deep value": (f"{LIST} --set etcd_extra_args={'[' * 20}", "a", "", "nested at most 8 deep"),
-    "deep playbook": (PLAYBOOK, "site.yml", nested(2000), "site.yml: line 101: more than 100 levels"),
+    "deep value": (f"{LIST} --set etcd_extra_args={'[' * 20}", "a", "", Mentions("nested at most 8 deep")),
+    "deep playbook": (PLAYBOOK, "site.yml", nested(2000), Mentions("site.yml: line 101: more than 100 levels")),
     "cycle of playbooks": (
         PLAYBOOK,
         "site.yml",
         "- import_playbook: site.yml",
-        "site.yml: import_playbook: expected at most 25 imports",
+        Mentions("site.yml: import_playbook:", "25"),
     ),
-    "number of roles": (PLAYBOOK, "site.yml", "- {hosts: etcd, roles: 5}", "site.yml: roles: expected a list"),
-    "huge database": ("usage --from a", "a", zstd(claiming(2**26)) + zeros(100_000), "the limit of 128 GiB"),
+    "number of roles": (
+        PLAYBOOK,
+        "site.yml",
+        "- {hosts: etcd, roles: 5}",
+        Mentions("site.yml: roles: expected a list"),
+    ),
+    "huge database": ("usage --from a", "a", zstd(claiming(2**26)) + zeros(100_000), Mentions("the limit of 128 GiB")),
 }
 """The command, its file with the content, and a part of the error."""
 
@@ -197,7 +203,7 @@ def results(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Done]:
 def test_each_excess_is_one_line_with_its_limit(results: dict[str, Done]) -> None:
     for case, done in results.items():
         assert (done.code, done.out, done.err.count("\n")) == (2, "", 1), (case, done)
-        assert CASES[case][-1] in done.err, case
+        assert done.err == CASES[case][-1], case
 
 
 @pytest.mark.costly

@@ -27,6 +27,7 @@ from nornir_etcd.exceptions import BackupError, NornirEtcdError, PkiError, Snaps
 from nornir_etcd.report.document import from_json
 from nornir_etcd.workspace import lay_out
 from tests import public
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, ROOT, run
 from tests.unit.test_workspace import files_of
 from tests.unit.tools import need
@@ -39,7 +40,7 @@ LISTS = {
     "cbc0b46a": "0d0bfd0ba48609a9c14fb3310f20f762fb9642d71e93395e5a012203c86cd88f",
 }
 """SHA-256 of what each release could do."""
-NOBODY = "error: --hosts: nobody is not in the group etcd; it contains node-1, node-2, node-3\n"
+NOBODY = Mentions("error: --hosts:", "nobody", "node-1, node-2, node-3", lines=1)
 NEVER_WORKED = {
     # Typer offered them, but their script sets a variable whose name has a space.
     ("commands", "nornir-etcd lab"): {"--install-completion", "--show-completion"},

@@ -19,6 +19,7 @@ from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.run import reading
 from nornir_etcd.run.isolation import isolated
 from nornir_etcd.workspace import lay_out
+from tests.mentions import Mentions
 from tests.unit.builders import deployed
 from tests.unit.program import run
 from tests.unit.run.test_rendering import whole
@@ -60,7 +61,7 @@ def test_a_python_call_after_a_command_names_arguments(tmp_path: Path) -> None:
     assert command_hosts.startswith("error: --hosts: nobody is not")
     assert python_hosts.startswith("hosts: nobody is not")
     assert command_config.endswith("; pass its path with --config")
-    assert python_config.endswith("; pass the folder that `nornir-etcd init` created")
+    assert python_config == Mentions("folder", "`nornir-etcd init`")
 
 
 def test_a_block_adds_to_the_outer_one_and_leaves_nothing_behind_after_an_error(tmp_path: Path) -> None:

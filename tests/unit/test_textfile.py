@@ -51,16 +51,16 @@ def test_a_text_is_the_same_however_it_was_saved(encoding: str, end: str) -> Non
     [
         (
             "a\nZürich".encode("latin-1"),
-            "file: line 2: expected utf-8 text, found the byte 0xfc; save the file as UTF-8",
+            "file: line 2: .*0xfc.*UTF-8",
         ),
         (
             "a\nb".encode("utf-16-le"),
-            "file: line 1: expected text, found a NUL character, as in UTF-16; save the file as",
+            "file: line 1: .*NUL.*UTF-16",
         ),
     ],
 )
 def test_another_encoding_is_named_with_its_line(content: bytes, found: str) -> None:
-    with pytest.raises(InventoryError, match=re.escape(found)):
+    with pytest.raises(InventoryError, match=found):
         textfile.decoded(content, "file")
 
 

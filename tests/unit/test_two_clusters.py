@@ -16,6 +16,7 @@ from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.problems import headline
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import explained
@@ -113,7 +114,7 @@ def test_the_first_line_names_both_clusters_and_one_command(size: int, back: tup
     own = ", ".join(f"master-{number}" for number in range(1, size + 1) if number not in (*back, *off))
     assert word == "critical"
     assert text.startswith("two clusters run: ")
-    assert f" on {own} is the recovered one, 105 on {names} the former one" in text
+    assert Mentions(f"{own} is the recovered", f"105 on {names}", "former") in text.splitlines()
     (split,) = (one for one in found.findings if one.code == "cluster.split")
     command = f"nornir-etcd members apply --hosts {names.replace(', ', ',')} --accept-no-margin --yes"
     assert split.remedy.startswith(f"run `{command}`")
@@ -123,7 +124,7 @@ def test_the_first_line_names_both_clusters_and_one_command(size: int, back: tup
 def test_a_refused_run_also_begins_with_both_clusters() -> None:
     world = returned()
     planned = world.plan()
-    assert all("105, which was replaced; run `nornir-etcd members" in one for one in as_lines(planned.refusals)[-2:])
+    assert all(one == Mentions("105", "replaced", "nornir-etcd members") for one in as_lines(planned.refusals)[-2:])
     assert headline(report(world, Outcome.REFUSED, planned))[1].startswith("two clusters run: ")
 
 
@@ -152,9 +153,9 @@ def test_without_the_replaced_data_it_is_unclear_which_one_to_keep_and_nothing_i
     world = returned(kept=False)
     for command in (MEMBERS, BACKUP):
         (refused,) = as_lines(world.plan(command=command).refusals)
-        assert refused.startswith("example: two clusters run, and it is unclear which one has replaced the other (")
-        assert "; if both are in use, set another deploy_name for the hosts of one of them; if one is left" in refused
-    assert headline(report(world))[1].startswith("two clusters run, and it is unclear")
+        assert refused == Mentions("example:", "two clusters", "unclear")
+        assert refused == Mentions("both", "deploy_name")
+    assert headline(report(world))[1] == Mentions("two clusters", "unclear")
     assert not any(row.healthy for row in report(world).members)
 
 
@@ -166,13 +167,15 @@ def test_a_cluster_that_a_host_has_left_was_not_replaced() -> None:
 def test_a_recovered_cluster_that_does_not_run_is_started_and_never_the_lost_one() -> None:
     world = returned(stopped=True)
     assert state(world).live is None
-    assert headline(report(world))[1].startswith("the former cluster 105 on master-2, master-3 runs again, and the ")
+    assert headline(report(world))[1] == Mentions("former cluster 105", "master-2, master-3", "runs again")
     assert [step.id for step in world.plan().steps] == ["master-1/start-member"]
 
 
 def test_one_host_comes_home_while_another_is_still_without_power() -> None:
     world = returned(back=(2,), off=(3,))
-    assert "master-3: not added: its data directory could" in as_lines(world.plan(command=MEMBERS).refusals)[0]
+    assert as_lines(world.plan(command=MEMBERS).refusals)[0] == Mentions(
+        "master-3:", "not added", "data directory could"
+    )
     steps = world.plan({"master-2"}, command=MEMBERS).steps
     assert {step.host for step in steps} == {"master-2"}
     assert [step.action.value for step in steps][-1] == "await-member"

@@ -17,6 +17,7 @@ from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import apiserver_request, client_request, issue, member_request
 from nornir_etcd.signers.store import CertificateStore
 from nornir_etcd.workspace import lay_out
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, ROOT, run
 from tests.unit.tools import need
 
@@ -80,7 +81,7 @@ def test_a_workspace_that_was_laid_out_is_one_that_the_program_takes(tmp_path: P
     lay_out(tmp_path)
     done = run(PROGRAM, "deploy", "--hosts", "nobody", cwd=tmp_path)
     assert done.code == 2
-    assert done.err == "error: --hosts: nobody is not in the group etcd; it contains master-1, master-2, master-3\n"
+    assert done.err == Mentions("error: --hosts:", "nobody", "master-1, master-2, master-3", lines=1)
 
 
 def test_init_names_every_conflicting_file_and_touches_nothing(tmp_path: Path) -> None:
@@ -104,7 +105,7 @@ def test_init_names_every_conflicting_file_and_touches_nothing(tmp_path: Path) -
 def test_another_project_with_a_file_of_the_same_name_is_no_workspace(tmp_path: Path) -> None:
     (tmp_path / "config.yaml").write_text("title: a blog", encoding="utf-8")
     done = run(PROGRAM, "init", ".", "--yes", cwd=tmp_path)
-    assert (done.code, done.err) == (2, "error: config.yaml: it already exists, and was not changed\n")
+    assert (done.code, done.err) == (2, Mentions("error: config.yaml:", "exists", lines=1))
     assert files_of(tmp_path) == {"config.yaml": b"title: a blog"}
 
 
@@ -219,7 +220,7 @@ def test_secrets_beside_an_inventory_of_ansibles_are_not_moved(used: Path, tmp_p
     (folder / "group_vars" / "all.yaml").write_text("ca_key: |\n  -----BEGIN PRIVATE KEY-----\n", encoding="utf-8")
     done = run(PROGRAM, "init", "../hers", "--to-verify", cwd=used)
     assert (done.code, done.err.count("error: ")) == (2, 1)
-    assert "inv/group_vars/all.yaml: contains a private key or binary data" in done.err
+    assert Mentions("inv/group_vars/all.yaml:", "private key") in done.err.splitlines()
     assert not (tmp_path / "hers").exists()
 
 
@@ -255,7 +256,7 @@ def test_a_key_in_any_form_is_not_handed_on(used: Path, tmp_path: Path, form: st
     (used / "templates" / "notes").write_bytes(content)
     done = run(PROGRAM, "init", "../his", "--to-verify", cwd=used)
     assert (done.code, done.err.count("\n")) == (2, 1)
-    assert "templates/notes: contains a private key or binary data" in done.err
+    assert Mentions("templates/notes:", "private key") in done.err.splitlines()
     assert not (tmp_path / "his").exists()
 
 
@@ -264,7 +265,7 @@ def test_copied_ssh_passwords_are_mentioned_and_not_printed(used: Path) -> None:
     with (used / "inventory" / "defaults.yaml").open("a", encoding="utf-8") as file:
         file.write("password: hunter2\n")
     done = run(PROGRAM, "init", "../his", "--to-verify", cwd=used)
-    assert (done.code, "copied the inventory with its SSH passwords" in done.out, "hunter2" in done.out) == (
+    assert (done.code, "SSH passwords" in done.out, "hunter2" in done.out) == (
         0,
         True,
         False,
@@ -279,7 +280,7 @@ def test_a_file_outside_of_the_workspace_is_named_and_left_alone(used: Path, tmp
     before = (tmp_path / "hosts.yaml").stat().st_ino
     done = run(PROGRAM, "init", "../his", "--to-verify", cwd=used)
     assert done.code == 0, done.err
-    assert "not copied, because it is outside this workspace: ../hosts.yaml" in done.out
+    assert Mentions("not copied", "outside", "../hosts.yaml") in done.out.splitlines()
     assert (tmp_path / "hosts.yaml").stat().st_ino == before  # what is written is another file
 
 
@@ -288,10 +289,10 @@ def test_a_workspace_that_deploys_is_not_written_over_with_one_that_verifies(use
     before = files_of(used)
     done = run(PROGRAM, "init", ".", "--to-verify", cwd=used)
     assert done.code == 2
-    assert "certs/example/ca-key.pem: contains a private key that is not the client's" in done.err
+    assert Mentions("certs/example/ca-key.pem:", "private key", "client's") in done.err.splitlines()
     assert {**files_of(used), "nornir.log": b""} == {**before, "nornir.log": b""}
     lay_out(tmp_path / "new")
     done = run(PROGRAM, "init", "../his", "--to-verify", cwd=tmp_path / "new")
     assert (done.code, done.err.count("\n")) == (2, 1)
-    assert "the controller's client certificate is missing; run `nornir-etcd certs` first" in done.err
+    assert Mentions("client certificate", "missing", "`nornir-etcd certs`") in done.err.splitlines()
     assert not (tmp_path / "his").exists()

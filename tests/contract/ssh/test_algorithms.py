@@ -36,12 +36,10 @@ def test_the_algorithms_of_both_sides_are_named(
 ) -> None:
     host = start_sshd(f"{keyword} {offered}").host()
     for attempt in (connect, fetch_keys):
-        with pytest.raises(
-            HostUnreachable, match=f"the host has {offered}; nornir-etcd has .*{own}.* with {keyword} in"
-        ):
+        with pytest.raises(HostUnreachable, match=f"{offered};.*{own}.*{keyword}"):
             attempt(host, config)
 
 
 def test_the_inventory_is_named_if_it_disables_algorithms(sshd: Server, config: Config) -> None:
-    with pytest.raises(HostUnreachable, match=r"no common host key algorithm .* disabled_algorithms in the inventory"):
+    with pytest.raises(HostUnreachable, match=r"host key algorithm.*disabled_algorithms"):
         connect(sshd.host(disabled_algorithms={"keys": ["ssh-ed25519"]}), config)

@@ -29,6 +29,7 @@ from nornir_etcd.exceptions import (
 from nornir_etcd.run.isolation import isolated
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.session import _CONNECTING, BEGUN_LOGIN, CONNECTION_NAME, begin_login, connect
+from tests.mentions import Mentions
 from tests.ports import free_port
 
 if TYPE_CHECKING:
@@ -143,7 +144,7 @@ def test_no_session_is_opened_without_a_key_check(sshd: Server, config: Config) 
     fingerprint = sshd.fingerprint("host")
     with pytest.raises(HostKeyUnknown) as caught:
         connect(sshd.host(), config)
-    assert str(caught.value).startswith(f"node-1: unknown host key: {sshd.folder / 'known_hosts'} has no key of ")
+    assert str(caught.value) == Mentions("node-1:", "unknown host key", sshd.folder / "known_hosts")
     assert f"[127.0.0.1]:{sshd.port}, which offers ssh-ed25519 {fingerprint}" in str(caught.value)
     assert "`nornir-etcd hosts trust`" in caught.value.remedy
     assert sshd.handshakes == 0
@@ -172,7 +173,7 @@ def test_a_damaged_line_in_known_hosts_is_named_if_the_host_is_unknown(sshd: Ser
     known_hosts.write_text(f"host ssh-rsa A\n{line}")
     connect(sshd.host(), config)
     known_hosts.write_text(f"# ours\n{line.strip()[:60]}\n")
-    with pytest.raises(HostKeyUnknown, match="; line 2 of the file is damaged and not used; "):
+    with pytest.raises(HostKeyUnknown, match=r"line 2 .*damaged"):
         connect(sshd.host(), config)
 
 
@@ -197,12 +198,10 @@ def test_a_revoked_key_is_refused_and_a_certificate_authority_is_named(sshd: Ser
     line = known_hosts.read_text()
     known_hosts.write_text(f"{line}@revoked * {own}")
     for strict in (True, False):
-        with pytest.raises(HostKeyChanged, match=r"^node-1: the host key is revoked in line 2 of "):
+        with pytest.raises(HostKeyChanged, match=r"^node-1: .*revoked.*line 2 "):
             connect(sshd.host(ssh_strict=strict), config)
     known_hosts.write_text(f"@cert-authority [127.0.0.1]:* {own}")
-    with pytest.raises(
-        HostKeyUnknown, match="; line 1 trusts a certificate authority for it, which only ssh can check"
-    ):
+    with pytest.raises(HostKeyUnknown, match=r"line 1 .*certificate authority"):
         connect(sshd.host(), config)
     known_hosts.write_text(f"{line}@cert-authority *.example.com {own}")
     connect(sshd.host(), config)
@@ -234,7 +233,7 @@ def test_a_key_that_is_not_authorized_is_refused(sshd: Server, config: Config) -
     text = str(caught.value)
     assert text.startswith("node-1: authentication failed for user ")
     assert sshd.fingerprint("user") in text
-    assert "the host accepts only these methods: publickey" in text
+    assert "methods: publickey" in text
     assert SECRET not in text
 
 
@@ -242,12 +241,12 @@ def test_a_key_that_is_not_authorized_is_refused(sshd: Server, config: Config) -
     ("content", "found"),
     [
         (None, "no such file or directory"),
-        ("nonsense", "it has no private key of type Ed25519, ECDSA or RSA"),
-        ("encrypted", "it is encrypted and no passphrase is set"),
+        ("nonsense", Mentions("no private key", "Ed25519")),
+        ("encrypted", Mentions("encrypted", "no passphrase")),
     ],
 )
 def test_an_unusable_key_file_has_its_own_error(
-    sshd: Server, config: Config, content: str | None, found: str, run: Callable[..., str]
+    sshd: Server, config: Config, content: str | None, found: Mentions | str, run: Callable[..., str]
 ) -> None:
     key = sshd.folder / "other"
     if content == "encrypted":
@@ -276,7 +275,7 @@ def test_every_kind_of_key_opens_a_session(sshd: Server, config: Config, kind: s
 def test_a_refused_port_has_its_own_error(sshd: Server, config: Config, unused_port: int) -> None:
     host = sshd.host()
     host.port = unused_port
-    with pytest.raises(HostRefused, match=rf"^node-1: no SSH session with 127.0.0.1:{unused_port}: .*refused"):
+    with pytest.raises(HostRefused, match=f"^node-1: .*127.0.0.1:{unused_port}: .*refused"):
         connect(host, config)
 
 

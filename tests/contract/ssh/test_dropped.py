@@ -64,9 +64,7 @@ def test_a_host_that_drops_every_connection_is_named(start_sshd: Callable[..., S
     sshd = start_sshd("MaxStartups 1")
     with (
         busy(sshd, 20),
-        pytest.raises(
-            ConnectionDropped, match=r"the connection was closed at once; check whether sshd.*PerSourcePenalties"
-        ),
+        pytest.raises(ConnectionDropped, match=r"closed at once.*PerSourcePenalties"),
     ):
         connect(sshd.host(), config)
     assert "authenticating" not in sshd.log

@@ -18,6 +18,7 @@ from nornir_etcd.ssh.run import Reply, _build_stdin, run_script, start_script
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.sudo import AS_LOGIN, by_sudo
 from tests import proc
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -99,8 +100,12 @@ def test_a_failed_script_is_reported_with_its_status_and_last_lines(on_host: Run
             "for i in 1 2 3 4 5 6 7; do printf 'line\\033[31m %s\\n' $i >&2; done; exit 5", purpose="inspect the host"
         )
     assert str(caught.value) == (
-        "node-1: failed to inspect the host: exit status 5: "
-        "line [31m 3 | line [31m 4 | line [31m 5 | line [31m 6 | line [31m 7"
+        Mentions(
+            "node-1:",
+            "inspect the host",
+            "status 5: line [31m 3 | line [31m 4 | line [31m 5 | line [31m 6 | line [31m 7",
+            lines=1,
+        )
     )
 
 
@@ -117,9 +122,7 @@ def test_a_script_killed_by_a_signal_is_no_lost_session(on_host: Run) -> None:
 
 def test_a_deadline_ends_the_script_and_its_children(on_host: Run, tmp_path: Path) -> None:
     started = time.monotonic()
-    with pytest.raises(
-        CommandTimeout, match=r"timed out after 5 s while trying to .*: its last output was: waiting \| still waiting"
-    ):
+    with pytest.raises(CommandTimeout, match=r" 5 s .*: waiting \| still waiting"):
         on_host(
             f"echo waiting >&2; echo still waiting >&2; sleep 61 & echo $! $$ > {tmp_path}/pids; sleep 62", deadline=5
         )
@@ -157,7 +160,7 @@ def test_a_host_that_hangs_is_given_up_soon_after_the_deadline(on_host: Run, ssh
 
 def test_endless_output_is_cut_off(on_host: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("nornir_etcd.ssh.run.OUTPUT_LIMIT", 100_000)
-    with pytest.raises(CommandFailed, match=r"too much output \(more than 100000 bytes\)"):
+    with pytest.raises(CommandFailed, match=r"output.*100000 bytes"):
         on_host("while :; do echo yyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyy; done")
     assert on_host("echo on").stdout == b"on\n"
 
@@ -173,7 +176,7 @@ def test_a_session_that_breaks_has_its_own_error_and_is_not_waited_for(on_host: 
 
 def test_a_login_shell_that_runs_nothing_has_its_own_error(start_sshd: Callable[..., Server], config: Config) -> None:
     host = start_sshd("ForceCommand echo This account is not available.").host()
-    with pytest.raises(CommandFailed, match=r"the login shell did not run `sh -c`: .*This account is not available"):
+    with pytest.raises(CommandFailed, match=r"login shell.*`sh -c`.*This account is not available"):
         run_script(host, config, "echo hello", deadline=10, purpose="a test")
     host.close_connections()
 

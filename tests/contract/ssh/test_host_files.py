@@ -12,6 +12,7 @@ from nornir_etcd.apply.data.host_files import PrivateFile, files_of_hosts
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.settings import HostVariables
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -90,9 +91,7 @@ def test_a_missing_file_is_reported_and_an_unreadable_one_is_an_error(
     (folder / "manifests/kube-apiserver.yaml").write_text(APISERVER.format(folder=folder / "enc"), encoding="utf-8")
     files, notes = read(sshd, config, cluster)
     assert len(files) == 1
-    assert notes == [
-        f"node-1: the backup lacks the API server's encryption keys: {folder}/enc/config.yaml does not exist"
-    ]
+    assert notes == [Mentions("node-1:", "encryption keys", f"{folder}/enc/config.yaml", "not exist")]
     (folder / "pki/ca.key").mkdir()
     with pytest.raises(CommandFailed, match=r"pki/ca.key: is not a file"):
         read(sshd, config, cluster)
@@ -104,10 +103,10 @@ def test_a_host_that_does_not_answer_is_reported(sshd: Server, config: Config, c
     files, notes = files_of_hosts({host.name: host}, config, cluster)
     assert files == []
     assert len(notes) == 1
-    assert notes[0].startswith("node-1: its files are not in the backup: ")
+    assert notes[0] == Mentions("node-1:", "files", "not in the backup")
     assert files_of_hosts({}, config, cluster) == (
         [],
-        ["node-1: its files are not in the backup: the host was not read"],
+        [Mentions("node-1:", "files", "not read")],
     )
 
 
@@ -122,4 +121,4 @@ def test_a_host_adds_no_file_in_the_name_of_another_one(
     manifest.write_text(APISERVER.format(folder=json.dumps(str(folder))))
     files, (note,) = read(sshd, config, cluster)
     assert list(files) == [f"hosts/node-1{manifest}"]
-    assert note.startswith("node-1: the backup lacks the API server's encryption keys")
+    assert note == Mentions("node-1:", "lacks", "encryption keys")

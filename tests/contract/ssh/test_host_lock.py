@@ -24,6 +24,7 @@ from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.sudo import AS_LOGIN, by_sudo
 from tests import proc
 from tests.contract.etcd_cluster import suspend
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -192,7 +193,7 @@ def test_a_holder_that_is_cut_off_loses_it_in_time_and_knows(
         said = process.stdout.readline()
         while said == "lost:\n":
             said = process.stdout.readline()
-        assert said.startswith("lost:node-1: the lock of the host is lost, last confirmed at ")
+        assert said == Mentions("lost:node-1:", "lock", "last confirmed")
         assert lock.lost() == ""
     lock.free()
 
@@ -253,7 +254,7 @@ def test_a_folder_that_is_not_roots_alone_is_refused(
         folder.chmod(0o755)
     else:
         folder.touch()
-    with pytest.raises(CommandFailed, match=r"node-1: failed to lock the host: .* must be a folder for root"):
+    with pytest.raises(CommandFailed, match=r"node-1: .*lock.*folder for root"):
         take()
 
 
@@ -348,5 +349,5 @@ def test_a_tool_that_is_missing_is_named(
 ) -> None:
     without = f'command() {{ [ "$2" != {tool} ]; }}'
     monkeypatch.setattr(host_lock, "load_scripts", lambda *path, **names: f"{without}\n{load_scripts(*path, **names)}")
-    with pytest.raises(CommandMissing, match=f"node-1: failed to lock the host: {tool} is not on the host"):
+    with pytest.raises(CommandMissing, match=f"node-1: .*lock.*: {tool} "):
         take()

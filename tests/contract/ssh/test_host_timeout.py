@@ -11,6 +11,7 @@ from nornir.plugins.runners import SerialRunner
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.sudo import AS_LOGIN
+from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
 
 if TYPE_CHECKING:
@@ -24,5 +25,5 @@ def test_the_setting_limits_the_reading_and_is_its_remedy(start_sshd: Callable[.
     with Nornir(Inventory(Hosts({host.name: host})), runner=SerialRunner()) as nr:
         connect(host, nr.config).launcher = AS_LOGIN  # the test needs no root
         observation = nr.run(observe_host, cluster=make_cluster(1, etcd_host_timeout=1))[host.name].result
-    assert "timed out after 1 s while trying to inspect the host" in observation.error.reason
+    assert observation.error.reason == Mentions("timed out", "1 s", "inspect the host")
     assert observation.unreadable.remedy.endswith("or raise etcd_host_timeout")

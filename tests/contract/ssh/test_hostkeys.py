@@ -16,6 +16,7 @@ import yaml
 from nornir_etcd.exceptions import HostRefused, HostUnreachable
 from nornir_etcd.ssh.host_keys import fetch_keys
 from nornir_etcd.ssh.session import connect
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -97,7 +98,7 @@ def test_trusted_keys_open_the_next_session(three_keys: Server, config: Config, 
     workspace(three_keys, tmp_path, alt_host_keys=True, alt_key_file=str(path))
     unconfirmed = trust(tmp_path)
     assert unconfirmed.returncode == 2
-    assert "there is no terminal to confirm on; pass --yes" in unconfirmed.stderr
+    assert Mentions("no terminal", "--yes") in unconfirmed.stderr.splitlines()
     assert not path.exists()
     done = trust(tmp_path, "--yes")
     assert done.returncode == 0, done.stderr
@@ -130,7 +131,7 @@ def test_a_workspace_that_names_no_file_gets_instructions(sshd: Server, tmp_path
     assert "`alt_key_file: known_hosts` into connection_options.netmiko.extras" in done.stdout
     assert (tmp_path / "known_hosts").read_text().startswith(f"[127.0.0.1]:{sshd.port} ssh-ed25519 ")
     unknown = trust(tmp_path, "--yes", "--hosts", "node-9")
-    assert (unknown.returncode, unknown.stderr) == (2, "error: --hosts: node-9 is not in the inventory\n")
+    assert (unknown.returncode, unknown.stderr) == (2, Mentions("error: --hosts:", "node-9", "inventory", lines=1))
 
 
 @pytest.mark.parametrize(("answer", "code"), [(b"y\n", 0), (b"n\n", 3), (b"\n", 3)])

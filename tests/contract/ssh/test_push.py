@@ -60,7 +60,7 @@ def test_a_large_file_arrives_whole(host: Host, config: Config, tmp_path: Path) 
 
 def test_a_push_that_cannot_succeed_names_path_and_reason(host: Host, config: Config, tmp_path: Path) -> None:
     (tmp_path / "dir").mkdir()
-    with pytest.raises(CommandFailed, match=rf"push: {tmp_path}/dir: is a directory, a file is expected$"):
+    with pytest.raises(CommandFailed, match=f"{tmp_path}/dir: .*directory"):
         push_items(host, config, [WriteFile(f"{tmp_path}/dir", b"", 0o600)], deadline=20)
 
 

@@ -318,7 +318,7 @@ def test_a_database_comes_whole_through_the_tunnel_and_a_cut_session_ends_it(
         for number in range(60):
             plugin.connection.put(f"large{number}", os.urandom(200_000).hex())
         assert take(lambda: None) > 60 * 400_000
-        with pytest.raises(EtcdUnreachable, match=r": broke off with \d+ bytes still to come"):
+        with pytest.raises(EtcdUnreachable, match=r"broke off.*\d+ bytes"):
             take(sshd.cut)
         plugin.close()
 

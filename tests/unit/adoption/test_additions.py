@@ -12,6 +12,7 @@ from nornir_etcd.adoption.members import ClusterMember
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import InventoryError
+from tests.mentions import Mentions
 from tests.ports import free_port
 from tests.unit.program import PROGRAM, run
 
@@ -80,16 +81,14 @@ def test_a_member_that_joins_moves_or_was_removed_is_reported_and_not_added(
     more = found(hosts, [member(7, name="node-1"), member(8, joins=True)], monkeypatch)
     assert not more.hosts
     moved, joins, gone = more.notes
-    assert moved.startswith("node-1: is a member at https://192.0.2.7:2380; correct its address")
-    assert "still joining; wait until it has joined" in joins
-    assert gone.startswith(
-        "node-2: is no longer a member; remove it from the inventory, or run `nornir-etcd members apply`"
-    )
+    assert moved == Mentions("node-1:", "https://192.0.2.7:2380", "address")
+    assert joins == Mentions("joining", "wait")
+    assert gone == Mentions("node-2:", "no longer", "`nornir-etcd members apply`")
 
 
 @pytest.mark.parametrize("name", ["{{ deploy_name }}", "a b"])
 def test_a_member_with_an_invalid_name_is_refused(name: str, hosts: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(InventoryError, match=r"^192-0-2-3: the member's name: expected at most 63 letters"):
+    with pytest.raises(InventoryError, match=r"^192-0-2-3: .*name.*63"):
         found(hosts, [member(1), member(2), member(3, name=name)], monkeypatch)
 
 

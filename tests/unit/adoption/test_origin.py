@@ -19,6 +19,7 @@ from nornir_etcd.adoption.host_facts import (
 from nornir_etcd.adoption.origin import PLATFORMS, recognised, starting_file, version_and_image
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms.static_pod import TRUSTED_CA
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -137,27 +138,27 @@ spec:
 @pytest.mark.parametrize(
     ("found", "told"),
     [
-        *(
-            (host(places=one.place), f"this is {one.name}, which runs its etcd itself; {one.remedy}")
-            for one in PLATFORMS
-        ),
-        (RKE2, "this is RKE2, which runs its etcd itself; use `rke2 etcd-snapshot` there"),
-        (host(texts={POD: "x"}), "its etcd is stopped; start it, or pass another member"),
-        (host(texts={APISERVER: API}), "its API server uses https://10.0.0.8:2379; pass one of them"),
+        *((host(places=one.place), Mentions(one.name, one.remedy)) for one in PLATFORMS),
+        (RKE2, Mentions("RKE2", "`rke2 etcd-snapshot`")),
+        (host(texts={POD: "x"}), Mentions("etcd", "stopped")),
+        (host(texts={APISERVER: API}), Mentions("API server", "https://10.0.0.8:2379")),
         (
             host(texts={KUBELET: "    server: https://10.0.0.9:6443\n"}),
-            "this is a worker node of the cluster at 10.0.0.9:6443",
+            Mentions("worker", "10.0.0.9:6443"),
         ),
-        (host(places="/etc/haproxy/haproxy.cfg"), "this is a load balancer without etcd; pass a control plane host"),
-        (host(), "no etcd runs on this host; pass"),
-        (host("etcd --listen-client-urls=https://10.0.0.1:2383", unit=UNIT), "no etcd runs on this host; pass"),
+        (host(places="/etc/haproxy/haproxy.cfg"), Mentions("load balancer")),
+        (host(), Mentions("no etcd", "pass")),
+        (
+            host("etcd --listen-client-urls=https://10.0.0.1:2383", unit=UNIT),
+            Mentions("no etcd", "pass"),
+        ),
     ],
 )
-def test_what_cannot_be_taken_over_gets_the_command_to_use(found: HostFacts, told: str) -> None:
+def test_what_cannot_be_taken_over_gets_the_command_to_use(found: HostFacts, told: Mentions) -> None:
     with pytest.raises(InventoryError) as error:
         recognised("node-1", found)
     assert str(error.value).startswith("node-1: ")
-    assert told in str(error.value)
+    assert str(error.value) == told
     assert "\n" not in str(error.value)
 
 

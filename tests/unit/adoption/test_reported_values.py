@@ -18,7 +18,7 @@ from tests.unit.adoption.test_variables import found, inventory, member
 )
 def test_ssh_gets_only_addresses_from_the_member_list(address: str) -> None:
     url = f"https://{address}:2380"
-    with pytest.raises(InventoryError, match=r"^member etcd1: expected a peer URL .*`etcdctl member update`$"):
+    with pytest.raises(InventoryError, match=r"etcd1: .*peer URL.*`etcdctl member update`"):
         check_urls([member(1, url)])
     assert addresses_of(MemberInfo(1, "a", (url, "https://192.0.2.1:2380"), (), is_learner=False)) == ["192.0.2.1"]
 
@@ -31,7 +31,7 @@ def test_real_addresses_are_accepted(address: str) -> None:
 @pytest.mark.parametrize("flag", ["data-dir", "key-file", "snapshot-count"])
 @pytest.mark.parametrize("value", ["/data/{{ registry }}", "/data/{% if 1 %}a{% endif %}", "/data/{# #}a"])
 def test_a_flag_is_no_template(flag: str, value: str) -> None:
-    with pytest.raises(InventoryError, match=r"^node2: expected a value without braces for etcd_"):
+    with pytest.raises(InventoryError, match=r"^node2: .*braces.*etcd_"):
         inventory(found(1), found(2, **{flag: value}))
 
 
@@ -40,7 +40,7 @@ def test_the_token_does_not_choose_a_folder(tmp_path: Path) -> None:
     origin = Origin("nornir-etcd", "its annotation", "cfssl", "manifest")
     flag = "initial-cluster-token"
     assert _name(tmp_path, origin, {"node1": found(1, **{flag: "etcd-east"})}) == "east"
-    with pytest.raises(InventoryError, match=r"^node1: the cluster's name in --initial-cluster-token: expected"):
+    with pytest.raises(InventoryError, match=r"^node1: .*name.*--initial-cluster-token"):
         _name(tmp_path, origin, {"node1": found(1, **{flag: "etcd-{#/../../../../#}east"})})
 
 

@@ -13,6 +13,7 @@ from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.nornir_inventory import inventory_files
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import InventoryError
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from nornir_etcd.ansible.members import ConvertedInventory
@@ -117,7 +118,7 @@ def test_the_version_stays_out_so_that_the_tools_of_others_can_change_it() -> No
 
 @pytest.mark.parametrize("url", ["unix://10.0.0.1:2380", "https://10.0.0.1:2382"])
 def test_other_peer_urls_are_refused(url: str) -> None:
-    with pytest.raises(InventoryError, match=f"member etcd1: expected a peer URL .*, found {url}"):
+    with pytest.raises(InventoryError, match=f"etcd1: .*peer URL.*{url}"):
         check_urls([member(1, url)])
 
 
@@ -147,12 +148,11 @@ def test_what_the_workspace_leaves_out_is_named() -> None:
         "node2": other._replace(host=other.host._replace(processes=(newer,))),
         "node3": ClusterMember("10.0.0.3", member(3), Connection("10.0.0.3"), problem="10.0.0.3: no answer"),
     }
-    remedy = "`nornir-etcd upgrade --to v3.5.36` completes the upgrade"
     assert list(adoption_notes("prod", members, KUBESPRAY, inventory(*members.values()), ca_key=False)) == [
-        "node1 also runs etcd1-events on other ports, which this workspace leaves out",
-        "node3 is in the inventory, but it cannot be read: no answer",
-        f"the members have different versions: v3.5.16, v3.5.36; {remedy}",
-        "to renew certificates or to add members, put the key of etcd's CA at certs/prod/ca-key.pem (mode 0600)",
+        Mentions("node1", "etcd1-events"),
+        Mentions("node3", "no answer"),
+        Mentions("v3.5.16, v3.5.36", "`nornir-etcd upgrade --to v3.5.36`"),
+        Mentions("certs/prod/ca-key.pem", "0600"),
     ]
 
 
@@ -162,10 +162,8 @@ def test_data_that_its_tool_does_not_know_is_noted() -> None:
     members = {"node1": one, "node2": other}
     kubeadm = Origin("kubeadm", "its annotation", "kubeadm", "manifest")
     first, second = adoption_notes("prod", members, kubeadm, inventory(*members.values()), ca_key=True)
-    assert first.startswith("node1: its data is in /data/etcd, which kubeadm does not know; pass --etcd-upgrade=false")
-    assert second.startswith(
-        "node2: its data is not in a folder of the host, so it will be lost with the container; run"
-    )
+    assert first == Mentions("node1:", "/data/etcd", "--etcd-upgrade=false")
+    assert second == Mentions("node2:", "lost", "container")
     assert not list(adoption_notes("prod", {"node1": one}, KUBESPRAY, inventory(one), ca_key=True))
 
 

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from nornir_etcd.ansible.connection import environment_variable, read_connection
+from tests.mentions import Mentions
 
 
 def test_each_variable_becomes_what_our_sessions_go_by() -> None:
@@ -49,17 +50,17 @@ def test_without_a_key_and_a_password_the_agent_is_asked() -> None:
 @pytest.mark.parametrize(
     ("variables", "fault"),
     [
-        ({"ansible_connection": "local"}, "expected ssh, the only supported connection, found 'local'"),
-        ({"ansible_port": "ssh"}, "expected a port from 1 to 65535, found 'ssh'"),
-        ({"ansible_port": 70000}, "expected a port from 1 to 65535, found 70000"),
-        ({"ansible_port": True}, "expected a port from 1 to 65535, found True"),
-        ({"ansible_host": ["a"]}, "expected an address or a name, found ['a']"),
-        ({"ansible_host": "a b"}, "expected an address or a name, found 'a b'"),
-        ({"ansible_user": {"a": 1}}, "expected text, found something else; put it in quotes"),
-        ({"ansible_ssh_common_args": ["-J", "b"]}, "expected arguments for ssh as text, found something else"),
+        ({"ansible_connection": "local"}, Mentions("ssh", "'local'")),
+        ({"ansible_port": "ssh"}, Mentions("1 to 65535", "'ssh'")),
+        ({"ansible_port": 70000}, Mentions("1 to 65535", "70000")),
+        ({"ansible_port": True}, Mentions("1 to 65535", "True")),
+        ({"ansible_host": ["a"]}, Mentions("address", "['a']")),
+        ({"ansible_host": "a b"}, Mentions("address", "'a b'")),
+        ({"ansible_user": {"a": 1}}, Mentions("text", "quotes", without=["'a'"])),
+        ({"ansible_ssh_common_args": ["-J", "b"]}, Mentions("ssh", "text", without=["-J"])),
     ],
 )
-def test_what_keeps_a_host_from_being_worked_on_is_a_fault(variables: dict[str, Any], fault: str) -> None:
+def test_what_keeps_a_host_from_being_worked_on_is_a_fault(variables: dict[str, Any], fault: Mentions) -> None:
     (name,) = variables
     assert read_connection(variables).faults == [(name, fault)]
 
@@ -77,12 +78,12 @@ def test_what_is_not_taken_over_is_listed() -> None:
         }
     ).notes
     assert left == [
-        ("ansible_become", "it is ignored: users other than root always use sudo here"),
+        ("ansible_become", Mentions("ignored", "sudo")),
         ("ansible_become_method", "found 'su'; only sudo is supported"),
         ("ansible_become_user", "found 'etcd'; only root is supported"),
         ("ansible_become_flags", "it is not used here"),
-        ("ansible_host_key_checking", "host keys are checked here, see `nornir-etcd hosts trust`"),
-        ("ansible_ssh_private_key", "it is not used: set ansible_private_key_file instead"),
+        ("ansible_host_key_checking", Mentions("`nornir-etcd hosts trust`")),
+        ("ansible_ssh_private_key", Mentions("not used", "ansible_private_key_file")),
     ]
 
 

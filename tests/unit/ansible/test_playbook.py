@@ -51,8 +51,8 @@ def test_keys_beside_a_role_are_variables_and_go_before_its_vars() -> None:
             "vars: {etcd_version: 3.5.16-0}",
             "etcd_version: expected one value in all ",
         ),
-        ("vars: {etcd_version: 3.5.15-0}", "vars_files: v.yml", "etcd_version: expected one value in all plays"),
-        ("remote_user: a", "remote_user: b", "remote_user: expected one in all plays of etcd, found a, b"),
+        ("vars: {etcd_version: 3.5.15-0}", "vars_files: v.yml", "etcd_version: .*plays"),
+        ("remote_user: a", "remote_user: b", "remote_user: .*etcd.*a, b"),
     ],
 )
 def test_plays_that_disagree_are_refused(first: str, second: str, reason: str) -> None:

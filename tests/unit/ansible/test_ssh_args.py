@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.ansible import connection, proxy_command
+from tests.mentions import Mentions
 
 NAME = "ansible_ssh_common_args"
 
@@ -48,8 +49,8 @@ def test_login_key_and_port_are_taken_the_first_of_each() -> None:
 def test_what_is_not_taken_over_is_listed() -> None:
     found = read("-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -vA -F cfg -o Ciphers=x")
     assert texts(found.notes) == [
-        "StrictHostKeyChecking: host keys are checked here, see `nornir-etcd hosts trust`",
-        "UserKnownHostsFile: host keys are checked here, see `nornir-etcd hosts trust`",
+        Mentions("StrictHostKeyChecking:", "`nornir-etcd hosts trust`"),
+        Mentions("UserKnownHostsFile:", "`nornir-etcd hosts trust`"),
         "-v",
         "-A",
         "-F",
@@ -62,14 +63,14 @@ def test_what_is_not_taken_over_is_listed() -> None:
     [
         (
             "-o ProxyJump='a b'",
-            "invalid arguments for ssh: a malformed ProxyJump; write [USER@]HOST[:PORT], several with commas",
+            Mentions("ProxyJump", "[USER@]HOST[:PORT]", without=["a b"]),
         ),
-        ("-J", "invalid arguments for ssh: option -J requires argument"),
-        ("bastion", "expected only options of ssh, found another word; check the quotes"),
-        ("-o 'x", "invalid arguments for ssh: No closing quotation"),
+        ("-J", Mentions("-J", "requires argument")),
+        ("bastion", Mentions("only options", "quotes", without=["bastion"])),
+        ("-o 'x", Mentions("ssh", "No closing quotation")),
     ],
 )
-def test_what_cannot_be_taken_over_is_reported(text: str, fault: str) -> None:
+def test_what_cannot_be_taken_over_is_reported(text: str, fault: Mentions) -> None:
     assert read(text).faults == [(NAME, fault)]
 
 

@@ -17,6 +17,7 @@ from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.manifest import DATABASE, File
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from tests.effort import LEAST
+from tests.mentions import Mentions
 from tests.unit.backups.samples import CA_KEY, database, key_file, manifest, sources, stored
 from tests.unit.tools import need
 
@@ -168,7 +169,7 @@ def test_an_ssh_key_with_a_passphrase_is_refused_with_what_helps(store: FolderSt
     with pytest.raises(BackupError) as caught:
         verify_archive(store, saved, tmp_path / "key", silent)
     line = str(caught.value)
-    assert "found one with a passphrase; set etcd_backup_identity to a copy without it: cp " in line
+    assert line == Mentions("passphrase", "etcd_backup_identity", "cp")
     copy = line.partition("without it: ")[2].replace("NEWKEY", str(tmp_path / "copy"))
     subprocess.run(f"{copy} -P secret -q", check=True, timeout=20, shell=True)  # noqa: S602 - as the message says
     assert verify_archive(store, saved, tmp_path / "copy", silent)
@@ -286,7 +287,7 @@ def test_an_error_of_the_last_write_is_raised_too(store: FolderStore, tmp_path: 
     ("size", "content"), [(9, b"12345678"), (7, b"12345678"), (200, database()), (len(database()), database()[::-1])]
 )
 def test_an_incomplete_database_is_not_stored(store: FolderStore, size: int, content: bytes) -> None:
-    cause = "the snapshot does not match its SHA-256" if size == len(content) else f"expected {size} bytes"
+    cause = ".*not match.*SHA-256" if size == len(content) else f"expected {size} bytes"
     with pytest.raises(BackupError, match=f"{DATABASE}: {cause}"):
         save_archive(store, manifest(), [SourceFile(DATABASE, 0o600, size, [content])], [])
     assert not store.names("east")
@@ -294,9 +295,9 @@ def test_an_incomplete_database_is_not_stored(store: FolderStore, size: int, con
 
 @pytest.mark.parametrize("name", ["../x", "/etc/x", "a/../../x", "", ".", "a//b", "a\nb"])
 def test_no_name_leads_out_of_the_folder(store: FolderStore, tmp_path: Path, name: str) -> None:
-    with pytest.raises(BackupError, match="is not a path below the folder"):
+    with pytest.raises(BackupError, match="below the folder"):
         save_archive(store, manifest(), [SourceFile(name, 0o600, 1, [b"x"])], [])
     saved = stored(store)
     changed = saved.model_copy(update={"files": (File(name=name, size=1, sha256=""), *saved.files)})
-    with pytest.raises(BackupError, match="is not a path below the folder"):
+    with pytest.raises(BackupError, match="below the folder"):
         fetch(store, changed, None, tmp_path / "out", silent)

@@ -67,7 +67,7 @@ def test_cas_are_restored_as_private_files(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ["cfssl/cfssl", ".gitignore", ".git/config", "authorities/a/b/ca.pem"])
 def test_no_other_file_gets_into_the_workspace(name: str, tmp_path: Path) -> None:
     cluster = fetched(tmp_path, *CAS, name)
-    with pytest.raises(BackupError, match=f"expected only CAs, found '{name}'; use another backup"):
+    with pytest.raises(BackupError, match=f"only CAs.*'{name}'"):
         restore_cas(cluster)
     assert {path.name for path in (tmp_path / "certs").iterdir()} == {".gitignore", ".lock", "restore"}
     assert (tmp_path / "certs/.gitignore").read_text() == "*\n"

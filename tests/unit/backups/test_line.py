@@ -18,6 +18,7 @@ from nornir_etcd.plan.data.line import start_of
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.run import changes, reading
 from nornir_etcd.run.line import own_backups
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.backups.samples import database, manifest, sources
 from tests.unit.builders import NOW, World, deployed
@@ -79,7 +80,7 @@ def test_only_a_recorded_restore_explains_another_id_and_only_once(tmp_path: Pat
     store = store_with(tmp_path, recorded(0, 50))
     restored = running("cd", BUMP)
     history = history_of(store, "east")
-    assert history.breaks_for(restored) == (Break(after=FIRST, reason="the cluster ID changed from ab to cd"),)
+    assert history.breaks_for(restored) == (Break(after=FIRST, reason=Mentions("cluster ID", "ab to cd")),)
     save_start(store, "east", history.start("cd", ()))
     store_with(tmp_path, recorded(1, 60))  # before the restore has stopped the cluster
     assert history_of(store, "east").breaks_for(restored) == ()
@@ -100,7 +101,7 @@ def test_a_new_line_is_shown_and_leaves_the_last_of_the_former(new: tuple[Backup
     store = store_with(tmp_path / "backups", earlier(0, 40), earlier(1, 50), *new)
     for _ in range(2):
         for command in ("list", "check"):
-            assert f"east: the backups after {SECOND} do not continue the earlier ones" in backup(tmp_path, command).out
+            assert Mentions("east:", f"after {SECOND}", "not continue") in backup(tmp_path, command).out.splitlines()
         listed = json.loads(backup(tmp_path, "list", "--format", "json").out)
         assert (listed[0]["does_not_continue"], listed[-1]["does_not_continue"]) == ([], [SECOND])
         assert backup(tmp_path, "prune", *LAST).code == 0
@@ -192,7 +193,7 @@ def test_for_a_cluster_of_another_tool_the_message_names_what_a_restore_needs(em
 def test_a_store_that_cannot_be_read_may_have_backups(empty: Nornir, tmp_path: Path) -> None:
     (tmp_path / "backups").symlink_to("backups")
     assert "repair the store of its backups" in remedies(empty)
-    assert "it is unknown whether it has backups" in as_lines(deploy(empty).clusters[0].refusals)[0]
+    assert as_lines(deploy(empty).clusters[0].refusals)[0] == Mentions("unknown", "backups")
 
 
 @pytest.mark.costly

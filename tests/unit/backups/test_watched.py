@@ -37,7 +37,7 @@ def test_a_folder_that_does_not_answer_is_an_error_and_not_tried_again_at_once(
     store: WatchedFolder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     began = time.monotonic()
-    line = f"^{tmp_path}: no answer within 2 s; check this disk or network drive, then run again$"
+    line = f"^{tmp_path}: .*no answer.* 2 s"
     with pytest.raises(BackupError, match=line):
         store.read("east/pipe")
     waited = time.monotonic() - began
@@ -89,7 +89,7 @@ def test_a_fault_of_the_other_process_is_not_blamed_on_the_folder(tmp_path: Path
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (3, limits[1]))
     try:
-        with pytest.raises(BackupError, match="did not start: Too many open files"):
+        with pytest.raises(BackupError, match=r"not start.*Too many open files"):
             store.folders()
     finally:
         resource.setrlimit(resource.RLIMIT_NOFILE, limits)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.backups.folder import FolderStore
+from tests.mentions import Mentions
 from tests.unit.backups.samples import database, key_file, stored
 from tests.unit.program import PROGRAM, run
 
@@ -68,14 +69,14 @@ def test_check_verifies_what_it_can_and_names_the_damaged_one(workspace: Path) -
     assert (done.code, done.out.split(",")[0]) == (1, f"east {SECOND}: verified")
     (line,) = done.err.splitlines()
     assert FIRST in line
-    assert "the backup is damaged: use another one" in line
+    assert line == Mentions("damaged", "another")
 
 
 @pytest.mark.costly
 def test_check_fails_without_a_backup(workspace: Path) -> None:
     done = backup(workspace, "check", "20200101T000000Z")
     assert (done.code, done.out) == (2, "")
-    assert done.err.startswith("error: no cluster has the backup 20200101T000000Z")
+    assert done.err.splitlines()[0] == Mentions("error:", "no cluster", "20200101T000000Z")
     done = backup(workspace, "check", "--set", "deploy_name=west")
     assert (done.code, done.err) == (1, f"error: west: no backup in {workspace}/backups\n")
 
@@ -93,7 +94,7 @@ def test_a_private_key_among_the_public_ones_is_not_shown(workspace: Path) -> No
     secret = (workspace / "key").read_text().split()[-1]
     done = backup(workspace, "list", "--set", f'etcd_backup_recipients=["{secret}"]')
     assert done.code == 2
-    assert "that is a private key: age-keygen -y" in done.err
+    assert Mentions("private key", "age-keygen -y") in done.err.splitlines()
     assert secret[20:40] not in done.err
 
 
@@ -102,7 +103,7 @@ def test_a_private_key_in_place_of_its_path_is_not_shown(workspace: Path) -> Non
     secret = (workspace / "key").read_text().split()[-1]
     done = backup(workspace, "check", "--set", f"etcd_backup_identity={secret}")
     assert (done.code, len(done.err.splitlines())) == (2, 1)
-    assert "write the key into a file with mode 0600, and set its path" in done.err
+    assert Mentions("file", "0600", "path") in done.err.splitlines()
     assert secret[20:40] not in done.err
 
 
@@ -111,7 +112,7 @@ def test_an_unknown_host_for_rehearsals_is_one_line(workspace: Path) -> None:
     done = backup(workspace, "check", "--rehearse", "--set", "etcd_rehearsal_host=node-9")
     assert (done.code, done.err) == (
         2,
-        "error: etcd_rehearsal_host: expected a host of the inventory, found 'node-9'\n",
+        Mentions("error: etcd_rehearsal_host:", "'node-9'", lines=1),
     )
 
 

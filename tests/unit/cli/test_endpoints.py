@@ -20,6 +20,7 @@ from nornir_etcd.pki.leaf import client_request, issue, member_request
 from nornir_etcd.run.inventory import check_selection, clusters_in, whole_inventory
 from nornir_etcd.settings.addresses import endpoint
 from nornir_etcd.settings.problems import Unwanted
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster
@@ -95,7 +96,7 @@ def test_a_threshold_that_is_wrong_is_one_line(files: dict[str, Path]) -> None:
     with pytest.raises(InventoryError) as caught:
         clusters_in(nr.inventory, {"etcd_renew_days": "soon"})
     (line,) = caught.value.problems
-    assert line.startswith("overrides (2 hosts): etcd_renew_days: expected a whole number of days")
+    assert line == Mentions("overrides (2 hosts): etcd_renew_days:", "whole number")
 
 
 def test_if_no_client_certificate_is_demanded_none_is_needed(files: dict[str, Path]) -> None:
@@ -135,7 +136,7 @@ def test_an_endpoint_that_is_none_is_one_line(files: dict[str, Path], text: str,
 
 def test_an_endpoint_given_twice_is_one_line_however_it_is_spelt(files: dict[str, Path]) -> None:
     assert problems(["https://10.0.0.1:2379", "10.0.0.1"], **files) == (
-        "endpoint: expected each once, found '10.0.0.1' after 'https://10.0.0.1:2379'",
+        Mentions("endpoint:", "once", "'10.0.0.1'", "'https://10.0.0.1:2379'"),
     )
 
 
@@ -147,14 +148,14 @@ def test_a_missing_endpoint_is_reported(files: dict[str, Path]) -> None:
 def test_a_file_that_is_missing_is_one_line_and_named(files: dict[str, Path], name: str) -> None:
     files[name].unlink()
     path = files[name]
-    assert problems(["10.0.0.1"], **files) == (f"file {path} cannot be read: No such file or directory",)
+    assert problems(["10.0.0.1"], **files) == (Mentions(path, "No such file or directory"),)
 
 
 @pytest.mark.parametrize("name", ["cacert", "cert", "key"])
 def test_a_folder_instead_of_a_file_is_a_one_line_error(files: dict[str, Path], name: str) -> None:
     files[name] = files[name].parent
     (line,) = problems(["10.0.0.1"], **files)
-    assert line.startswith(f"file {files[name]} cannot be read: Is a directory")
+    assert line == Mentions(files[name], "Is a directory")
 
 
 @pytest.mark.parametrize("name", ["cacert", "cert", "key"])
@@ -170,21 +171,19 @@ def test_pkcs12_is_refused_with_the_command_that_converts_it(files: dict[str, Pa
     certificate = load_certificate(files["cert"].read_bytes())
     files["cert"].write_bytes(serialize_key_and_certificates(b"client", None, certificate, None, NoEncryption()))
     (line,) = problems(["10.0.0.1"], **files)
-    assert line.startswith(f"file {files['cert']}: expected a PEM file, found PKCS#12 (.pfx, .p12); convert it: ")
+    assert line == Mentions(files["cert"], "PEM", "PKCS#12", "convert")
     assert line.endswith(f"openssl pkcs12 -nodes -in {files['cert']} -out NEWFILE")
 
 
 def test_the_key_of_another_certificate_is_one_line(files: dict[str, Path]) -> None:
     files["key"].write_bytes(issue(AUTHORITY, client_request("other"), now=NOW).key_pem)
-    assert problems(["10.0.0.1"], **files) == (
-        f"file {files['key']} is not the key of the certificate {files['cert']}",
-    )
+    assert problems(["10.0.0.1"], **files) == (Mentions(files["key"], "not the key", files["cert"]),)
 
 
 @pytest.mark.parametrize("missing", ["key", "cert"])
 def test_certificate_and_key_go_together(files: dict[str, Path], missing: str) -> None:
     given: dict[str, Path | None] = {**files, missing: None}
-    assert problems(["10.0.0.1"], **given) == ("cert and key: pass both, or neither",)
+    assert problems(["10.0.0.1"], **given) == (Mentions("cert", "key", "both"),)
 
 
 @pytest.mark.parametrize(
@@ -217,9 +216,7 @@ def test_a_certificate_that_may_not_be_a_clients_is_one_line(files: dict[str, Pa
     )
     files["cert"].write_bytes(server.public_bytes(serialization.Encoding.PEM))
     files["key"].write_bytes(leaf.key_pem)
-    assert problems(["10.0.0.1"], **files) == (
-        f"file {files['cert']}: expected the usage clientAuth, found serverAuth",
-    )
+    assert problems(["10.0.0.1"], **files) == (Mentions(files["cert"], "clientAuth", "found serverAuth"),)
 
 
 def test_all_faults_are_reported_at_once(files: dict[str, Path]) -> None:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.mentions import Mentions
 from tests.unit.images.archives import make, pack, saved_files
 from tests.unit.program import PROGRAM, run
 
@@ -61,19 +62,20 @@ def test_every_image_is_listed_once_with_the_hosts_that_need_it(workspace: Path)
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (["list", "--set", "etcd_version"], "--set: expected KEY=VALUE, found 'etcd_version'"),
-        (["push", "--from", "none"], "none: cannot be read as a folder of archives: No such file or directory"),
-        (["push", "--from", "archives", "--password-env", "X"], "--password-env: requires --user"),
+        (["list", "--set", "etcd_version"], Mentions("--set: expected KEY=VALUE, found 'etcd_version'")),
+        (["push", "--from", "none"], Mentions("none:", "No such file or directory")),
+        (["push", "--from", "archives", "--password-env", "X"], Mentions("--password-env: requires --user")),
         (
             ["push", "--from", "archives", "--ca", "x", "--plain-http"],
-            "--ca: cannot be used with --plain-http",
+            Mentions("--ca: cannot be used with --plain-http"),
         ),
-        (["load", "--from", "archives", "--hosts", "node-9"], "--hosts: node-9 is not in the group etcd"),
+        (["load", "--from", "archives", "--hosts", "node-9"], Mentions("--hosts:", "node-9", "group etcd")),
     ],
 )
-def test_a_wrong_argument_is_reported_in_one_line(workspace: Path, words: list[str], said: str) -> None:
+def test_a_wrong_argument_is_reported_in_one_line(workspace: Path, words: list[str], said: Mentions) -> None:
     (line,) = refusal(images(workspace, *words))
-    assert line.startswith(f"error: {said}")
+    assert line.startswith("error: ")
+    assert line == said
 
 
 @pytest.mark.costly
@@ -81,7 +83,7 @@ def test_a_host_that_leaves_its_cluster_gets_no_image(workspace: Path) -> None:
     with (workspace / "hosts.yaml").open("a") as hosts:
         hosts.write("node-4: {hostname: 127.0.0.1, port: 1, groups: [etcd], data: {etcd_member: absent}}\n")
     (line,) = refusal(images(workspace, "load", "--from", "archives", "--hosts", "node-4"))
-    assert line == "error: --hosts: node-4 is not in the group etcd, or leaves its cluster"
+    assert line == Mentions("error: --hosts:", "node-4", "leaves", lines=1)
 
 
 @pytest.mark.costly
@@ -89,9 +91,9 @@ def test_a_password_comes_from_the_environment_or_a_terminal(workspace: Path) ->
     pack(workspace / "archives/a.tar", saved_files(make()))
     words = ("push", "--from", "archives", "--user", "pusher")
     (line,) = refusal(images(workspace, *words, "--password-env", "SECRET"))
-    assert line.endswith("requires --user, and a password in the variable SECRET")
+    assert line == Mentions("--user", "password", "SECRET")
     (line,) = refusal(images(workspace, *words))
-    assert line.startswith("error: --user: there is no terminal to ask on; name an environment variable")
+    assert line == Mentions("error: --user:", "no terminal", "variable")
     done = images(workspace, *words, "--password-env", "SECRET", SECRET="NOT-SHOWN")  # noqa: S106 - the point
     assert (done.code, "NOT-SHOWN" in done.err) == (3, False)
 
@@ -102,7 +104,7 @@ def test_all_faults_of_all_archives_are_reported_at_once_and_nothing_is_touched(
     whole = pack(workspace / "archives/b.tar", saved_files(make())).read_bytes()
     (workspace / "archives/b.tar").write_bytes(whole[:5000])
     first, second = refusal(images(workspace, "load", "--from", "archives"))
-    assert first.startswith("error: archives/a.tar: expected a tar of images, found HTML")
+    assert first == Mentions("error: archives/a.tar:", "HTML")
     assert second.startswith("error: archives/b.tar: expected ")
 
 

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.cli.progress import Transfers
+from tests.mentions import Mentions
 from tests.unit.cli.test_passwords import Terminal
 from tests.unit.program import PROGRAM, run, start
 
@@ -112,7 +113,7 @@ def test_it_removes_the_progress_display_and_names_what_was_in_progress(tmp_path
         assert process.wait(30) == 130
     os.close(controller)
     *_, last = text.decode().split("\x1b[?25h")
-    assert last == "\r\ninterrupted while node-1: start-member and node-2, node-3: reading the host; run it again\r\n"
+    assert last == Mentions("interrupted", "node-1: start-member", "node-2, node-3: reading", "again", lines=2)
     assert text.count(b"\x1b[2K") > text.count(b"start-member") - 1, "the lines are erased"
 
 
@@ -163,8 +164,8 @@ def test_a_run_that_changes_hosts_finishes_its_step_unless_it_is_pressed_again(t
         "    signal.raise_signal(signal.SIGINT)\n"
         "    signal.raise_signal(signal.SIGINT)\n"
     )
-    last = "interrupted while node-1: {step}; run it again\n"
-    first = "finishing node-1: upgrade-member; press Ctrl-C again to end at once\n"
-    for step, said in (("upgrade-member", first + last), ("save-backup", last)):
+    finishing = Mentions("finishing", "node-1: upgrade-member", "Ctrl-C")
+    for step, before in (("upgrade-member", [finishing]), ("save-backup", [])):
         done = run(sys.executable, "-c", code.replace("{step}", step), cwd=tmp_path)
-        assert (done.code, done.err) == (130, said.replace("{step}", step))
+        last = Mentions("interrupted", f"node-1: {step}", "again")
+        assert (done.code, done.err.splitlines()) == (130, [*before, last])

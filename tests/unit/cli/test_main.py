@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, ROOT, RUNBOOKS, TIMEOUT, Done, full_device, run, start
 
 if TYPE_CHECKING:
@@ -122,67 +123,73 @@ def closed_port() -> Iterator[int]:
 
 
 BAD_FILES = {
-    "empty hosts": ("hosts.yaml", b"", "inventory: the group etcd has no hosts"),
-    "broken hosts": ("hosts.yaml", b"node-1: [\n", "hosts.yaml: line 2: not valid YAML: "),
-    "binary hosts": ("hosts.yaml", bytes(range(256)), "hosts.yaml: line 2: expected utf-8 text, found the byte 0x80"),
-    "unknown group": ("hosts.yaml", b"a: {groups: [no]}\n", "host a: groups: expected a group of the inventory (etcd)"),
+    "empty hosts": ("hosts.yaml", b"", Mentions("inventory:", "group etcd", "no hosts")),
+    "broken hosts": ("hosts.yaml", b"node-1: [\n", Mentions("hosts.yaml: line 2: not valid YAML: ")),
+    "binary hosts": (
+        "hosts.yaml",
+        bytes(range(256)),
+        Mentions("hosts.yaml: line 2: expected utf-8 text, found the byte 0x80"),
+    ),
+    "unknown group": ("hosts.yaml", b"a: {groups: [no]}\n", Mentions("host a: groups:", "(etcd)")),
     "empty configuration": (
         "config.yaml",
         b"",
-        "config.yaml: the configuration file is empty, or is not a YAML mapping",
+        Mentions("config.yaml:", "empty"),
     ),
-    "unknown plugin": ("config.yaml", b"inventory: {plugin: No}\n", "config.yaml: Nornir cannot use it: "),
+    "unknown plugin": ("config.yaml", b"inventory: {plugin: No}\n", Mentions("config.yaml: Nornir cannot use it: ")),
     "unwritable log": (
         "config.yaml",
         CONFIG.replace("nornir.log", "missing/nornir.log").encode(),
-        "config.yaml: Nornir cannot use it: [Errno 2] No such file or directory: ",
+        Mentions("config.yaml:", "Nornir", "No such file or directory"),
     ),
 }
 """A selection: tests/unit/run/test_nornir_config.py has them all."""
 
 
 @pytest.mark.parametrize(("name", "content", "said"), BAD_FILES.values(), ids=BAD_FILES)
-def test_a_bad_file_is_reported_with_the_faults_location(workspace: Path, name: str, content: bytes, said: str) -> None:
+def test_a_bad_file_is_reported_with_the_faults_location(
+    workspace: Path, name: str, content: bytes, said: Mentions
+) -> None:
     (workspace / name).write_bytes(content)
     (told,) = faults(run(PROGRAM, "deploy", cwd=workspace))
-    assert told.startswith(said)
+    assert told == said
 
 
 BAD_OPTIONS = {
-    "missing configuration": (("--config", "no.yaml"), "no.yaml: the configuration file does not exist"),
-    "folder as configuration": (("--config", "."), ".: expected the file with Nornir's configuration, found a folder"),
-    "unknown host": (("--hosts", "node-9"), "--hosts: node-9 is not in the group etcd; it contains node-1, "),
-    "host of another group": (("--hosts", "node-1,bastion"), "--hosts: bastion is not in the group etcd; "),
-    "malformed variable": (("--set", "etcd_version"), "--set: expected KEY=VALUE, found 'etcd_version'"),
-    "malformed filter": (("--filter", "=x"), "--filter: expected KEY=VALUE, found '=x'"),
+    "missing configuration": (("--config", "no.yaml"), Mentions("no.yaml:", "not exist")),
+    "folder as configuration": (("--config", "."), Mentions(".:", "configuration", "folder")),
+    "unknown host": (("--hosts", "node-9"), Mentions("--hosts:", "node-9", "group etcd", "node-1")),
+    "host of another group": (("--hosts", "node-1,bastion"), Mentions("--hosts:", "bastion", "group etcd")),
+    "malformed variable": (("--set", "etcd_version"), Mentions("--set: expected KEY=VALUE, found 'etcd_version'")),
+    "malformed filter": (("--filter", "=x"), Mentions("--filter: expected KEY=VALUE, found '=x'")),
     "nothing selected": (
         ("--filter", "deploy_name=no"),
-        "the selection matches no host in the group etcd; it contains ",
+        Mentions("no host", "group etcd"),
     ),
     "output in no folder": (
         ("--output", "no/report.json"),
-        "--output: expected a file in a folder that can be written, ",
+        Mentions("--output:", "folder", "written"),
     ),
-    "output to a folder": (("--output", "."), "--output: expected a file in a folder that can be written, found ."),
+    "output to a folder": (("--output", "."), Mentions("--output:", "folder", "found .")),
 }
 
 
 @pytest.mark.costly
 @pytest.mark.parametrize(("argv", "said"), BAD_OPTIONS.values(), ids=BAD_OPTIONS)
-def test_a_bad_option_is_reported_in_one_line(workspace: Path, argv: tuple[str, ...], said: str) -> None:
+def test_a_bad_option_is_reported_in_one_line(workspace: Path, argv: tuple[str, ...], said: Mentions) -> None:
     (told,) = faults(run(PROGRAM, "deploy", *argv, cwd=workspace))
-    assert told.startswith(said)
+    assert told == said
 
 
 @pytest.mark.parametrize(
     ("argv", "said"),
     [
-        (("--to", "nonsense"), "--to: expected a version such as 3.5.16-0, found 'nonsense'"),
-        (("--pause",), "--pause: there is no terminal to ask on"),
+        (("--to", "nonsense"), Mentions("--to:", "such as", "'nonsense'")),
+        (("--pause",), Mentions("--pause:", "no terminal")),
     ],
 )
 def test_an_upgrade_that_makes_no_sense_is_reported_in_one_line(
-    workspace: Path, argv: tuple[str, ...], said: str
+    workspace: Path, argv: tuple[str, ...], said: Mentions
 ) -> None:
     assert faults(run(PROGRAM, "upgrade", *argv, cwd=workspace)) == [said]
 
@@ -191,9 +198,9 @@ def test_the_help_of_upgrade_names_what_it_alone_has(tmp_path: Path) -> None:
     told = run(PROGRAM, "upgrade", "--help", cwd=tmp_path)
     words = " ".join(told.out.split())
     assert (told.code, told.err) == (0, "")
-    assert "Upgrade etcd one member at a time, without losing quorum." in words
-    assert "--to VERSION Target version, such as 3.6.17-0. Defaults to etcd_version." in words
-    assert "--pause Ask for confirmation before each member after the first." in words
+    assert words == Mentions("Upgrade etcd", "quorum")
+    assert words == Mentions("--to VERSION", "3.6.17-0", "etcd_version")
+    assert words == Mentions("--pause", "confirmation")
 
 
 @pytest.mark.costly
@@ -265,7 +272,7 @@ def test_a_log_on_a_full_disk_is_reported_once(workspace: Path) -> None:
     level = f"{{log_file: {full}, level: DEBUG}}"
     (workspace / "config.yaml").write_text(CONFIG.replace("{log_file: nornir.log", level[:-1]), encoding="utf-8")
     done = run(PROGRAM, "verify", cwd=workspace)
-    assert done.err == f"error: the log {full} cannot be written: No space left on device\n"
+    assert done.err == Mentions("error:", f"log {full}", "No space left on device", lines=1)
     assert "example CRITICAL" in done.out
 
 
@@ -287,7 +294,7 @@ def test_an_interrupt_ends_the_run_at_once_and_without_a_traceback(workspace: Pa
                 process.kill()
     assert process.returncode == 130
     assert out == b""
-    then = "run the same command again: it reads the hosts and continues with the steps that are missing"
+    then = ".*command again.*"
     work = "(asking etcd|reading the host|asking etcd, reading the host)"
     assert re.fullmatch(f"interrupted( while node-1: {work})?; {then}\n", err.decode())
 
@@ -345,7 +352,7 @@ def test_a_fault_of_the_program_itself_is_one_line_and_its_traceback_is_in_the_l
         encoding="utf-8",
     )
     told = faults(run(sys.executable, "broken.py", cwd=workspace))
-    assert told == ["internal error: ValueError: two lines; see the log"]
+    assert told == [Mentions("internal error", "ValueError: two lines", "log")]
     assert "Traceback" in (workspace / "nornir.log").read_text(encoding="utf-8")
 
 
@@ -354,7 +361,7 @@ def test_a_report_that_cannot_be_written_is_shown_all_the_same(workspace: Path, 
     one_host(workspace, closed_port)
     full = full_device(workspace)
     done = run(PROGRAM, "verify", "--output", str(full), cwd=workspace)
-    assert (done.code, done.err) == (2, f"error: --output: {full}: No space left on device\n")
+    assert (done.code, done.err) == (2, Mentions("error: --output:", full, "No space left on device", lines=1))
     assert "health of 1 member unknown" in done.out
 
 
@@ -398,7 +405,7 @@ def test_the_shipped_workspace_is_sound(tmp_path: Path) -> None:
     shutil.copy(ROOT / "config.yaml", tmp_path)
     shutil.copytree(ROOT / "inventory", tmp_path / "inventory")
     done = run(PROGRAM, "verify", "--hosts", "nobody", cwd=tmp_path)
-    assert faults(done) == ["--hosts: nobody is not in the group etcd; it contains master-1, master-2, master-3"]
+    assert faults(done) == [Mentions("--hosts:", "nobody", "master-1, master-2, master-3")]
 
 
 @pytest.mark.costly

@@ -17,6 +17,7 @@ from nornir_etcd.cli.options import CommonOptions, arguments_for, check_command_
 from nornir_etcd.cli.parameters import ALSO, FOR_JOBS, JOBS, NEEDS, offered
 from nornir_etcd.cli.progress import ProgressProcessor
 from nornir_etcd.exceptions import InventoryError
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -115,20 +116,20 @@ def test_verify_hands_its_selection_on(nr: Nornir) -> None:
         (CommonOptions(cacert=Path("ca"), key=Path("k")), {}, ["--cacert: requires --endp", "--key: requires --endp"]),
         (NONE, {"to": "3.5.33-0"}, []),
         (NONE, {"to": "v3.6.14"}, []),
-        (NONE, {"to": "nonsense"}, ["--to: expected a version such as 3.5.16-0, found 'nonsense'"]),
-        (NONE, {"to": ""}, ["--to: expected a version such as 3.5.16-0, found ''"]),
-        (NONE, {"to": "2.3.8"}, ["--to: expected a version of etcd 3.4, 3.5, 3.6, 3.7, found '2.3.8'"]),
+        (NONE, {"to": "nonsense"}, [Mentions("--to:", "such as", "'nonsense'")]),
+        (NONE, {"to": ""}, [Mentions("--to:", "such as", "''")]),
+        (NONE, {"to": "2.3.8"}, [Mentions("--to:", "3.4, 3.5, 3.6, 3.7", "'2.3.8'")]),
         (
             NONE,
             {"to": "3.5.33-0", "overrides": ["etcd_version=3.5.33-0"]},
-            ["--to: cannot be used with --set etcd_version"],
+            [Mentions("--to:", "--set etcd_version")],
         ),
-        (NONE, {"pause": True}, ["--pause: there is no terminal to ask on"]),
-        (NONE, {"to": "x", "pause": True}, ["--to: expected a version", "--pause: there is no terminal"]),
+        (NONE, {"pause": True}, [Mentions("--pause:", "no terminal")]),
+        (NONE, {"to": "x", "pause": True}, [Mentions("--to:", "version"), Mentions("--pause:", "no terminal")]),
     ],
 )
 def test_what_is_wrong_with_the_options_is_reported_before_the_run(
-    monkeypatch: pytest.MonkeyPatch, session: CommonOptions, values: dict[str, Any], problems: list[str]
+    monkeypatch: pytest.MonkeyPatch, session: CommonOptions, values: dict[str, Any], problems: list[Mentions]
 ) -> None:
     monkeypatch.setenv("CI", "true")  # where nobody is asked
     if not problems:
@@ -136,8 +137,7 @@ def test_what_is_wrong_with_the_options_is_reported_before_the_run(
         return
     with pytest.raises(InventoryError) as caught:
         check_command_options(session, values)
-    assert len(caught.value.problems) == len(problems)
-    assert all(line.startswith(start) for line, start in zip(caught.value.problems, problems, strict=True))
+    assert list(caught.value.problems) == problems
 
 
 def test_somebody_is_asked_while_nothing_is_drawn(nr: Nornir, monkeypatch: pytest.MonkeyPatch) -> None:

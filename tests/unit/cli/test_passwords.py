@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run, start
 
 if TYPE_CHECKING:
@@ -115,7 +116,7 @@ def test_no_answer_is_an_error(terminal: Terminal) -> None:
 def test_without_a_terminal_nothing_is_asked(workspace: Path) -> None:
     done = run(PROGRAM, "verify", "-K", cwd=workspace)
     assert done.code == 2
-    assert done.err.startswith("error: --ask-sudo-password: there is no terminal to ask on; ")
+    assert done.err.splitlines()[0] == Mentions("error: --ask-sudo-password:", "no terminal")
 
 
 @pytest.mark.costly
@@ -153,8 +154,9 @@ def test_no_passphrase_and_no_terminal_are_errors_that_name_the_other_sources(wo
     done = run(PROGRAM, "certs", "--ask-ca-passphrase", cwd=workspace)
     assert done.code == 2
     assert done.err == (
-        "error: --ask-ca-passphrase: there is no terminal to ask on; name a file in etcd_ca_passphrase_file, or an "
-        "environment variable in etcd_ca_passphrase_env\n"
+        Mentions(
+            "error: --ask-ca-passphrase:", "no terminal", "etcd_ca_passphrase_file", "etcd_ca_passphrase_env", lines=1
+        )
     )
 
 

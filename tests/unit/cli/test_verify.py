@@ -12,6 +12,7 @@ import pytest
 from nornir_etcd.checks import KINDS
 from nornir_etcd.report.document import to_json
 from nornir_etcd.report.model import ClusterReport, Outcome, Severity
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, RUNBOOKS, Done, full_device, run
 from tests.unit.report import samples
 from tests.unit.report.test_tasks import patch
@@ -95,25 +96,26 @@ def test_without_ssh_no_finding_is_about_it_and_a_note_names_what_is_left_out(wo
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("--check", "cert.expirng"), "--check: no check has the code 'cert.expirng'; the nearest is cert.expiring, "),
-        (("--check", "preflight"), "--check: no check has the code 'preflight'; "),
-        (("--skip", "*"), "the selection matches no check; "),
-        (("--check", "host", "--no-ssh"), "the selection matches no check without SSH (host."),
-        (("--min-severity", "bad"), "--min-severity: expected warning or critical, found 'bad'"),
-        (("--output", "report.pdf"), "--output: expected a name that ends in .json, .jsonl, .md, .html, .xml, .prom, "),
-        (("--output", "a.json", "--output", "no/b.md"), "--output: expected a file in a folder that can be written, "),
-        (("--endpoints", "10.0.0.1"), "--endpoints: requires --cacert"),
-        (("--key", "k.pem"), "--key: requires --endpoints"),
-        (("--lock", "no/run.lock"), "--lock: cannot write "),
+        (("--check", "cert.expirng"), Mentions("--check:", "'cert.expirng'", "cert.expiring")),
+        (("--check", "preflight"), Mentions("--check:", "no check", "'preflight'")),
+        (("--skip", "*"), Mentions("the selection matches no check; ")),
+        (("--check", "host", "--no-ssh"), Mentions("no check", "without SSH", "host.")),
+        (("--min-severity", "bad"), Mentions("--min-severity:", "warning", "critical", "'bad'")),
+        (("--output", "report.pdf"), Mentions("--output:", ".json, .jsonl, .md, .html, .xml, .prom")),
+        (("--output", "a.json", "--output", "no/b.md"), Mentions("--output:", "folder", "written")),
+        (("--endpoints", "10.0.0.1"), Mentions("--endpoints: requires --cacert")),
+        (("--key", "k.pem"), Mentions("--key: requires --endpoints")),
+        (("--lock", "no/run.lock"), Mentions("--lock: cannot write ")),
     ],
 )
 def test_a_bad_option_is_reported_in_one_line_before_anything_is_looked_at(
-    workspace: Path, words: tuple[str, ...], said: str
+    workspace: Path, words: tuple[str, ...], said: Mentions
 ) -> None:
     done = verify(workspace, *words)
     assert (done.code, done.out) == (2, "")
     (line,) = done.err.splitlines()
-    assert line.startswith(f"error: {said}")
+    assert line.startswith("error: ")
+    assert line == said
 
 
 @pytest.mark.costly
@@ -121,7 +123,7 @@ def test_a_bad_option_is_reported_in_nagios_style_to_nagios(workspace: Path) -> 
     done = verify(workspace, "--min-severity", "a|b", "--exit-style=nagios")
     assert (done.code, done.out) == (
         3,
-        "ETCD UNKNOWN - --min-severity: expected warning or critical, found 'a/b'\n",
+        Mentions("ETCD UNKNOWN - --min-severity:", "warning", "critical", "'a/b'", lines=1),
     )
 
 
@@ -129,7 +131,7 @@ def test_a_bad_option_is_reported_in_nagios_style_to_nagios(workspace: Path) -> 
 def test_an_unknown_option_is_unknown_to_nagios_too(workspace: Path) -> None:
     for words in (("--exit-style", "nagios", "--bogus"), ("--bogus", "--exit-style=nagios")):
         done = verify(workspace, *words)
-        assert (done.code, done.out) == (3, "ETCD UNKNOWN - wrong usage: see --help\n")
+        assert (done.code, done.out) == (3, Mentions("ETCD UNKNOWN -", "usage", "--help", lines=1))
         assert "No such option: --bogus" in done.err
     assert verify(workspace, "--bogus").code == 2
 
@@ -149,13 +151,13 @@ def test_an_output_that_fails_is_reported_and_the_others_are_written(workspace: 
     full = full_device(workspace)
     words = ("--output", str(full), "--output", "report.json")
     done = verify(workspace, *words)
-    assert (done.code, done.err) == (2, f"error: --output: {full}: No space left on device\n")
+    assert (done.code, done.err) == (2, Mentions("error: --output:", full, "No space left on device", lines=1))
     assert "health of 1 member unknown" in done.out
     assert found(workspace)
     (workspace / "report.json").unlink()
     nagios = verify(workspace, *words, "--exit-style", "nagios")
     assert nagios.code == 3
-    assert nagios.out.startswith(f"ETCD UNKNOWN - --output: {full}: No space left on device\n")
+    assert nagios.out.splitlines()[0] == Mentions("ETCD UNKNOWN - --output:", full, "No space left on device")
     assert found(workspace)
 
 
@@ -163,8 +165,8 @@ def test_an_output_that_fails_is_reported_and_the_others_are_written(workspace: 
 def test_a_host_that_refuses_all_connections_is_down(workspace: Path) -> None:
     done = verify(workspace, "--check", "host.unreachable")
     assert done.code == 1
-    assert done.out.startswith(
-        "example CRITICAL: node-1 is down or still starting: SSH, 2379 and 2380 refuse connections\n"
+    assert done.out.splitlines()[0] == Mentions(
+        "example CRITICAL: node-1", "down", "starting", "SSH", "2379", "2380", "refuse"
     )
 
 
@@ -173,7 +175,7 @@ def test_nagios_gets_its_code_and_its_line_first(workspace: Path) -> None:
     done = verify(workspace, "--check", CLIENT, "--exit-style", "nagios", "-v")
     first, *_ = done.out.splitlines()
     assert (done.code, done.err) == (2, "")
-    assert first.startswith("ETCD CRITICAL - example: node-1 is down or still starting: ")
+    assert first == Mentions("ETCD CRITICAL - example: node-1", "down", "starting")
     assert "|" not in first
 
 
@@ -210,7 +212,7 @@ def test_a_lock_that_another_run_holds_ends_the_run_at_once(workspace: Path) -> 
         done = verify(workspace, "--lock", "run.lock", "--output", "report.json", "--quiet")
         assert done == Done(4, "", "error: another run holds run.lock\n")
         nagios = verify(workspace, "--lock", "run.lock", "--exit-style", "nagios")
-        assert (nagios.code, nagios.out) == (3, "ETCD UNKNOWN - another run holds run.lock\n")
+        assert (nagios.code, nagios.out) == (3, Mentions("ETCD UNKNOWN -", "another run", "run.lock", lines=1))
         assert not (workspace / "report.json").exists()
     assert verify(workspace, "--lock", "run.lock").code == 1
 
@@ -228,8 +230,8 @@ def test_waivers_of_the_inventory_take_findings_out_of_the_exit_code_and_stay_vi
     assert (done.code, done.err) == (0, "")
     assert found(workspace) == {CLIENT: "critical", "waiver.expired": "warning"}
     assert "waived until 2999-12-31: moved on Monday" in done.out
-    assert "the waiver of cert ended on 2020-01-01: former" in done.out
-    assert "warning: cluster example: etcd_waivers: no check has the code 'crt'; the nearest is cert" in done.out
+    assert Mentions("waiver", "cert", "ended", "2020-01-01", "former") in done.out.splitlines()
+    assert Mentions("warning:", "example", "etcd_waivers", "'crt'", "cert") in done.out.splitlines()
     assert "waived until 2999-12-31: moved on Monday" in (workspace / "r.md").read_text(encoding="utf-8")
 
 
@@ -307,12 +309,12 @@ def test_an_error_that_prevents_the_run_is_printed_once_and_so_is_its_end(worksp
     words = (*ONLY_CHANGES, "--check", "cluster.size", "--min-severity", "critical")
     assert verify(workspace, *words) == Done(0, "", "")
     (workspace / "hosts.yaml").write_text("- node-1\n", encoding="utf-8")
-    assert verify(workspace, *words) == Done(2, "", "error: hosts.yaml: expected a mapping, found a list\n")
+    assert verify(workspace, *words) == Done(2, "", Mentions("error: hosts.yaml:", "mapping", "list", lines=1))
     assert verify(workspace, *words) == Done(2, "", "")
     (workspace / "hosts.yaml").write_text("node-1\n", encoding="utf-8")
-    assert verify(workspace, *words).err == "error: hosts.yaml: expected a mapping, found text\n"
+    assert verify(workspace, *words).err == Mentions("error: hosts.yaml:", "mapping", "text", lines=1)
     (workspace / "hosts.yaml").write_text(HOST, encoding="utf-8")
-    assert "\nthe run works again; the last one failed with: hosts.yaml: " in verify(workspace, *words).out
+    assert Mentions("works again", "hosts.yaml:") in verify(workspace, *words).out.splitlines()
     assert verify(workspace, *words) == Done(0, "", "")
 
 

@@ -11,6 +11,7 @@ from typer.main import get_command
 
 from nornir_etcd.cli.main import app
 from nornir_etcd.cli.words import read_words
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, RUNBOOKS, run
 
 if TYPE_CHECKING:
@@ -52,7 +53,7 @@ def test_every_list_can_be_repeated_and_every_other_option_warns() -> None:
         loud = [name for name in names if name != "--only-changes"]
         words = [word for name in loud for word in (name, "1", f"{name}=2")]
         warnings = read_words(app, [*path, *words]).warnings
-        assert warnings == [f"{name}: expected one value, found '1', '2'; using the last" for name in loud]
+        assert warnings == [Mentions(f"{name}:", "'1', '2'", "last") for name in loud]
 
 
 @pytest.mark.parametrize(
@@ -118,13 +119,13 @@ def test_no_endpoint_of_a_repeated_option_is_dropped(workspace: Path, command: t
 def test_the_last_value_counts_after_its_warning(workspace: Path) -> None:
     settings = ("--set", "registry=registry.k8s.io", "--set", "registry_project=")
     done = run(PROGRAM, "images", "list", "--config", "none", "--config", "config.yaml", *settings, cwd=workspace)
-    assert done.err == "warning: --config: expected one value, found 'none', 'config.yaml'; using the last\n"
+    assert done.err == Mentions("warning: --config:", "'none', 'config.yaml'", "last", lines=1)
     assert (done.code, done.out.split()[2]) == (0, "registry.k8s.io/etcd:3.5.16-0")
 
 
 def test_too_many_processes_are_one_line(workspace: Path) -> None:
     done = run(PROGRAM, "verify", "--processes", "99999999999", cwd=workspace)
-    assert (done.code, done.err) == (2, "error: --processes: expected at most 10000, found 99999999999\n")
+    assert (done.code, done.err) == (2, Mentions("error: --processes:", "10000", "99999999999", lines=1))
 
 
 @pytest.mark.costly

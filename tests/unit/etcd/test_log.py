@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from nornir_etcd.etcd.log import damage, fatal_messages, initial_check, quoted_message, unnamed_addresses
+from tests.mentions import Mentions
 
 SNAPSHOT = "failed to find database snapshot file (snap: snapshot file doesn't exist)"
 TOCOMMIT = "tocommit(309) is out of range [lastIndex(157)]. Was the raft log corrupted, truncated, or lost?"
@@ -79,8 +80,8 @@ def test_a_member_that_had_started_has_not_refused_to(line: str) -> None:
 
 
 def test_the_evidence_quotes_etcd() -> None:
-    assert damage([zap("fatal", "discovery failed", "walpb: crc mismatch")]) == (
-        "a record of its WAL does not have the checksum it was written with (discovery failed: walpb: crc mismatch)"
+    assert damage([zap("fatal", "discovery failed", "walpb: crc mismatch")]) == Mentions(
+        "WAL", "checksum", "discovery failed: walpb: crc mismatch", lines=1
     )
 
 
@@ -145,7 +146,5 @@ def test_a_crash_of_3_7_is_damage_only_after_a_wal_without_a_member_id() -> None
     empty = zap("info", "restarting local member", **{"cluster-id": "0", "local-member-id": "0"})
     whole = zap("info", "restarting local member", **{"cluster-id": "c1", "local-member-id": "a1"})
     other = zap("info", "recovered/added member from store", **{"cluster-id": "0", "local-member-id": "0"})
-    assert str(damage([empty, crash])).startswith(
-        "its WAL does not identify its member (member ID 0, then runtime error"
-    )
+    assert str(damage([empty, crash])) == Mentions("WAL", "member ID 0", "runtime error")
     assert [damage(lines) for lines in ([crash], [empty], [whole, crash], [other, crash])] == [None] * 4

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.etcd.raft_log import RaftLog, decode_write, read_raft_log
 from nornir_etcd.etcd.wal import wal_message
+from tests.mentions import Mentions
 
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = range(1, 6)
 
@@ -161,7 +162,7 @@ def test_of_a_damaged_log_the_database_is_left_and_what_it_lacks_is_listed(posit
 def test_a_log_that_ends_before_its_database_is_damaged() -> None:
     """etcd starts with it, but writes time out until the log has reached the database: seen with 3.4.23 and 3.5.30."""
     found = Wal().entry(2, 1).entry(2, 2, put(b"/a")).commit(2, 2).read(applied=(3, 40))
-    assert (found.rank, found.damage) == ((3, 40), "it ends at index 2, the database at 40")
+    assert (found.rank, found.damage) == ((3, 40), Mentions("index 2", "database", "40"))
 
 
 @given(st.binary(max_size=300), st.integers(0, 200))

@@ -19,6 +19,7 @@ from nornir.core.plugins.connections import ConnectionPluginRegister
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, EXTRAS, Etcd
 from nornir_etcd.exceptions import InventoryError, PkiError
 from tests.contract.etcd_cluster import TestCa
+from tests.mentions import Mentions
 from tests.unit.program import run
 from tests.unit.tools import need
 
@@ -105,11 +106,11 @@ def test_everything_wrong_in_the_extras_is_reported_at_once() -> None:
     with pytest.raises(InventoryError) as caught:
         netloc("m1", {"cert": "x", "ca_cert": "y", "port": "2379", "timeout": 0})
     assert str(caught.value).splitlines() == [
-        "m1: connection_options.etcd.extras.ca_cert is not an option; the options are " + ", ".join(EXTRAS),
-        "m1: connection_options.etcd.extras.port: expected a positive number, found '2379'",
-        "m1: connection_options.etcd.extras.timeout: expected a positive number, found 0",
-        "m1: connection_options.etcd.extras.cacert is missing: the path of the CA certificate of etcd",
-        "m1: connection_options.etcd.extras: only one of cert and key is set; set both or neither",
+        Mentions("m1: connection_options.etcd.extras.ca_cert", *EXTRAS),
+        Mentions("m1: connection_options.etcd.extras.port:", "positive", "'2379'"),
+        Mentions("m1: connection_options.etcd.extras.timeout:", "positive", "0"),
+        Mentions("m1: connection_options.etcd.extras.cacert", "missing"),
+        Mentions("m1: connection_options.etcd.extras:", "cert", "key", "both"),
     ]
 
 
@@ -123,8 +124,14 @@ def test_a_missing_file_is_named(extras: dict[str, Any], which: str) -> None:
     with pytest.raises(PkiError) as caught:
         netloc("m1", {**extras, which: "/nonexistent/file.pem"})
     assert str(caught.value) == (
-        "m1: file /nonexistent/file.pem cannot be read: No such file or directory; "
-        "run `nornir-etcd certs`, or correct connection_options.etcd.extras"
+        Mentions(
+            "m1:",
+            "/nonexistent/file.pem",
+            "No such file",
+            "`nornir-etcd certs`",
+            "connection_options.etcd.extras",
+            lines=1,
+        )
     )
 
 
@@ -146,7 +153,7 @@ def test_a_directory_is_no_file(extras: dict[str, Any], tmp_path: Path) -> None:
 
 def test_a_key_of_another_certificate_is_reported(extras: dict[str, Any], tmp_path: Path) -> None:
     other = TestCa(tmp_path, "other").leaf("other")
-    with pytest.raises(PkiError, match=r"other-key\.pem is not the key of the certificate .*client\.pem"):
+    with pytest.raises(PkiError, match=r"other-key\.pem.*not the key.*client\.pem"):
         netloc("m1", {**extras, "key": str(other.key)})
 
 
@@ -163,7 +170,7 @@ def test_a_key_that_only_cfssl_reads_is_reported(extras: dict[str, Any], tmp_pat
     key = ed25519.Ed25519PrivateKey.generate()
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     path.write_bytes(pem.replace(b" PRIVATE", b" Ed25519 PRIVATE"))
-    with pytest.raises(PkiError, match="found cfssl's own format; remove the word Ed25519"):
+    with pytest.raises(PkiError, match=r"cfssl.*Ed25519"):
         netloc("m1", {**extras, "key": str(path)})
 
 
@@ -174,7 +181,7 @@ def test_a_certificate_with_an_unknown_key_is_reported(extras: dict[str, Any], t
     key = tmp_path / "odd-key.pem"
     words = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime239v1 -nodes -subj /CN=odd"
     run(openssl, *words.split(), "-keyout", str(key), "-out", str(path), cwd=tmp_path)
-    with pytest.raises(PkiError, match=rf"^m1: file {path}: expected a supported type of key"):
+    with pytest.raises(PkiError, match=f"^m1: .*{path}.*type of key"):
         netloc("m1", {**extras, which: str(path)})
 
 

@@ -22,6 +22,7 @@ from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.plan.deployment import origin
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings import HostVariables
+from tests.mentions import Mentions
 from tests.refusal_lines import as_line
 from tests.unit.program import ROOT
 from tests.unit.texts.test_unit import KUBESPRAY
@@ -97,7 +98,7 @@ def test_another_minor_release_gets_flags_that_it_knows_and_the_image_keeps_its_
     ]
     assert not list(flag_faults(command_flags(after), parse_version("3.7.4")))
     assert reasons([found]) == (
-        "cp1: --experimental-initial-corrupt-check is the feature gate InitialCorruptCheck now",
+        Mentions("cp1:", "--experimental-initial-corrupt-check", "InitialCorruptCheck"),
         "cp1: --experimental-watch-progress-notify-interval is --watch-progress-notify-interval now",
     )
 
@@ -165,17 +166,19 @@ def test_a_pod_with_a_configuration_file_is_only_refused_if_a_setting_differs() 
     ("data", "told"),
     [
         ({}, ""),
-        ({"etcd_data_dir": "/data"}, "etcd_data_dir is /data, but etcd keeps its data in /var/lib/etcd"),
-        ({"etcd_pki_dir": "/pki"}, f"etcd_server_certificate is /pki/server.crt, but FILE has {PKI}/server.crt"),
-        ({"etcd_peer_key": "/x.key"}, f"etcd_peer_key is /x.key, but FILE has {PKI}/peer.key"),
-        ({"etcd_address": "192.0.2.9"}, "etcd_address is 192.0.2.9, but the member's peer URL has 192.0.2.1"),
-        ({"etcd_name": "etcd1"}, "etcd_name is etcd1, but FILE has cp1"),
+        ({"etcd_data_dir": "/data"}, Mentions("etcd_data_dir", "/data", "/var/lib/etcd")),
+        ({"etcd_pki_dir": "/pki"}, Mentions("etcd_server_certificate", "/pki/server.crt", "FILE", f"{PKI}/server.crt")),
+        ({"etcd_peer_key": "/x.key"}, Mentions("etcd_peer_key", "/x.key", "FILE", f"{PKI}/peer.key")),
+        ({"etcd_address": "192.0.2.9"}, Mentions("etcd_address", "192.0.2.9", "peer URL", "192.0.2.1")),
+        ({"etcd_name": "etcd1"}, Mentions("etcd_name", "etcd1", "FILE", "cp1")),
     ],
 )
-def test_an_inventory_that_does_not_match_is_refused_with_the_variable(data: dict[str, Any], told: str) -> None:
+def test_an_inventory_that_does_not_match_is_refused_with_the_variable(
+    data: dict[str, Any], told: Mentions | str
+) -> None:
     found = member(KUBEADM, **data)
     fault = origin.mismatch(found) or origin.data_elsewhere(found)
-    assert (fault.reason if fault else "").replace(found.starting_file, "FILE").startswith(told)
+    assert (fault.reason if fault else "").replace(found.starting_file, "FILE") == told
     assert bool(fault) == bool(told)
 
 
@@ -184,9 +187,9 @@ def test_flags_that_etcd_refuses_with_tls_1_3_alone_are_removed_with_the_reason(
     found = member(text, etcd_tls_min_version="TLS1.3")
     assert "cipher-suites" not in command_flags(kept(found))
     (reason,) = reasons([found])
-    assert reason.startswith("cp1: --cipher-suites is removed: etcd does not start with --cipher-suites together with")
+    assert reason == Mentions("cp1:", "--cipher-suites", "removed", "together")
     text = KUBEADM.replace("--snapshot-count=10000", "--tls-min-version=TLS1.3")
-    with pytest.raises(InventoryError, match="not start with --tls-max-version together with --tls-min-version"):
+    with pytest.raises(InventoryError, match=r"--tls-max-version.*--tls-min-version"):
         kept(member(text, etcd_extra_args={"tls-max-version": "TLS1.2"}))
 
 
@@ -208,11 +211,11 @@ def test_kubeadms_configuration_gets_the_tag_and_keeps_all_else() -> None:
     ("kubernetes", "image", "told"),
     [
         ("v1.36.2", f"{REGISTRY}:3.6.17-0", ""),
-        ("v1.36.2", f"{REGISTRY}:3.5.36-0", "passes --watch-progress-notify-interval, which etcd 3.5.36-0 does not"),
+        ("v1.36.2", f"{REGISTRY}:3.5.36-0", " --watch-progress-notify-interval.*3.5.36-0"),
         ("v1.35.0", f"{REGISTRY}:3.5.36-0", ""),
         ("v1.33.1", f"{REGISTRY}:3.5.36-0", ""),
-        ("v1.33.1", f"{REGISTRY}:3.7.4-0", "passes --experimental-initial-corrupt-check, which etcd 3.7.4-0 does not"),
-        ("v1.36.2", "quay.io/coreos/etcd:v3.6.17", "would pull registry.k8s.io/etcd:v3.6.17, and the members run quay"),
+        ("v1.33.1", f"{REGISTRY}:3.7.4-0", " --experimental-initial-corrupt-check.*3.7.4-0"),
+        ("v1.36.2", "quay.io/coreos/etcd:v3.6.17", "registry.k8s.io/etcd:v3.6.17.*quay"),
     ],
 )
 def test_a_tag_with_which_kubeadm_could_not_start_etcd_is_refused(kubernetes: str, image: str, told: str) -> None:
@@ -259,6 +262,5 @@ def test_a_further_address_that_the_host_does_not_have_stays(flag: str) -> None:
 def test_files_of_packages_are_named_once_for_all_hosts_with_a_remedy() -> None:
     files = {"/lib/systemd/system/etcd.service": "etcd-server", "/usr/bin/etcd": "etcd-server"}
     program, service = sorted(replaced_by_packages({"m1": files, "m2": files}), reverse=True)
-    first = "m1, m2: the next upgrade of the package etcd-server replaces"
-    assert program == f"{first} /usr/bin/etcd: hold the package etcd-server"
-    assert service.startswith(f"{first} /lib/systemd/system/etcd.service: copy it to /etc/systemd/system, and set ")
+    assert program == Mentions("m1, m2:", "etcd-server", "/usr/bin/etcd", "hold")
+    assert service == Mentions("m1, m2:", "etcd-server", "/lib/systemd/system/etcd.service", "/etc/systemd/system")

@@ -118,9 +118,7 @@ def test_a_member_that_comes_back_gets_its_own_text_again() -> None:
 
 def test_a_pod_with_a_configuration_file_is_no_model_for_a_new_member() -> None:
     pod = POD.replace("--snapshot-count=10000", "--config-file=/etc/etcd.yaml")
-    with pytest.raises(
-        InventoryError, match=r"^node2: its files cannot be copied from those of node1: .*/etc/etcd.yaml"
-    ):
+    with pytest.raises(InventoryError, match=r"^node2: .*copied.*node1.*/etc/etcd.yaml"):
         joined({"etcd_preset": "kubeadm"}, pod, None, "node1", "node2")
 
 

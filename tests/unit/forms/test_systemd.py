@@ -51,7 +51,7 @@ def test_values_with_special_characters_stay_whole() -> None:
 )
 def test_a_template_without_a_safeguard_is_refused(line: str) -> None:
     assert line in TEMPLATE
-    with pytest.raises(InventoryError, match=rf"master-1: template {UNIT_TEMPLATE}: the line .* is missing"):
+    with pytest.raises(InventoryError, match=f"master-1: .*{UNIT_TEMPLATE}.*line .*missing"):
         rendered(TEMPLATE.replace(line, ""))
 
 

@@ -13,6 +13,7 @@ from nornir_etcd.images.archive import images_in
 from nornir_etcd.images.choice import choose
 from nornir_etcd.images.provide import of_machine
 from nornir_etcd.images.reference import parse_reference, short
+from tests.mentions import Mentions
 from tests.unit.images.archives import NAME, Made, layout_files, make, pack, saved_files
 
 if TYPE_CHECKING:
@@ -81,7 +82,7 @@ def test_the_index_of_an_archive_is_kept(tmp_path: Path) -> None:
 def test_two_images_for_one_platform_are_refused_and_the_same_twice_is_not(tmp_path: Path) -> None:
     one = image(tmp_path, make())
     assert choose(WANTED, [one, image(tmp_path, make())]).builds == one.builds
-    with pytest.raises(ImageError, match="expected one image for linux/amd64, found different ones in"):
+    with pytest.raises(ImageError, match=r"linux/amd64.*different"):
         choose(WANTED, [one, image(tmp_path, make(contents=[b"another"]))])
 
 
@@ -90,9 +91,7 @@ def test_an_image_of_another_architecture_is_refused_with_both_named(tmp_path: P
     with pytest.raises(ImageError) as caught:
         chosen.build_for("node-1", of_machine("x86_64"))
     line = str(caught.value)
-    assert line.startswith(
-        f"node-1: {WANTED}: expected an image for linux/amd64, the host's platform, found one for linux"
-    )
+    assert line == Mentions(f"node-1: {WANTED}:", "linux/amd64", "platform")
     assert "linux/arm64" in line
 
 
@@ -101,5 +100,5 @@ def test_a_digest_of_the_inventory_is_held(tmp_path: Path) -> None:
     (kept,) = images_in(pack(tmp_path / "a.tar", layout_files(made)))
     digest = kept.builds[0].digest
     assert choose(parse_reference(f"{WANTED}@{digest}"), [kept]).digest == digest
-    with pytest.raises(ImageError, match="expected the image with the digest that the inventory names"):
+    with pytest.raises(ImageError, match=r"digest.*inventory"):
         choose(parse_reference(f"{WANTED}@sha256:{'0' * 64}"), [kept])

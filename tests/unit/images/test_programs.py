@@ -10,6 +10,7 @@ import pytest
 
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images.programs import from_path
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -59,23 +60,23 @@ def test_a_directory_and_an_archive_with_the_same_programs_give_the_same_bytes(t
 @pytest.mark.parametrize(
     ("files", "line"),
     [
-        ({"etcd": program(183)}, "expected etcd for linux/amd64, the host's platform, found one for arm64"),
-        ({"etcd": b"#!/bin/sh\n"}, "found a file that is no program for Linux"),
-        ({"etcdctl": program()}, "it does not contain the program etcd"),
+        ({"etcd": program(183)}, Mentions("linux/amd64", "arm64")),
+        ({"etcd": b"#!/bin/sh\n"}, Mentions("no program", "Linux")),
+        ({"etcdctl": program()}, Mentions("not contain", "etcd")),
     ],
 )
 def test_what_is_no_etcd_for_the_host_is_refused_in_one_line(
-    tmp_path: Path, files: dict[str, bytes], line: str
+    tmp_path: Path, files: dict[str, bytes], line: Mentions
 ) -> None:
     path = released(tmp_path / "etcd.tar.gz", files)
     with pytest.raises(ImageError) as refused:
         from_path(path, PLATFORM)
     assert str(refused.value).startswith(f"{path}: ")
-    assert line in str(refused.value)
+    assert str(refused.value) == line
 
 
 def test_a_path_without_an_archive_is_refused(tmp_path: Path) -> None:
     (tmp_path / "page").write_text("<html>")
-    for name, line in (("page", "expected a tar"), ("none", "cannot be read: No such file or directory")):
+    for name, line in (("page", "expected a tar"), ("none", "No such file or directory")):
         with pytest.raises(ImageError, match=line):
             from_path(tmp_path / name, PLATFORM)

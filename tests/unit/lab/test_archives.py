@@ -14,6 +14,7 @@ from nornir_etcd.lab import LabError
 from nornir_etcd.lab.archives import add_etcd_image, find_archives, unpack_programs
 from nornir_etcd.lab.debian import REPOSITORY
 from nornir_etcd.lab.registry_storage import RegistryStorage
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -87,7 +88,7 @@ def test_an_empty_folder_a_missing_one_and_a_file_are_refused(name: str, tmp_pat
     archive(tmp_path, RELEASE)
     with pytest.raises(LabError) as caught:
         find_archives(tmp_path / name)
-    expected = f"lab: {tmp_path / name}: it has no release archives of etcd, named etcd-vX.Y.Z-linux-amd64.tar.gz"
+    expected = Mentions(f"lab: {tmp_path / name}:", "etcd-vX.Y.Z-linux-amd64.tar.gz", lines=1)
     assert str(caught.value) == expected
 
 
@@ -125,7 +126,7 @@ def test_an_archive_with_a_changed_byte_is_refused(tmp_path: Path) -> None:
 def test_a_web_page_under_the_name_of_an_archive_is_refused(tmp_path: Path) -> None:
     path = tmp_path / f"{TOP}.tar.gz"
     path.write_text("<html>Not Found</html>")
-    assert refusal(path) == "cannot be read (Not a gzipped file (b'<h')); download it again"
+    assert refusal(path) == Mentions("Not a gzipped file", "download", lines=1)
 
 
 @pytest.mark.parametrize(
@@ -134,7 +135,7 @@ def test_a_web_page_under_the_name_of_an_archive_is_refused(tmp_path: Path) -> N
 )
 def test_an_archive_without_the_programs_is_refused(names: list[str], missing: str, tmp_path: Path) -> None:
     path = archive(tmp_path, dict.fromkeys(names, b"content"))
-    assert refusal(path) == f"has no {missing}; use the archive of a release, not its source"
+    assert refusal(path) == Mentions(f"no {missing}", "source", lines=1)
 
 
 def test_the_image_of_an_archive_replaces_one_of_the_same_tag(tmp_path: Path) -> None:

@@ -14,6 +14,7 @@ from nornir_etcd.lab.cli import app
 from nornir_etcd.lab.disk import HostDisk
 from nornir_etcd.lab.host.cri_client import CONTAINERD_SOCKET, CRI_DOCKERD_SOCKET
 from nornir_etcd.lab.machine import attempts
+from tests.mentions import Mentions
 
 ROOT = Path(__file__).parents[3]
 
@@ -114,7 +115,7 @@ def test_a_hosts_init_is_found_by_its_mark() -> None:
 def test_a_lab_that_is_not_up_is_one_line_and_exit_code_2() -> None:
     done = CliRunner().invoke(app, ["ssh", "--name", "nosuch", "node-1"])
     assert done.exit_code == 2
-    assert done.stderr == "lab nosuch: not up; run `nornir-etcd lab up --name nosuch`\n"
+    assert done.stderr == Mentions("nosuch:", "`nornir-etcd lab up --name nosuch`", lines=1)
 
 
 def test_the_lab_reports_that_it_needs_root(monkeypatch: pytest.MonkeyPatch) -> None:

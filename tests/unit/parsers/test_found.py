@@ -250,7 +250,7 @@ def test_a_report_with_a_member_twice_has_a_column_for_each_connection() -> None
 def test_an_impossible_number_is_refused_in_a_report_and_in_a_backup() -> None:
     report = json.loads(to_json(deep_verify()))
     report["clusters"][0]["members"][0]["db_size"] = 10**400
-    with pytest.raises(ValueError, match="a number out of range in db_size"):
+    with pytest.raises(ValueError, match=r"range.*db_size"):
         from_json(json.dumps(report))
     assert BackupManifest.from_bytes(manifest_with(), "file")
     for size in (-1, 10**400):

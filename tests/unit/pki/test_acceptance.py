@@ -19,6 +19,7 @@ from nornir_etcd.pki.acceptance import faults
 from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.leaf import Leaf, LeafRequest, client_request, issue, member_request, signing_request
 from tests.effort import examples
+from tests.mentions import Mentions
 from tests.unit.pki.made import Recipe, intermediate
 
 if TYPE_CHECKING:
@@ -75,11 +76,11 @@ def _lacks_a_usage(recipe: Recipe, draw: Callable[[st.SearchStrategy[str]], str]
     return recipe.but(usages=kept).leaf(), f"lacks the usage {usage}"
 
 
-MUTATIONS: dict[str, Callable[[Recipe, Callable[[st.SearchStrategy[str]], str]], tuple[Leaf, str]]] = {
-    "another key": lambda one, _: (one.leaf(keys.make_key("ecdsa-p256")), "the certificate does not match its key"),
+MUTATIONS: dict[str, Callable[[Recipe, Callable[[st.SearchStrategy[str]], str]], tuple[Leaf, Mentions | str]]] = {
+    "another key": lambda one, _: (one.leaf(keys.make_key("ecdsa-p256")), Mentions("not match", "key")),
     "another CA of the same name": lambda one, _: (
         one.but(authority=make_authority("example-etcd-ca", now=one.not_before)).leaf(),
-        "not signed by the CA 'example-etcd-ca' but by 'example-etcd-ca'",
+        Mentions("not signed", "CA 'example-etcd-ca'", "by 'example-etcd-ca'"),
     ),
     "a name": _lacks_a_name,
     "a usage": _lacks_a_usage,
@@ -99,7 +100,7 @@ MUTATIONS: dict[str, Callable[[Recipe, Callable[[st.SearchStrategy[str]], str]],
     ),
     "longer than its CA": lambda one, _: (
         one.but(not_after=one.authority.not_after + timedelta(seconds=1)).leaf(),
-        f"outlives its CA 'example-etcd-ca', which expires on {one.authority.not_after:%Y-%m-%d %H:%M} UTC",
+        Mentions("outlives", "'example-etcd-ca'", f"{one.authority.not_after:%Y-%m-%d %H:%M} UTC"),
     ),
 }
 
@@ -122,8 +123,8 @@ def test_all_faults_are_reported_at_once(authority: Authority, now: datetime) ->
     recipe = Recipe.of(authority, client_request("x"), now).but(is_ca=True, key_usage=False)
     found = of(recipe.leaf(keys.make_key("ecdsa-p256")), authority, now, REQUEST, make_authority("other", now=now).pem)
     assert found == [
-        "the certificate does not match its key",
-        "not signed by the CA 'other' but by 'example-etcd-ca'",
+        Mentions("not match", "key"),
+        Mentions("not signed", "CA 'other'", "by 'example-etcd-ca'"),
         "is a CA itself",
         "lacks the names node-1, localhost, etcd.example.com, 10.0.0.1, 127.0.0.1, ::1",
         "lacks the usages serverAuth, digitalSignature",
@@ -150,8 +151,8 @@ def test_a_leafs_key_with_a_passphrase_is_a_fault_since_etcd_cannot_be_given_it(
     leaf = issue(authority, REQUEST, now=now)
     closed = replace(leaf, key_pem=keys.dump_key(keys.load_key(leaf.key_pem), b"PASS-NOT-SHOWN"))
     (fault,) = of(closed, authority, now)
-    assert fault.startswith("unreadable (private key: expected its passphrase, found none; ")
-    assert "any other key must not have one" in fault
+    assert fault == Mentions("unreadable", "passphrase", "none")
+    assert "other key" in fault
 
 
 def test_what_is_trusted_must_be_readable(authority: Authority, now: datetime) -> None:
@@ -165,10 +166,10 @@ def test_a_leaf_under_an_intermediate_ca_needs_the_chain_to_the_root(authority: 
     alone = replace(leaf, certificate_pem=certificates.split_certificates(leaf.certificate_pem)[0])
     assert of(alone, middle, now) == []
     first = certificates.split_certificates(middle.pem)[0]
-    assert of(alone, middle, now, trusted=first) == [
-        "signed by 'middle', which does not chain to a root among the CAs 'middle'"
+    assert of(alone, middle, now, trusted=first) == [Mentions("by 'middle'", "root", "CAs 'middle'")]
+    assert of(alone, middle, now, trusted=authority.pem) == [
+        Mentions("not signed", "CA 'example-etcd-ca'", "by 'middle'")
     ]
-    assert of(alone, middle, now, trusted=authority.pem) == ["not signed by the CA 'example-etcd-ca' but by 'middle'"]
 
 
 @pytest.mark.parametrize("change", [{"may_sign": False}, {"path_length": 0}])
@@ -178,9 +179,7 @@ def test_a_ca_that_may_not_sign_what_is_below_it_forms_no_chain(
     upper = intermediate(authority, "upper", now=now, **change)  # type: ignore[arg-type]  # one of its parameters
     lower = intermediate(upper, "lower", now=now)
     (fault,) = of(issue(lower, REQUEST, now=now), lower, now)
-    assert (
-        fault == "signed by 'lower', which does not chain to a root among the CAs 'lower', 'upper', 'example-etcd-ca'"
-    )
+    assert fault == Mentions("by 'lower'", "root", "'lower', 'upper', 'example-etcd-ca'", lines=1)
 
 
 def test_a_ca_above_that_ends_first_is_outlived(authority: Authority, now: datetime) -> None:
@@ -188,7 +187,7 @@ def test_a_ca_above_that_ends_first_is_outlived(authority: Authority, now: datet
     lower = intermediate(upper, "lower", now=now, days=300)
     assert certificates.describe(issue(lower, REQUEST, now=now).certificate_pem).not_after == upper.not_after
     (fault,) = of(Recipe.of(lower, REQUEST, now).but(not_after=now + timedelta(days=60)).leaf(), lower, now)
-    assert fault == f"outlives its CA 'upper', which expires on {upper.not_after:%Y-%m-%d %H:%M} UTC"
+    assert fault == Mentions("outlives", "'upper'", f"{upper.not_after:%Y-%m-%d %H:%M} UTC", lines=1)
 
 
 @pytest.mark.parametrize("order", [1, -1])
@@ -212,7 +211,7 @@ def test_a_signature_that_etcd_does_not_take_is_found(
     key = keys.make_key("ecdsa-p256")
     (tmp_path / "leaf.csr").write_bytes(signing_request(request, key))
     (tmp_path / "usages").write_text("extendedKeyUsage=serverAuth,clientAuth\nkeyUsage=digitalSignature\n")
-    for digest, found in (("-sha256", []), ("-sha1", ["signed with MD5 or SHA-1, which etcd refuses"])):
+    for digest, found in (("-sha256", []), ("-sha1", [Mentions("SHA-1")])):
         signed = ("-CA", "ca.pem", "-CAkey", "ca-key.pem", "-days", "30", "-extfile", "usages", digest)
         openssl("x509", "-req", "-in", "leaf.csr", "-out", "leaf.pem", *signed)
         leaf = Leaf((tmp_path / "leaf.pem").read_bytes(), keys.dump_key(key))

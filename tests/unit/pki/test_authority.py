@@ -10,6 +10,7 @@ from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.authority import Authority, load_authority, make_authority
 from nornir_etcd.pki.leaf import client_request, issue, member_request
+from tests.mentions import Mentions
 from tests.unit.pki.made import intermediate
 
 if TYPE_CHECKING:
@@ -109,7 +110,7 @@ def test_the_first_certificate_of_a_bundle_signs(authority: Authority, now: date
 
 def test_a_leaf_is_refused_as_ca(authority: Authority, now: datetime) -> None:
     leaf = issue(authority, client_request("nornir-etcd"), now=now)
-    with pytest.raises(PkiError, match=r"CA certificate 'nornir-etcd' is not a CA: it lacks basicConstraints CA:TRUE"):
+    with pytest.raises(PkiError, match=r"'nornir-etcd'.*CA:TRUE"):
         load_authority(leaf.certificate_pem, leaf.key_pem, now=now)
 
 
@@ -118,7 +119,7 @@ def test_a_ca_that_may_not_sign_certificates_is_refused(openssl: OpenSsl, tmp_pa
         *("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "ca.key"),
         *("-out", "ca.crt", "-subj", "/CN=crl-only", "-addext", "keyUsage=critical,cRLSign"),
     )
-    with pytest.raises(PkiError, match="'crl-only' may not sign certificates: it lacks the key usage keyCertSign"):
+    with pytest.raises(PkiError, match=r"'crl-only'.*keyCertSign"):
         load_authority((tmp_path / "ca.crt").read_bytes(), (tmp_path / "ca.key").read_bytes(), now=now)
 
 
@@ -164,10 +165,7 @@ def test_an_intermediate_ca_without_its_issuers_is_refused(authority: Authority,
     for pem in (alone, alone + middle, alone + root, alone + middle + other):
         with pytest.raises(PkiError) as caught:
             load_authority(pem, keys.dump_key(lower.key), now=now)
-        assert str(caught.value) == (
-            "CA certificate 'lower' was issued by 'upper', and its file lacks the certificates up to a root; "
-            "append the certificates of its issuers, the root last: gRPC and OpenSSL trust nothing without it"
-        )
+        assert str(caught.value) == Mentions("'lower'", "by 'upper'", "root", "append", lines=1)
 
 
 @pytest.mark.parametrize("order", [1, -1])

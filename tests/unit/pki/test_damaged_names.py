@@ -13,6 +13,7 @@ from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import pem
 from nornir_etcd.pki.acceptance import faults
 from nornir_etcd.pki.leaf import client_request, issue
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -40,7 +41,7 @@ def test_it_is_nobodys_ca(authority: Authority, now: datetime, damaged: bytes) -
     leaf = issue(authority, REQUEST, now=now)
     assert certificates.trust_anchors(leaf.certificate_pem, damaged + authority.pem) == [authority.pem]
     (fault,) = faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=damaged, request=REQUEST, now=now)
-    assert fault.startswith("not signed by the CA '(unreadable name)'")
+    assert fault == Mentions("not signed", "CA '(unreadable name)'")
 
 
 def test_a_root_with_a_damaged_issuer_ends_no_chain(authority: Authority, now: datetime) -> None:

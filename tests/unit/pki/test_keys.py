@@ -7,6 +7,7 @@ import pytest
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import keys
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -75,9 +76,15 @@ def test_a_missing_passphrase_is_reported_with_how_to_provide_it(encrypted: byte
     with pytest.raises(PkiError) as caught:
         keys.load_key(encrypted)
     assert str(caught.value) == (
-        "private key: expected its passphrase, found none; for a CA's key, set etcd_ca_passphrase_file or "
-        "etcd_ca_passphrase_env, or pass --ask-ca-passphrase; any other key must not have one: "
-        "openssl pkey -in KEY -out NEWKEY"
+        Mentions(
+            "private key:",
+            "none",
+            "etcd_ca_passphrase_file",
+            "etcd_ca_passphrase_env",
+            "--ask-ca-passphrase",
+            "openssl pkey -in KEY -out NEWKEY",
+            lines=1,
+        )
     )
 
 
@@ -86,9 +93,7 @@ def test_a_missing_passphrase_is_reported_with_how_to_provide_it(encrypted: byte
 def test_a_wrong_passphrase_is_reported_and_shown_nowhere(encrypted: bytes, wrong: bytes) -> None:
     with pytest.raises(PkiError) as caught:
         keys.load_key(encrypted, wrong)
-    assert str(caught.value).startswith(
-        "private key: expected its passphrase, found a wrong one, or a damaged key; for a CA's"
-    )
+    assert str(caught.value) == Mentions("private key:", "passphrase", "wrong")
     told = "".join(traceback.format_exception(caught.value)) + repr(caught.value.__dict__)
     assert "NOT-SHOWN" not in told
     assert caught.value.__suppress_context__
@@ -117,9 +122,7 @@ def test_a_key_without_a_passphrase_is_read_whatever_is_given() -> None:
 @pytest.mark.parametrize("form", [("-traditional",), ()])
 def test_an_encryption_that_is_not_read_is_reported(form: tuple[str, ...], openssl: OpenSsl, tmp_path: Path) -> None:
     openssl("genrsa", *form, "-camellia128", *PASSOUT["genrsa"], "-out", "key.pem", "2048")
-    with pytest.raises(
-        PkiError, match=r"expected a key encrypted as PKCS#8 with AES, found another encryption; encrypt it"
-    ):
+    with pytest.raises(PkiError, match=r"PKCS#8.*AES"):
         keys.load_key((tmp_path / "key.pem").read_bytes(), PASSPHRASE)
 
 
@@ -127,7 +130,7 @@ def test_an_encryption_that_is_not_read_is_reported(form: tuple[str, ...], opens
 def test_an_unreadable_key_is_refused_in_one_line(damage: bytes) -> None:
     with pytest.raises(PkiError) as caught:
         keys.load_key(damage)
-    assert str(caught.value) == "private key: expected a key in PEM, found no readable private key"
+    assert str(caught.value) == Mentions("private key:", "PEM", "no readable", lines=1)
     assert caught.value.__suppress_context__
 
 

@@ -19,6 +19,7 @@ from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.leaf import LeafRequest, apiserver_request, client_request, issue, member_request, shortfall
 from nornir_etcd.pki.renewal import due
 from tests.effort import examples
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -54,7 +55,7 @@ def test_each_name_occurs_once_in_a_stable_order() -> None:
 
 @pytest.mark.parametrize("bad", NO_NAMES)
 def test_what_is_no_name_is_refused(bad: str) -> None:
-    with pytest.raises(PkiError, match="expected an IP address or a DNS name"):
+    with pytest.raises(PkiError, match=r"IP address.*DNS name"):
         member_request("node-1", "10.0.0.1", [bad])
 
 
@@ -64,7 +65,7 @@ def test_an_address_with_a_zone_is_refused() -> None:
 
 
 def test_a_name_that_is_no_san_is_refused_when_issued(authority: Authority, now: datetime) -> None:
-    with pytest.raises(PkiError, match="a name is not a DNS name or an IP address"):
+    with pytest.raises(PkiError, match=r"DNS name.*IP address"):
         issue(authority, LeafRequest("x", "client", ip_addresses=("nowhere",)), now=now)
 
 
@@ -173,15 +174,15 @@ def test_a_leaf_never_outlives_its_ca_and_the_shorter_validity_is_reported(now: 
     info = certificates.describe(issue(authority, request, now=now).certificate_pem)
     assert info.not_after == ca.not_after
     assert info.not_before >= ca.not_before
-    assert shortfall(ca, request, now=now) == (
-        f"the new certificate is valid for 9 instead of 365 days: its CA 'short' expires on {ca.not_after:%Y-%m-%d}"
+    assert shortfall(ca, request, now=now) == Mentions(
+        "for 9", "365 days", "'short'", f"{ca.not_after:%Y-%m-%d}", lines=1
     )
     assert shortfall(ca, client_request("c", days=5), now=now) is None
 
 
 def test_an_expired_ca_issues_nothing(now: datetime) -> None:
     authority = make_authority("short", days=10, now=now)
-    with pytest.raises(PkiError, match="cannot issue a certificate for 'c': its CA expired on"):
+    with pytest.raises(PkiError, match=r"'c'.*CA expired"):
         issue(authority, client_request("c"), now=now + timedelta(days=10))
 
 

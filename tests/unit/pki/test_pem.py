@@ -14,6 +14,7 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate, keys, pem
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import client_request, issue
+from tests.mentions import Mentions
 from tests.unit.pki.made import intermediate
 
 if TYPE_CHECKING:
@@ -116,9 +117,8 @@ def test_pkcs12_is_refused_with_the_command_that_converts_it(openssl: OpenSsl, f
     openssl("pkcs12", "-export", "-in", "cert.pem", "-inkey", "key.pem", "-passout", "pass:x", "-out", "my client.pfx")
     with pytest.raises(PkiError) as caught:
         pem.text((files / "my client.pfx").read_bytes(), "my client.pfx")
-    assert str(caught.value) == (
-        "my client.pfx: expected a PEM file, found PKCS#12 (.pfx, .p12); "
-        "convert it: openssl pkcs12 -nodes -in 'my client.pfx' -out NEWFILE"
+    assert str(caught.value) == Mentions(
+        "my client.pfx:", "PKCS#12", "openssl pkcs12 -nodes -in 'my client.pfx' -out NEWFILE", lines=1
     )
     openssl("pkcs12", "-nodes", "-in", "my client.pfx", "-passin", "pass:x", "-out", "new.pem")
     served, key = parts((files / "new.pem").read_bytes())

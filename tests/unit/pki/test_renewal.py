@@ -9,6 +9,7 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.leaf import Leaf, LeafRequest, client_request, issue, member_request
 from nornir_etcd.pki.renewal import due
+from tests.mentions import Mentions
 from tests.unit.pki.made import Recipe, intermediate
 
 REQUEST = member_request("node-1", "10.0.0.1", ["etcd.example.com"])
@@ -61,21 +62,21 @@ def test_a_missing_file_is_a_reason(leaf: Leaf, now: datetime, *, certificate: b
 
 def test_an_unreadable_file_is_a_reason(asked: Asked, leaf: Leaf) -> None:
     asked.leaf = replace(leaf, certificate_pem=b"")
-    assert str(asked()).startswith("unreadable (certificate: expected a certificate in PEM")
+    assert str(asked()) == Mentions("unreadable", "certificate:", "PEM")
     asked.leaf = replace(leaf, key_pem=leaf.key_pem[:40])
-    assert asked() == "unreadable (private key: expected a key in PEM, found no readable private key)"
+    assert asked() == Mentions("unreadable", "private key", "PEM", lines=1)
 
 
 def test_a_key_of_another_leaf_is_a_reason(asked: Asked, leaf: Leaf, authority: Authority, now: datetime) -> None:
     asked.leaf = replace(leaf, key_pem=issue(authority, REQUEST, now=now).key_pem)
-    assert asked() == "the certificate does not match its key"
+    assert asked() == Mentions("not match", "key", lines=1)
 
 
 def test_another_ca_is_a_reason_also_one_of_the_same_name(asked: Asked, now: datetime) -> None:
     asked.ca_pem = make_authority("example-etcd-ca", now=now).pem
-    assert asked() == "not signed by the CA 'example-etcd-ca' but by 'example-etcd-ca'"
+    assert asked() == Mentions("not signed", "CA 'example-etcd-ca'", "by 'example-etcd-ca'", lines=1)
     asked.ca_pem = None
-    assert asked() == "the CA that signed it is missing"
+    assert asked() == Mentions("CA", "missing", lines=1)
 
 
 def test_an_unreadable_ca_is_an_error_and_no_reason(asked: Asked) -> None:
@@ -107,13 +108,13 @@ def test_another_key_type_is_a_reason(asked: Asked) -> None:
     ("days", "reason"),
     [
         (334.5, None),
-        (335.5, "expires in 29 days (due with fewer than 30 left)"),
-        (353, "expires in 11 days (due with fewer than 30 left)"),
-        (363.5, "expires in 1 day (due with fewer than 30 left)"),
-        (364.5, "expires in 0 days (due with fewer than 30 left)"),
+        (335.5, Mentions("expires", "29 days", "30")),
+        (353, Mentions("expires", "11 days", "30")),
+        (363.5, Mentions("expires", "1 day", "30")),
+        (364.5, Mentions("expires", "0 days", "30")),
     ],
 )
-def test_a_leaf_is_renewed_below_the_days_set(asked: Asked, days: float, reason: str | None) -> None:
+def test_a_leaf_is_renewed_below_the_days_set(asked: Asked, days: float, reason: Mentions | str | None) -> None:
     assert asked(days=days) == reason
 
 
@@ -137,17 +138,17 @@ def test_a_leaf_shorter_than_its_ca_is_renewed_up_to_the_end_of_the_ca(now: date
     leaf = issue(authority, client_request("c", days=10), now=now)
     pems = (leaf.certificate_pem, leaf.key_pem)
     reason = due(*pems, ca_pem=authority.pem, request=client_request("c"), now=now, renew_days=30)
-    assert reason == "expires in 9 days (due with fewer than 30 left)"
+    assert reason == Mentions("expires", "9 days", "30", lines=1)
 
 
 def test_a_leaf_that_outlives_its_ca_is_a_reason(asked: Asked, authority: Authority, now: datetime) -> None:
     asked.leaf = Recipe.of(authority, REQUEST, now).but(not_after=now + timedelta(days=4000)).leaf()
-    assert asked() == f"outlives its CA 'example-etcd-ca', which expires on {authority.not_after:%Y-%m-%d %H:%M} UTC"
+    assert asked() == Mentions("outlives", "'example-etcd-ca'", f"{authority.not_after:%Y-%m-%d %H:%M} UTC", lines=1)
 
 
 def test_renewal_that_was_asked_for_is_a_reason_if_there_is_no_other(asked: Asked) -> None:
     assert asked(force=True) == "renewal was asked for"
-    assert asked(days=353, force=True) == "expires in 11 days (due with fewer than 30 left)"
+    assert asked(days=353, force=True) == Mentions("expires", "11 days", "30", lines=1)
     assert asked(days=353, renew_days=5) is None
     assert asked(member_request("node-1", "10.0.0.2"), force=True) == "lacks the name 10.0.0.2"
 

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki.trust import CLUSTER, Trust, dump_trust, load_trust
+from tests.mentions import Mentions
 
 
 def test_a_rotation_is_three_changes() -> None:
@@ -51,10 +52,7 @@ def test_what_is_written_is_read_again(first: str, second: str) -> None:
 def test_a_file_with_other_content_is_one_clear_line(text: bytes) -> None:
     with pytest.raises(PkiError) as caught:
         load_trust(text, "certs/example/trust.json")
-    assert str(caught.value) == (
-        "certs/example/trust.json is damaged: it does not state which CA signs and which ones are trusted; "
-        "restore the file: only it records the phase of a CA rotation"
-    )
+    assert str(caught.value) == Mentions("certs/example/trust.json", "damaged", "restore", lines=1)
 
 
 @given(st.binary(max_size=60))

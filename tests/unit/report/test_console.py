@@ -14,6 +14,7 @@ from nornir_etcd.report.console import SPARE, print_report, report_view
 from nornir_etcd.report.document import to_json
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import Cause, ClusterReport, Finding, Outcome, Report, Severity
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run, run_on_terminal
 from tests.unit.report import samples
 
@@ -136,7 +137,7 @@ def test_what_follows_from_a_finding_is_counted_beneath_it_and_shown_on_request(
     findings = [down, *(one.model_copy(update={"cause": cause}) for one in (margin, *unread))]
     cluster = ClusterReport(name="green", outcome=Outcome.CHECKED, members=[], findings=findings)
     brief, full = (drawn(samples.report("verify", cluster), verbose=verbose) for verbose in (False, True))
-    assert brief.splitlines()[0] == "green CRITICAL: node-5 is down: SSH does not answer; 2 of 3 members healthy"
+    assert brief.splitlines()[0] == Mentions("green CRITICAL: node-5", "down", "SSH", "2 of 3", lines=1)
     assert "2 checks need this host (-v)" in brief
     assert "host.clock" not in brief
     assert "node-5 host.clock: not read" in full
@@ -152,7 +153,7 @@ def test_an_advice_is_one_line_and_counts_for_nothing() -> None:
         "verify", ClusterReport(name="green", outcome=Outcome.CHECKED, members=members, findings=advice)
     )
     lines = drawn(report).splitlines()
-    assert lines[0] == "green OK: 3 of 3 members healthy"
+    assert lines[0] == Mentions("green OK:", "3 of 3", lines=1)
     assert [line.strip() for line in lines if "advice" in line] == ["advice: upgrade (check version.floor)"]
     assert report.exit_code == 0
 
@@ -274,7 +275,7 @@ def test_why_a_host_was_not_reached_is_reported_if_nothing_else_shows_it() -> No
 
 def test_a_second_deploy_reports_that_nothing_changed() -> None:
     text = drawn(samples.second_deploy())
-    assert text.startswith("example UNCHANGED: no changes; 3 of 3 members healthy")
+    assert text.splitlines()[0] == Mentions("example UNCHANGED:", "no changes", "3 of 3")
     assert "3 of 3 members healthy, nothing changed" in text
     assert "exit code" not in text
 
@@ -355,7 +356,7 @@ def test_a_reader_that_goes_away_gets_no_traceback(tmp_path: Path) -> None:
     cluster = ClusterReport(name="example", outcome=Outcome.CHECKED, members=[], findings=findings)
     path = written(samples.report("verify", cluster), tmp_path)
     done = run("/bin/sh", "-c", '"$0" report show -v "$1" | head -n 1', PROGRAM, path, cwd=tmp_path)
-    assert (done.out, done.err) == ("example OK: 0 of 0 members healthy\n", "")
+    assert (done.out, done.err) == (Mentions("example OK:", "0 of 0", lines=1), "")
 
 
 @pytest.mark.costly

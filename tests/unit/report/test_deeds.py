@@ -11,6 +11,7 @@ from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import BackupReport, ClusterReport, MemberReport, Outcome, Severity, StepReport
 from nornir_etcd.report.problems import headline, work_besides_problem
 from nornir_etcd.report.summary import health
+from tests.mentions import Mentions
 from tests.unit.report import samples
 
 RELEASES = Path(__file__).parents[2] / "data/releases"
@@ -88,7 +89,7 @@ def test_without_work_it_says_when_a_renewal_is_due() -> None:
 @pytest.mark.parametrize(
     ("done", "failed", "skipped", "claim"),
     [
-        ("upgrade-member 2", "upgrade-member 3", "upgrade-member 1", "This run upgraded 1 member to 3.5.30."),
+        ("upgrade-member 2", "upgrade-member 3", "upgrade-member 1", Mentions("upgraded 1", "3.5.30")),
         ("issue-certificate 123; place-files 1", "place-files 2", "place-files 3", "This run renewed 1 certificate."),
         ("add-learner 3; remove-member 3", "start-learner 3", "promote-member 3", ""),
         (f"{RESTORE}; put-back 123", "start-apiserver 1", "keep-former-data 123", ""),
@@ -96,7 +97,7 @@ def test_without_work_it_says_when_a_renewal_is_due() -> None:
     ],
 )
 def test_after_a_failure_the_error_comes_first_and_only_finished_work_counts(
-    done: str, failed: str, skipped: str, claim: str
+    done: str, failed: str, skipped: str, claim: Mentions | str
 ) -> None:
     steps = [*plan(done, diff=NEWER), *plan(failed, "failed", NEWER), *plan(skipped, "skipped", NEWER)]
     stopped = cluster(steps, Outcome.FAILED, error="it did not start", restored_backup=BACKUP.id)
@@ -112,7 +113,7 @@ def test_a_warning_comes_first_and_the_work_after_it() -> None:
 
 def test_the_work_of_several_clusters_is_added_up() -> None:
     clusters = [cluster(plan("save-backup 1"), name=name, backup=BACKUP) for name in "ab"]
-    assert samples.report("backup", *clusters).headline == "CHANGED a, b: saved 2 backups; 6 of 6 members healthy"
+    assert samples.report("backup", *clusters).headline == Mentions("CHANGED a, b:", "2 backups", "6 of 6", lines=1)
 
 
 @pytest.mark.parametrize(

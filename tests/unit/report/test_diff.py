@@ -11,6 +11,7 @@ from nornir_etcd.report.diff import Difference, differences, differences_to_json
 from nornir_etcd.report.document import to_json as written
 from nornir_etcd.report.model import Cause, ClusterReport, Finding, MemberReport, Outcome, Report, Severity, Waiver
 from nornir_etcd.report.news import news
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
 from tests.unit.report import samples
 
@@ -186,18 +187,18 @@ def test_the_command_exits_with_one_if_anything_got_worse(tmp_path: Path, first:
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("a.json", "no.json"), "no.json"),
-        (("a.json", "other.json"), "error: other.json: expected a report of nornir-etcd, found no JSON"),
-        (("a.json", "a.json", "--format", "xml"), "Invalid value for '--format'"),
-        (("a.json",), "Missing argument"),
+        (("a.json", "no.json"), Mentions("no.json")),
+        (("a.json", "other.json"), Mentions("error: other.json:", "no JSON")),
+        (("a.json", "a.json", "--format", "xml"), Mentions("Invalid value for '--format'")),
+        (("a.json",), Mentions("Missing argument")),
     ],
 )
-def test_what_is_no_report_is_a_fault_of_usage(tmp_path: Path, words: tuple[str, ...], said: str) -> None:
+def test_what_is_no_report_is_a_fault_of_usage(tmp_path: Path, words: tuple[str, ...], said: Mentions) -> None:
     (tmp_path / "a.json").write_text(written(cluster()), encoding="utf-8")
     (tmp_path / "other.json").write_text("x", encoding="utf-8")
     done = run(PROGRAM, "report", "diff", *words, cwd=tmp_path)
     assert (done.code, done.out) == (2, "")
-    assert said in done.err
+    assert said in done.err.splitlines()
     assert "Traceback" not in done.err
 
 

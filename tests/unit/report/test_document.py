@@ -15,6 +15,7 @@ import nornir_etcd.report
 from nornir_etcd.report.document import from_json, report_schema, to_json
 from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Report, StepReport
 from tests.effort import examples
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
 from tests.unit.report import samples
 
@@ -118,7 +119,7 @@ def test_no_field_is_for_key_material() -> None:
         ("[" * 100_000, "no JSON"),
         ("[]", "JSON that is no object"),
         ("{}", "first tool: Field required"),
-        ('{"schema_version": "2"}', "one of format 2, and this release reads format 1; update nornir-etcd"),
+        ('{"schema_version": "2"}', "format 2.*format 1.*update"),
     ],
     ids=["empty", "binary", "deep", "list", "object", "version"],
 )
@@ -133,5 +134,5 @@ def test_show_reports_in_one_line_that_a_file_is_no_report(tmp_path: Path, conte
     (tmp_path / "report.json").write_bytes(content)
     done = run(PROGRAM, "report", "show", "report.json", cwd=tmp_path)
     assert (done.code, done.out) == (2, "")
-    assert done.err.startswith("error: report.json: expected a report of nornir-etcd, found ")
+    assert done.err.splitlines()[0] == Mentions("error: report.json:", "report of nornir-etcd")
     assert done.err.count("\n") == 1

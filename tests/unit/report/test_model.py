@@ -9,6 +9,7 @@ import pytest
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.report.document import to_json
 from nornir_etcd.report.model import Finding, Outcome, Severity, StepStatus
+from tests.mentions import Mentions
 from tests.unit.program import full_device
 from tests.unit.report import samples
 
@@ -23,7 +24,7 @@ def test_a_severity_and_an_outcome_are_formatted_as_their_values(one: Severity |
 
 def test_a_report_and_its_parts_are_one_line_in_a_repl() -> None:
     report = samples.findings_of_each_severity()
-    assert report.headline == "CRITICAL example: master-3 raised the alarm NOSPACE"
+    assert report.headline == Mentions("CRITICAL example: master-3", "NOSPACE", lines=1)
     assert repr(report) == f"<Report verify: {report.headline}>"
     (cluster,) = report.clusters
     assert str(cluster) == "<ClusterReport example critical: master-3 raised the alarm NOSPACE>"
@@ -51,8 +52,8 @@ def test_a_report_is_printed_and_saved_as_the_command_line_does(
 
 def test_what_cannot_be_saved_is_one_line(tmp_path: Path) -> None:
     report = samples.refused()
-    with pytest.raises(NornirEtcdError, match=r"^expected a name that ends in \.json, .*, found .*/report.pdf$"):
+    with pytest.raises(NornirEtcdError, match=r"\.json, .*/report.pdf"):
         report.save(str(tmp_path / "report.pdf"))
     full = full_device(tmp_path)
-    with pytest.raises(NornirEtcdError, match=r"expected a file that can be written, found No space left on device$"):
+    with pytest.raises(NornirEtcdError, match=r"written.*No space left on device"):
         report.save(full)

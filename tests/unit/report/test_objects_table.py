@@ -26,6 +26,7 @@ from nornir_etcd.report.model import Outcome, Report
 from nornir_etcd.report.objects.console import question_text
 from nornir_etcd.report.objects.outline import attention_groups, other_groups
 from nornir_etcd.report.summary import summary_line
+from tests.mentions import Mentions
 from tests.unit.report.undeleted import ACCIDENT, ROLES, ROLES_COMMAND, report_of, reports, row
 
 MARKUP = "<b>[red]denied</b>|"
@@ -139,13 +140,15 @@ def test_a_run_is_no_plain_success_while_objects_need_attention() -> None:
     ("state", "remedy", "outcome", "headline"),
     [
         ("deleted", "", Outcome.CHECKED, "OK example: found 1 deleted object"),
-        ("deleted", "name it", Outcome.UNCHANGED, "WARNING example: 1 object needs attention: 1 still deleted"),
-        ("left-out", "", Outcome.UNCHANGED, "UNCHANGED example: no changes; 1 deleted object left out"),
-        ("exists", "", Outcome.UNCHANGED, "UNCHANGED example: found nothing to bring back"),
+        ("deleted", "name it", Outcome.UNCHANGED, Mentions("WARNING example:", "1 object", "1 still deleted")),
+        ("left-out", "", Outcome.UNCHANGED, Mentions("UNCHANGED example:", "1 deleted", "left out")),
+        ("exists", "", Outcome.UNCHANGED, Mentions("UNCHANGED example:", "nothing")),
         ("created", "", Outcome.CHANGED, "CHANGED example: brought back 1 object"),
     ],
 )
-def test_the_headline_tells_a_list_from_a_run(state: str, remedy: str, outcome: Outcome, headline: str) -> None:
+def test_the_headline_tells_a_list_from_a_run(
+    state: str, remedy: str, outcome: Outcome, headline: Mentions | str
+) -> None:
     assert report_of([row("db", state, remedy=remedy)], outcome).headline == headline
 
 

@@ -18,6 +18,7 @@ from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.outputs import FORMS, check_outputs, write_outputs
 from nornir_etcd.report.summary import summary_line
+from tests.mentions import Mentions
 from tests.unit.program import full_device, null_device, run
 from tests.unit.report import samples
 
@@ -78,9 +79,7 @@ def test_the_suffix_decides_whatever_its_case(tmp_path: Path) -> None:
 def test_another_suffix_is_refused_with_those_that_there_are(tmp_path: Path, name: str) -> None:
     with pytest.raises(InventoryError) as caught:
         check_outputs([tmp_path / name])
-    assert caught.value.problems == (
-        f"output: expected a name that ends in .json, .jsonl, .md, .html, .xml, .prom, found {tmp_path / name}",
-    )
+    assert caught.value.problems == (Mentions("output:", ".json, .jsonl, .md, .html, .xml, .prom", tmp_path / name),)
 
 
 def test_every_path_that_is_unfit_is_reported_before_the_run(tmp_path: Path) -> None:
@@ -121,7 +120,7 @@ def test_a_form_that_fails_takes_no_other_away(tmp_path: Path, monkeypatch: pyte
     monkeypatch.setitem(outputs.FORMS, ".md", broken)
     paths = [tmp_path / "a.md", tmp_path / "b.json"]
     assert list(write_outputs(paths, samples.refused())) == [
-        f"output: {paths[0]}: internal error: KeyError; see the log"
+        Mentions(f"output: {paths[0]}:", "internal error", "KeyError", "log", without=["'x'"])
     ]
     assert from_json(paths[1].read_text(encoding="utf-8")) == samples.refused()
 
@@ -155,10 +154,10 @@ def test_no_link_of_another_user_is_followed(tmp_path: Path) -> None:
     for one in (folder, link):
         os.chown(one, 65534, 65534, follow_symlinks=False)
     for path in (link, folder / "ours.json"):
-        with pytest.raises(InventoryError, match="it leads through a link that user 65534 created"):
+        with pytest.raises(InventoryError, match=r"link.*user 65534"):
             check_outputs([path])
         (failed,) = write_outputs([path], samples.refused())
-        assert "it leads through a link that user 65534 created" in failed
+        assert failed == Mentions("link", "user 65534")
     assert ours.read_text(encoding="utf-8") == "ours"
 
 

@@ -18,6 +18,7 @@ from nornir_etcd.report.document import to_json, to_json_lines
 from nornir_etcd.report.model import Report
 from nornir_etcd.report.saved import read_report
 from tests.effort import examples
+from tests.mentions import Mentions
 from tests.unit.backups.test_snapshot import S390X
 from tests.unit.program import PROGRAM, run
 from tests.unit.report.samples import two_clusters
@@ -58,12 +59,12 @@ def test_files_may_be_joined_each_with_its_mark_or_put_into_a_list() -> None:
 def test_a_last_line_that_is_cut_off_anywhere_is_left_out(length: int, rest: str, encoding: str) -> None:
     report, warnings = read((LINES[:length] + rest).encode(encoding))
     assert report.clusters == REPORT.clusters[:1]
-    assert warnings == ["line 2 is cut off, as when a run is killed, and is left out"]
+    assert warnings == [Mentions("line 2", "cut off")]
 
 
 def test_other_text_and_earlier_reports_are_left_out_with_a_warning() -> None:
-    assert read(f"[INFO] start\n{WHOLE}done\n") == (REPORT, ["text that is no report is left out, first in line 1"])
-    assert read(LINES * 2) == (REPORT, ["it has several reports of the same cluster; only the last of each is used"])
+    assert read(f"[INFO] start\n{WHOLE}done\n") == (REPORT, [Mentions("no report", "line 1")])
+    assert read(LINES * 2) == (REPORT, [Mentions("several reports", "last")])
 
 
 def test_fields_of_later_releases_are_ignored_on_every_level() -> None:
@@ -72,9 +73,9 @@ def test_fields_of_later_releases_are_ignored_on_every_level() -> None:
 
 FAULTS: dict[str, str | bytes] = {
     "no JSON: the file is empty": "",
-    "JSON that is cut off in line 3": "".join(WHOLE.splitlines(keepends=True)[:3]),
-    "JSON that is cut off in line 1": FIRST[:500],
-    "JSON that is damaged in line 2": f"{FIRST}{FIRST[:500]}\n{FIRST}",
+    "cut off in line 3": "".join(WHOLE.splitlines(keepends=True)[:3]),
+    "cut off in line 1": FIRST[:500],
+    "damaged in line 2": f"{FIRST}{FIRST[:500]}\n{FIRST}",
     "a file compressed with gzip": gzip.compress(WHOLE.encode()),
     "the events of a run": '{"event": "planned", "runbook": "deploy"}\n',
     "one that PowerShell has shortened": json.dumps(json.loads(WHOLE) | {"clusters": ["@{name=blue}"]}),
@@ -85,7 +86,7 @@ FAULTS: dict[str, str | bytes] = {
 
 @pytest.mark.parametrize("cause", FAULTS)
 def test_what_cannot_be_read_is_named(cause: str) -> None:
-    with pytest.raises(InventoryError, match=f"saved: expected .*, found {cause}"):
+    with pytest.raises(InventoryError, match=f"saved: expected .*, found .*{cause}"):
         read(FAULTS[cause])
 
 
@@ -120,7 +121,7 @@ def test_the_commands_take_files_of_windows_and_of_killed_runs(tmp_path: Path) -
     (tmp_path / "after.jsonl").write_text(LINES[:-500], encoding="utf-8-sig")
     done = run(PROGRAM, "report", "diff", "before.json", "after.jsonl", cwd=tmp_path)
     assert (done.code, done.out.count("0 ")) == (0, 5)
-    assert done.err == "warning: after.jsonl: line 2 is cut off, as when a run is killed, and is left out\n"
+    assert done.err == Mentions("warning: after.jsonl:", "line 2", "cut off", lines=1)
 
 
 @pytest.mark.costly

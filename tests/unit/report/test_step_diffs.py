@@ -7,6 +7,7 @@ from nornir_etcd.report.html import to_html
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
 from nornir_etcd.report.step_diffs import step_diffs
+from tests.mentions import Mentions
 from tests.unit.report import samples
 
 HOSTS = {"m1": "10.0.0.1", "m2": "10.0.0.11", "m3": "fd00::3"}
@@ -27,7 +28,7 @@ def own(host: str) -> str:
 def test_diffs_that_differ_in_own_names_and_addresses_are_one() -> None:
     cluster = planned({host: own(host) for host in HOSTS})
     (diff,) = step_diffs(cluster)
-    assert diff.heading == "all members: start-member (shown for m1; the others differ only in names and addresses)"
+    assert diff.heading == Mentions("all members: start-member", "m1", "differ", lines=1)
     assert [diff.hosts for diff in step_diffs(cluster, each_host=True)] == list(HOSTS)
     report = samples.report("deploy", cluster)
     page = to_html(report)
@@ -51,5 +52,5 @@ def test_a_new_file_is_only_shown_with_verbose(capsys: pytest.CaptureFixture[str
     report.print()
     brief = capsys.readouterr().out
     report.print(verbose=True)
-    assert "all members: start-member creates /etcd.yaml (3 lines); -v shows it" in brief
+    assert Mentions("all members: start-member", "creates /etcd.yaml", "3 lines", "-v") in brief.splitlines()
     assert (brief.count("+--name="), capsys.readouterr().out.count("+--name=")) == (0, 3)

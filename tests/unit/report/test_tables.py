@@ -15,6 +15,7 @@ from nornir_etcd.report.html import to_cell, to_html
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import Cause
 from nornir_etcd.report.tables import TABLES
+from tests.mentions import Mentions
 from tests.unit.report import pages, samples
 
 EVERY = pytest.mark.parametrize("sample", [*samples.SAMPLES.values(), pages.everything, pages.hostile])
@@ -55,9 +56,7 @@ def test_csv_takes_a_table() -> None:
 
 
 def test_an_unknown_table_is_refused_with_the_known_ones() -> None:
-    with pytest.raises(
-        InventoryError, match="expected one of members, findings, certificates, plan, objects, usage, found 'member'"
-    ):
+    with pytest.raises(InventoryError, match=r"members, findings, certificates, plan, objects, usage.*'member'"):
         samples.second_deploy().table("member")
 
 
@@ -88,23 +87,25 @@ def test_causes_come_first_and_without_what_follows_from_them() -> None:
 @pytest.mark.parametrize(
     ("clusters", "headline"),
     [
-        ([cluster("blue"), cluster("green")], "OK blue, green: 2 of 2 members healthy"),
-        ([cluster(name) for name in "abcde"], "OK 5 clusters: 5 of 5 members healthy"),
+        ([cluster("blue"), cluster("green")], Mentions("OK blue, green:", "2 of 2")),
+        ([cluster(name) for name in "abcde"], Mentions("OK 5 clusters:", "5 of 5")),
         (
             [cluster("blue", Outcome.UNCHANGED), cluster("green", Outcome.CHANGED)],
-            "CHANGED green: 1 of 1 member healthy; blue unchanged",
+            Mentions("CHANGED green:", "1 of 1 member", "blue unchanged"),
         ),
         (
             [cluster(name, Outcome.PLANNED, plan=[step("place-files", StepStatus.PLANNED)]) for name in "ab"],
-            "PLANNED a, b: would update certificate files on 2 hosts; 2 of 2 members healthy",
+            Mentions("PLANNED a, b:", "would update", "certificate", "2 hosts", "2 of 2"),
         ),
         (
             [cluster("blue", Outcome.CHANGED, plan=[step("save-backup")])],
-            "CHANGED blue: saved a backup; 1 of 1 member healthy",
+            Mentions("CHANGED blue:", "a backup", "1 of 1 member"),
         ),
     ],
 )
-def test_a_headline_without_problems_is_about_all_clusters(clusters: list[ClusterReport], headline: str) -> None:
+def test_a_headline_without_problems_is_about_all_clusters(
+    clusters: list[ClusterReport], headline: Mentions | str
+) -> None:
     assert samples.report("verify", *clusters).headline == headline
 
 
@@ -131,7 +132,7 @@ def test_one_alarm_of_several_members_is_one_problem_with_its_time() -> None:
         for host in ("blue-2", "blue-1")
     ]
     report = samples.second_deploy().model_copy(update={"clusters": [cluster("blue", findings=alarms)]})
-    assert report.headline == "CRITICAL blue: blue-1, blue-2 raised the alarm NOSPACE"
+    assert report.headline == Mentions("CRITICAL blue: blue-1, blue-2", "NOSPACE", lines=1)
     assert ">blue-2 raised the alarm NOSPACE<" in to_cell(alarms[0])
     screen = io.StringIO()
     Console(file=screen, width=200).print(report_view(report))

@@ -27,6 +27,7 @@ from nornir_etcd.report.usage.growth import with_growth
 from nornir_etcd.report.usage.model import OTHER, UsageReport
 from nornir_etcd.report.usage.text import usage_sentence
 from nornir_etcd.report.usage.treemap import HEIGHT, WIDTH, Box, squarified, treemap
+from tests.mentions import Mentions
 from tests.unit.report import samples
 
 if TYPE_CHECKING:
@@ -133,19 +134,19 @@ def test_a_small_cluster_gets_no_advice() -> None:
 @pytest.mark.parametrize(
     ("keys", "words"),
     [
-        (objects("events/ci/", 50, MIB), "`kubectl get events -n ci`; lower `--event-ttl`"),
-        (objects("leases/ci/", 50, MIB), "whose holder is gone"),
-        (objects("secrets/ci/sh.helm.release.v1.", 50, MIB), "Helm keeps 50 revisions of releases in 50.0 MiB"),
-        (objects("secrets/ci/token", 50, MIB), "`kubectl get secrets -n ci`"),
-        (objects("acme.io/reports/a`;reboot/", 50, MIB), "`kubectl get reports.acme.io -A`"),
-        (objects("configmaps/ci/state", 1, MIB, 500), "state0 has 500 revisions: look for a client that writes it"),
-        (objects("leases/kube-node-lease/", 1000, 500, 120), "former revisions stay until etcd is compacted"),
-        ([(b"/app/blob", 50 * MIB, 1, 0, "")], "not objects of Kubernetes"),
+        (objects("events/ci/", 50, MIB), Mentions("`kubectl get events -n ci`; lower `--event-ttl`")),
+        (objects("leases/ci/", 50, MIB), Mentions("whose holder is gone")),
+        (objects("secrets/ci/sh.helm.release.v1.", 50, MIB), Mentions("Helm", "50 revisions", "50.0 MiB")),
+        (objects("secrets/ci/token", 50, MIB), Mentions("`kubectl get secrets -n ci`")),
+        (objects("acme.io/reports/a`;reboot/", 50, MIB), Mentions("`kubectl get reports.acme.io -A`")),
+        (objects("configmaps/ci/state", 1, MIB, 500), Mentions("state0", "500 revisions", "client")),
+        (objects("leases/kube-node-lease/", 1000, 500, 120), Mentions("former revisions", "compacted")),
+        ([(b"/app/blob", 50 * MIB, 1, 0, "")], Mentions("not objects of Kubernetes")),
     ],
 )
-def test_a_large_resource_gets_the_advice_that_fits(keys: list[StoredKey], words: str) -> None:
+def test_a_large_resource_gets_the_advice_that_fits(keys: list[StoredKey], words: Mentions) -> None:
     (advice,) = counted(keys).resources[0].advice
-    assert words in advice
+    assert advice == words
 
 
 def test_only_the_first_three_get_advice() -> None:
@@ -155,14 +156,14 @@ def test_only_the_first_three_get_advice() -> None:
 
 def test_the_sentence_begins_with_what_takes_the_most_and_marks_estimates() -> None:
     keys = objects("events/ci/", 60, MIB) + objects("secrets/ci/", 20, MIB, revisions=2)
-    assert usage_sentence(counted(keys)) == (
-        "events 60.0 MiB (60 %), secrets 20.0 MiB (20 %); former revisions take 20.0 MiB, mostly of secrets"
+    assert usage_sentence(counted(keys)) == Mentions(
+        "events 60.0 MiB (60 %), secrets 20.0 MiB (20 %);", "revisions take 20.0 MiB", "of secrets", lines=1
     )
     looping = counted(keys + objects("configmaps/ci/state", 1, MIB, 901), live=True)
-    assert usage_sentence(looping).startswith("former revisions take about 920 MiB, mostly of /registry/configmaps/ci/")
+    assert usage_sentence(looping) == Mentions("former revisions", "about 920 MiB", "/registry/configmaps/ci/")
     assert "~900 MiB" in printed(report_of(looping))
     deleted = counted([], live=True, db_size_in_use=100 * MIB)
-    assert usage_sentence(deleted) == "no keys; about 100 MiB more is in use, by deleted keys or partly filled pages"
+    assert usage_sentence(deleted) == Mentions("no keys", "about 100 MiB", "deleted keys", lines=1)
 
 
 def test_growth_is_shown_for_what_has_grown_is_new_and_is_gone() -> None:
@@ -171,7 +172,7 @@ def test_growth_is_shown_for_what_has_grown_is_new_and_is_gone() -> None:
     grown = with_growth(after, before)
     rows = [(row["resource"], row["added_keys"], row["added_size"]) for row in grown.table("usage")]
     assert rows == [("events", 20, 20480), ("pods", 1, 50), ("jobs", -2, -200)]
-    assert "+19.9 KiB, +19 keys; the most in events: +20.0 KiB, +20 keys" in printed(grown)
+    assert Mentions("+19.9 KiB, +19 keys", "events: +20.0 KiB, +20 keys") in printed(grown).splitlines()
     assert with_growth(after, None) == after
 
 

@@ -20,6 +20,7 @@ from nornir_etcd.report.outputs import FORMS
 from nornir_etcd.report.usage.encryption import encryption_advice, encryption_rows, secrets_text
 from nornir_etcd.report.usage.tally import Tally
 from nornir_etcd.report.usage.text import ROWS, usage_sections
+from tests.mentions import Mentions
 from tests.unit.report import samples
 from tests.unit.report.test_usage import counted, printed, report_of
 
@@ -103,19 +104,19 @@ def test_each_cluster_in_a_database_is_counted_and_other_programs_have_no_secret
         ["secrets in /a", "aescbc", "one", "1"],
         ["secrets in /b", "plain text", "-", "1"],
     ]
-    assert next(encryption_advice(counts)).startswith("1 Secret below /b is stored in plain text")
+    assert next(encryption_advice(counts)) == Mentions("1 Secret", "/b", "plain text")
 
 
 @pytest.mark.parametrize(
-    ("values", "beginning"),
+    ("values", "expected"),
     [
-        ([PLAIN, PLAIN], "2 Secrets are stored in plain text, which anyone"),
-        ([PLAIN, KMS, AESCBC], "1 of 3 Secrets is stored in plain text: if the API servers encrypt new ones"),
+        ([PLAIN, PLAIN], Mentions("2 Secrets", "plain text", "anyone")),
+        ([PLAIN, KMS, AESCBC], Mentions("1 of 3 Secrets", "plain text", "API servers")),
     ],
 )
-def test_plain_secrets_get_advice(values: list[bytes], beginning: str) -> None:
+def test_plain_secrets_get_advice(values: list[bytes], expected: Mentions) -> None:
     (advice,) = counted(secrets(*values)).advice
-    assert advice.startswith(beginning)
+    assert advice == expected
 
 
 def test_encrypted_secrets_and_other_plain_objects_get_no_advice() -> None:
@@ -135,7 +136,7 @@ def test_a_sentence_names_the_most_used_keys_and_always_plain_text() -> None:
 def test_counts_and_advice_are_shown_and_names_are_no_markup(form: Callable[[Report], str]) -> None:
     text = form(report_of(counted(secrets(PLAIN, KMS, b"k8s:enc:aescbc:v1:<img src=x>\x1b[2J:"))))
     assert "vault" in text
-    assert "1 of 3 Secrets is stored in plain text" in text
+    assert Mentions("1 of 3 Secrets", "plain text") in text.splitlines()
     assert "\x1b" not in text
     assert "<img" not in text or form is printed
 

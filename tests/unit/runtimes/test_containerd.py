@@ -19,6 +19,7 @@ from nornir_etcd.runtimes.container import Container
 from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.script import load_scripts
 from tests.effort import SHELLS
+from tests.mentions import Mentions
 
 RECORDED = Path(__file__).parents[2] / "data" / "crictl"
 CONTAINERD = runtime("containerd")
@@ -270,7 +271,7 @@ def test_a_container_that_crashes_again_and_again_has_not_stopped_while_its_pod_
     pod = json.loads(recorded("ps-all-crashed.json"))["containers"][0]["podSandboxId"]
     crictl = listing(known="ps-all-crashed.json", ready=f"{RUNNING}\n{pod}\n")
     code, said, _ = waits(tmp_path, shell, crictl, CONTAINERD.await_stop(0))
-    assert (code, said) == (1, f"its Pod {pod} is ready to start it again\n")
+    assert (code, said) == (1, Mentions(f"Pod {pod}", "ready", lines=1))
 
 
 @pytest.mark.costly

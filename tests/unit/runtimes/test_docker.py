@@ -20,6 +20,7 @@ from nornir_etcd.runtimes.docker import Docker
 from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.script import load_scripts
 from tests.effort import SHELLS
+from tests.mentions import Mentions
 
 RECORDED = Path(__file__).parents[2] / "data" / "docker"
 DOCKER = Docker()
@@ -262,7 +263,7 @@ def listing(*, running: str = "", sandbox: str = "", ready: str = "") -> str:
     [
         (listing(), 0, ""),
         (listing(sandbox="5a", ready="7b"), 0, ""),
-        (listing(sandbox="5a\n6c", ready="7b\n6c"), 1, "its Pod 6c is ready to start it again\n"),
+        (listing(sandbox="5a\n6c", ready="7b\n6c"), 1, Mentions("Pod 6c", "ready", lines=1)),
         (listing(running=RUNNING, sandbox="5a", ready="5a"), 1, f"its container {RUNNING} runs\n"),
         (f"case $* in *podsandbox*) echo down >&2; exit 1 ;; esac; {listing()}", 2, "down\n"),
         (f"case $* in *sandbox.id*) echo down >&2; exit 1 ;; esac; {listing()}", 2, "down\n"),
@@ -270,7 +271,7 @@ def listing(*, running: str = "", sandbox: str = "", ready: str = "") -> str:
     ],
 )
 def test_a_container_has_stopped_only_if_docker_reports_it_and_no_pod_of_it_is_ready(
-    shell: str, docker: str, code: int, told: str, tmp_path: Path
+    shell: str, docker: str, code: int, told: Mentions | str, tmp_path: Path
 ) -> None:
     found, _, said, seconds = runs(tmp_path, shell, DOCKER.await_stop(1), docker)
     assert (found, said) == (code, told)

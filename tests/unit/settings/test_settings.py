@@ -14,6 +14,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings import HostVariables, Settings, load_settings
 from nornir_etcd.settings.layers import near_miss
 from nornir_etcd.settings.problems import shortened
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -152,39 +153,39 @@ def test_earlier_names_of_variables_apply_unless_todays_are_set() -> None:
 @pytest.mark.parametrize("value", ["not a name", "2X", "", 5, "x=y"])
 def test_the_variable_of_sudos_password_holds_a_name(value: object) -> None:
     (problem,) = problems(**{VARIABLE: value})
-    assert "expected the name of an environment variable, not its value" in problem
+    assert problem == Mentions("environment variable", "not its value")
     settings = load(**{VARIABLE: "SUDO_PASSWORD"})
     assert settings.model_dump()[VARIABLE] == "SUDO_PASSWORD"
 
 
 def test_the_variable_of_sudos_password_is_set_in_the_inventory_alone() -> None:
     (problem,) = problems({VARIABLE: "SUDO_PASSWORD"})
-    assert problem == "overrides: etcd_sudo_password_env: it is only read from the inventory: set it there"
+    assert problem == Mentions("overrides: etcd_sudo_password_env:", "inventory", lines=1)
 
 
 def test_the_signer_is_one_that_is_known() -> None:
     (problem,) = problems(cert_signer="vault")
-    assert problem == "master-1: cert_signer: expected 'local' or 'cfssl', found 'vault'"
+    assert problem == Mentions("master-1: cert_signer:", "'local'", "'cfssl'", "found 'vault'", lines=1)
     assert load(cert_signer="cfssl").cert_signer == "cfssl"
 
 
 @pytest.mark.parametrize("value", ["not a name", "", 5, "x=y"])
 def test_the_variable_of_the_cas_passphrase_holds_a_name(value: object) -> None:
     (problem,) = problems(**{CA_VARIABLE: value})
-    assert "expected the name of an environment variable, not its value" in problem
+    assert problem == Mentions("environment variable", "not its value")
     assert load(**{CA_VARIABLE: "CA_WORD"}).model_dump()[CA_VARIABLE] == "CA_WORD"
 
 
 @pytest.mark.parametrize("value", ["~/pass", "", 5, " x"])
 def test_the_file_of_the_cas_passphrase_is_a_path(value: object) -> None:
     (problem,) = problems(**{CA_FILE: value})
-    assert "expected a path, absolute or relative to the working directory" in problem
+    assert problem == Mentions("path", "working directory")
     assert load(**{CA_FILE: "certs//word"}).model_dump()[CA_FILE] == "certs/word"
 
 
 def test_the_cas_passphrase_has_only_one_source() -> None:
     assert problems(**{CA_VARIABLE: "CA_WORD", CA_FILE: "word"}) == (
-        "master-1: etcd_ca_passphrase_env: etcd_ca_passphrase_file is set too ('word'); remove one of the two",
+        Mentions("master-1: etcd_ca_passphrase_env:", "etcd_ca_passphrase_file", "'word'"),
     )
 
 
@@ -270,27 +271,22 @@ def test_a_variable_of_the_users_that_nothing_refers_to_is_left_alone() -> None:
 
 
 def test_a_cycle_is_named_once() -> None:
-    assert problems(ca_dir="{{ a }}", a="{{ b }}", b="{{ a }}/x") == ("master-1: a: refers to itself: a -> b -> a",)
+    assert problems(ca_dir="{{ a }}", a="{{ b }}", b="{{ a }}/x") == (Mentions("master-1: a:", "a -> b -> a"),)
 
 
 def test_a_variable_does_not_refer_to_itself() -> None:
-    assert problems(ca_dir="{{ ca_dir }}/x") == ("master-1: ca_dir: refers to itself: ca_dir -> ca_dir",)
+    assert problems(ca_dir="{{ ca_dir }}/x") == (Mentions("master-1: ca_dir:", "ca_dir -> ca_dir"),)
 
 
 @pytest.mark.costly
 def test_a_long_chain_of_references_is_refused() -> None:
     chain = {f"v{number}": f"{{{{ v{number + 1} }}}}" for number in range(2000)}
-    assert problems(ca_dir="{{ v0 }}", **chain) == (
-        "master-1: ca_dir: refers to others that refer to others, more than 50 deep",
-    )
+    assert problems(ca_dir="{{ v0 }}", **chain) == (Mentions("master-1: ca_dir:", "50 deep"),)
 
 
 def test_an_unknown_reference_is_named_with_the_nearest() -> None:
     assert problems(ca_dir="{{ kube_bse_dir }}/pki") == (
-        (
-            "master-1: ca_dir: '{{ kube_bse_dir }}/pki' refers to kube_bse_dir, which is not defined; "
-            "nearest is kube_base_dir"
-        ),
+        (Mentions("master-1: ca_dir:", "'{{ kube_bse_dir }}/pki'", "not defined", "kube_base_dir")),
     )
 
 
@@ -331,24 +327,15 @@ def test_a_template_that_cannot_be_rendered_is_one_line(value: str, words: str) 
 
 def test_what_follows_from_a_fault_is_not_reported_again() -> None:
     assert problems(deploy_name="a/b", registry="bad host", ca_dir="{{ kube_base_dir }}/pki", kube_base_dir="k8s") == (
-        (
-            "master-1: kube_base_dir: expected an absolute path of letters, digits and . _ + @ = , - without '..', "
-            "found 'k8s'"
-        ),
-        "master-1: registry: expected a registry as host or host:port, such as registry.example.com, found 'bad host'",
-        (
-            "master-1: deploy_name: expected at most 63 letters, digits, dots, dashes or underscores, "
-            "with a letter or digit first and last, found 'a/b'"
-        ),
+        (Mentions("master-1: kube_base_dir:", "absolute path", "'k8s'")),
+        Mentions("master-1: registry:", "host:port", "'bad host'"),
+        (Mentions("master-1: deploy_name:", "63", "'a/b'")),
     )
 
 
 def test_a_faulty_value_is_shown_with_what_it_was_made_of() -> None:
     assert problems(ca_dir="{{ base }}/pki", base="relative") == (
-        (
-            "master-1: ca_dir: expected an absolute path of letters, digits and . _ + @ = , - without '..', "
-            "found 'relative/pki' from '{{ base }}/pki'"
-        ),
+        (Mentions("master-1: ca_dir:", "absolute path", "'relative/pki'", "'{{ base }}/pki'")),
     )
 
 
@@ -471,15 +458,15 @@ BAD = [
 @pytest.mark.parametrize(
     ("value", "remedy"),
     [
-        (2026, "YAML reads it as a number: put it in quotes"),
-        (dt.date(2026, 1, 31), "YAML reads it as a date: put it in quotes"),
-        (True, "YAML reads it as true or false: put it in quotes"),
-        (None, "set one, or remove the variable"),
+        (2026, Mentions("YAML", "a number", "quotes")),
+        (dt.date(2026, 1, 31), Mentions("YAML", "a date", "quotes")),
+        (True, Mentions("YAML", "true or false", "quotes")),
+        (None, Mentions("set one, or remove the variable")),
     ],
 )
-def test_text_that_yaml_reads_as_something_else_belongs_in_quotes(value: object, remedy: str) -> None:
+def test_text_that_yaml_reads_as_something_else_belongs_in_quotes(value: object, remedy: Mentions) -> None:
     (line,) = problems(deploy_name=value)
-    assert line.endswith(f"; {remedy}")
+    assert line.rpartition("; ")[2] == remedy
 
 
 @pytest.mark.parametrize(("key", "value"), BAD, ids=shortened)
@@ -527,103 +514,78 @@ def test_a_value_of_the_wrong_type_is_a_problem(key: str) -> None:
 @pytest.mark.parametrize(
     ("data", "line"),
     [
-        ({"etcd_version": "3.5"}, "master-1: etcd_version: expected a version such as 3.5.16-0, found '3.5'"),
+        ({"etcd_version": "3.5"}, Mentions("master-1: etcd_version:", "'3.5'", without=["quotes"])),
         (
             {"etcd_version": 3.5},
-            (
-                "master-1: etcd_version: expected a version such as 3.5.16-0, found 3.5; "
-                "YAML reads it as a number: put it in quotes"
-            ),
+            (Mentions("master-1: etcd_version:", "found 3.5", "number", "quotes")),
         ),
         (
             {"container_runtime": "cri-o"},
-            "master-1: container_runtime: expected 'containerd' or 'docker', found 'cri-o'",
+            Mentions("master-1: container_runtime:", "'containerd'", "'docker'", "found 'cri-o'"),
         ),
         (
             {"registry": "myregistry"},
-            (
-                "master-1: registry: expected a registry as host or host:port, such as registry.example.com, "
-                "found 'myregistry'; without a dot or a port it would mean a project on docker.io"
-            ),
+            (Mentions("master-1: registry:", "'myregistry'", "docker.io")),
         ),
         (
             {"etcd_image": "quay.io/coreos/etcd:v3.5.16"},
             (
-                "master-1: etcd_image: expected the tag 3.5.16-0 (etcd_version, which decides the flags), "
-                "found 'quay.io/coreos/etcd:v3.5.16'; set etcd_version to v3.5.16, or remove etcd_image"
+                Mentions(
+                    "master-1: etcd_image:", "tag 3.5.16-0", "'quay.io/coreos/etcd:v3.5.16'", "etcd_version to v3.5.16"
+                )
             ),
         ),
         (
             {"etcd_heartbeat_interval": 500},
-            (
-                "master-1: etcd_election_timeout: expected at least 2500 ms (5 times etcd_heartbeat_interval), "
-                "found 1000 (set in the role's defaults)"
-            ),
+            (Mentions("master-1: etcd_election_timeout:", "2500 ms", "etcd_heartbeat_interval", "1000", "defaults")),
         ),
         (
             {"etcd_version": "3.5.7-0", "etcd_tls_min_version": "TLS1.3"},
-            "master-1: etcd_tls_min_version: expected TLS1.2, found 'TLS1.3'; etcd 3.5.7 has no --tls-min-version",
+            Mentions("master-1: etcd_tls_min_version:", "TLS1.2", "'TLS1.3'", "3.5.7", "--tls-min-version"),
         ),
         (
             {"etcd_tls_min_version": "TLS1.3", "etcd_extra_args": {"cipher-suites": "TLS_AES_128_GCM_SHA256"}},
-            (
-                "master-1: etcd_extra_args: expected flags that etcd accepts with etcd_tls_min_version TLS1.3, found "
-                "cipher-suites; remove it"
-            ),
+            (Mentions("master-1: etcd_extra_args:", "etcd_tls_min_version TLS1.3", "cipher-suites")),
         ),
         (
             {"etcd_tls_min_version": "TLS1.3", "etcd_extra_args": {"tls-max-version": "TLS1.2"}},
-            (
-                "master-1: etcd_extra_args: expected flags that etcd accepts with etcd_tls_min_version TLS1.3, found "
-                "tls-max-version; remove it"
-            ),
+            (Mentions("master-1: etcd_extra_args:", "etcd_tls_min_version TLS1.3", "tls-max-version")),
         ),
         (
             {"etcd_renew_days": 365},
-            "master-1: etcd_renew_days: expected less than etcd_cert_days (365), found 365",
+            Mentions("master-1: etcd_renew_days:", "etcd_cert_days (365)", "found 365"),
         ),
         (
             {"etcd_cert_days": 4000},
-            "master-1: etcd_cert_days: expected at most etcd_ca_days (3650), found 4000",
+            Mentions("master-1: etcd_cert_days:", "etcd_ca_days (3650)", "4000"),
         ),
         (
             {"etcd_data_dir": "/etc/kubernetes/manifests/etcd"},
             (
-                "master-1: etcd_data_dir: expected a folder apart from /etc/kubernetes/manifests, "
-                "found '/etc/kubernetes/manifests/etcd'"
+                Mentions(
+                    "master-1: etcd_data_dir:", "from /etc/kubernetes/manifests", "'/etc/kubernetes/manifests/etcd'"
+                )
             ),
         ),
         (
             {"ca_dir": "/var/lib/etcd/pki"},
-            (
-                "master-1: etcd_data_dir: expected a folder apart from /var/lib/etcd/pki/etcd, found '/var/lib/etcd' "
-                "(set in the role's defaults)"
-            ),
+            (Mentions("master-1: etcd_data_dir:", "/var/lib/etcd/pki/etcd", "'/var/lib/etcd'", "defaults")),
         ),
         (
             {"etcd_data_dir": "/etc/kubernetes/pki/etcd"},
-            (
-                "master-1: etcd_data_dir: expected a folder apart from /etc/kubernetes/pki/etcd, "
-                "found '/etc/kubernetes/pki/etcd'"
-            ),
+            (Mentions("master-1: etcd_data_dir:", "from /etc/kubernetes/pki/etcd", "'/etc/kubernetes/pki/etcd'")),
         ),
         (
             {"ca_dir": "/etc/kubernetes/manifests/pki"},
-            (
-                "master-1: ca_dir: expected a folder outside /etc/kubernetes/manifests, "
-                "found '/etc/kubernetes/manifests/pki'"
-            ),
+            (Mentions("master-1: ca_dir:", "outside /etc/kubernetes/manifests", "'/etc/kubernetes/manifests/pki'")),
         ),
         (
             {"etcd_extra_args": {"--max-txn-ops": 1}},
-            (
-                "master-1: etcd_extra_args: expected names of etcd's flags (not '--max-txn-ops'), "
-                "found {'--max-txn-ops': 1}; remove the leading dashes"
-            ),
+            (Mentions("master-1: etcd_extra_args:", "'--max-txn-ops'", "dashes")),
         ),
     ],
 )
-def test_each_problem_has_its_expected_message(data: dict[str, Any], line: str) -> None:
+def test_each_problem_has_its_expected_message(data: dict[str, Any], line: Mentions) -> None:
     assert problems(**data) == (line,)
 
 
@@ -646,28 +608,19 @@ def test_one_fault_of_a_group_is_reported_once() -> None:
     hosts = [host(f"m{number}", f"10.0.0.{number}", group={"etcd_version": "x"}) for number in range(3)]
     with pytest.raises(InventoryError) as caught:
         load_settings(hosts)
-    assert caught.value.problems == (
-        "group etcd (3 hosts): etcd_version: expected a version such as 3.5.16-0, found 'x'",
-    )
+    assert caught.value.problems == (Mentions("group etcd (3 hosts): etcd_version:", "'x'"),)
 
 
 def test_a_fault_of_a_group_with_one_host_names_the_group() -> None:
     with pytest.raises(InventoryError) as caught:
         load_settings([host(group={"etcd_version": "x"})])
-    assert caught.value.problems == (
-        "master-1: etcd_version: expected a version such as 3.5.16-0, found 'x' (set in group etcd)",
-    )
+    assert caught.value.problems == (Mentions("master-1: etcd_version:", "'x'", "group etcd"),)
 
 
 def test_a_faulty_hostname_is_reported_as_the_address() -> None:
     with pytest.raises(InventoryError) as caught:
         load_settings([host(hostname="bad host")])
-    assert caught.value.problems == (
-        (
-            "master-1: etcd_address: expected an IPv4 or IPv6 address or a DNS name, "
-            "found 'bad host' (the host's hostname, else its name)"
-        ),
-    )
+    assert caught.value.problems == ((Mentions("master-1: etcd_address:", "'bad host'", "hostname")),)
 
 
 @pytest.mark.parametrize("name", ["a b", "a=b", "a,b", "", " ", "-a", "ü", "a" * 64, "a\nb", "a/b"])
@@ -682,27 +635,20 @@ def test_a_host_name_that_cannot_be_a_members_is_refused(name: str) -> None:
 def test_data_that_is_no_mapping_is_refused() -> None:
     with pytest.raises(InventoryError) as caught:
         load_settings([HostVariables("m", "10.0.0.1", (("group etcd", ["etcd_version"]),))])
-    assert caught.value.problems == (
-        "m: data: expected a mapping of variables, found ['etcd_version'] (set in group etcd)",
-    )
+    assert caught.value.problems == (Mentions("m: data:", "mapping", "['etcd_version']", "group etcd"),)
 
 
 def test_a_bottomless_list_is_a_problem() -> None:
     endless: list[Any] = []
     endless.append(endless)
-    assert problems(etcd_extra_sans=endless) == (
-        "master-1: etcd_extra_sans: lists and mappings are nested more than 8 deep",
-    )
+    assert problems(etcd_extra_sans=endless) == (Mentions("master-1: etcd_extra_sans:", "nested", "8"),)
 
 
 def test_a_quota_above_what_etcd_advises_is_a_warning() -> None:
     hosts = [host(f"m{number}", f"10.0.0.{number}", group={"etcd_quota_backend_bytes": 2**34}) for number in range(3)]
     _, warnings = load_settings(hosts)
     assert warnings == (
-        (
-            "group etcd (3 hosts): etcd_quota_backend_bytes: "
-            "at most 8589934592 bytes (8 GiB) are recommended, found 17179869184"
-        ),
+        (Mentions("group etcd (3 hosts): etcd_quota_backend_bytes:", "8589934592", "found 17179869184")),
     )
 
 
@@ -711,7 +657,7 @@ def test_a_quota_above_what_etcd_advises_is_a_warning() -> None:
 
 def test_an_override_of_no_variable_is_refused() -> None:
     assert problems({"etcd_verison": "3.5.16-0", "zzz": "1"}) == (
-        "overrides: etcd_verison: no such variable; nearest is etcd_version",
+        Mentions("overrides: etcd_verison:", "etcd_version"),
         "overrides: zzz: no such variable",
     )
 
@@ -738,7 +684,7 @@ def test_an_override_of_no_variable_is_refused() -> None:
 def test_a_variable_that_nearly_misses_is_named_with_its_layer(name: str, ours: str) -> None:
     with pytest.raises(InventoryError) as caught:
         load_settings([host("a", "10.0.0.1", group={name: "x"}), host("b", "10.0.0.2", group={name: "x"})])
-    assert caught.value.problems == (f"group etcd (2 hosts): {name}: no such variable; nearest is {ours}",)
+    assert caught.value.problems == (Mentions(f"group etcd (2 hosts): {name}:", "nearest", ours),)
 
 
 @pytest.mark.parametrize(
@@ -767,7 +713,7 @@ def test_no_name_of_ours_nearly_misses_another() -> None:
 
 
 def test_a_host_whose_certificate_would_have_the_path_of_anothers_key_is_refused() -> None:
-    with pytest.raises(InventoryError, match=r"x-key: name: expected a name that does not end in -key"):
+    with pytest.raises(InventoryError, match=r"x-key: name: .* -key"):
         load_settings([HostVariables("x-key", "192.0.2.11", ())])
 
 

@@ -12,6 +12,7 @@ from nornir_etcd.settings.inline import MAX_LENGTH
 from nornir_etcd.settings.load import CONTROLLER_PATHS
 from nornir_etcd.settings.problems import shortened
 from tests.effort import examples
+from tests.mentions import Mentions
 from tests.unit.settings.test_settings import host, load, problems
 
 AGE = "age1" + "q" * 58
@@ -65,23 +66,23 @@ def test_a_threshold_with_a_unit_counts_as_the_default_if_it_is_the_same() -> No
 
 
 @pytest.mark.parametrize(
-    ("name", "text", "end"),
+    ("name", "text", "expected"),
     [
-        ("etcd_renew_days", "12h", "a whole number of days from 1 to 36500, found '12h'"),
-        ("etcd_timeout", "1,5s", "as in 1.5h"),
-        ("etcd_quota_warning_percent", "0.8", "write 80% or 80, not 0.8"),
-        ("etcd_extra_args", "{auto-compaction-retention: 1d}", "; write 24h"),
-        ("etcd_extra_args", "{grpc-keepalive-interval: 90 min}", "; write 90m"),
-        ("etcd_extra_args", "{log-level:debug}", "put a colon and a space between name and value"),
-        ("etcd_extra_args", "log-level=debug", "write it as {log-level: debug, max-txn-ops: 256}"),
-        ("etcd_extra_args", "{a: b, a: c}", "correct it near character 8"),
-        ("registry", "harbor.example.com/team", "a path belongs in registry_project"),
-        ("etcd_backup_store", "s3:/bucket", "write s3:// with two slashes"),
+        ("etcd_renew_days", "12h", Mentions("days", "1 to 36500", "'12h'")),
+        ("etcd_timeout", "1,5s", Mentions("as in 1.5h")),
+        ("etcd_quota_warning_percent", "0.8", Mentions("write 80% or 80, not 0.8")),
+        ("etcd_extra_args", "{auto-compaction-retention: 1d}", Mentions("; write 24h")),
+        ("etcd_extra_args", "{grpc-keepalive-interval: 90 min}", Mentions("; write 90m")),
+        ("etcd_extra_args", "{log-level:debug}", Mentions("colon", "space")),
+        ("etcd_extra_args", "log-level=debug", Mentions("write it as {log-level: debug, max-txn-ops: 256}")),
+        ("etcd_extra_args", "{a: b, a: c}", Mentions("correct it near character 8")),
+        ("registry", "harbor.example.com/team", Mentions("a path belongs in registry_project")),
+        ("etcd_backup_store", "s3:/bucket", Mentions("write s3:// with two slashes")),
     ],
 )
-def test_a_refusal_says_how_to_write_it(name: str, text: str, end: str) -> None:
+def test_a_refusal_says_how_to_write_it(name: str, text: str, expected: Mentions) -> None:
     (line,) = problems(**{name: text})
-    assert line.endswith(end)
+    assert line == expected
 
 
 @pytest.mark.parametrize(

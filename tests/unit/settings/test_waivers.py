@@ -14,6 +14,7 @@ from nornir_etcd.settings import HostVariables
 from nornir_etcd.settings.load import load_settings
 from nornir_etcd.settings.waivers import WaiverRule
 from tests.effort import examples
+from tests.mentions import Mentions
 
 GOOD = {"code": "cert.expiring", "subject": "master-1", "reason": "known", "until": "2027-01-31"}
 
@@ -58,30 +59,30 @@ def test_subject_and_day_may_be_left_out() -> None:
 @pytest.mark.parametrize(
     ("value", "said"),
     [
-        ("cert", "(not 'cert'), found 'cert'"),
-        ({"code": "cert"}, "expected reason: why it is accepted"),
-        (["cert"], "(not 'cert')"),
-        ([GOOD | {"untill": "2027-01-01"}], "(not 'untill')"),
-        ([{"code": "cert"}], "expected reason: why it is accepted (not none in {'code': 'cert'})"),
-        ([GOOD | {"reason": "  "}], "expected reason: why it is accepted (not ' ')"),
-        ([GOOD | {"reason": "two\nlines"}], "expected reason: why it is accepted (not "),
-        ([{"reason": "x"}], "expected code: a finding's code or a pattern of it"),
-        ([GOOD | {"code": "a b"}], "(not 'a b')"),
-        ([GOOD | {"code": 7}], "(not 7)"),
-        ([GOOD | {"subject": None}], "expected subject: a member's or the cluster's name, or '*' (not None)"),
-        ([GOOD | {"until": "soon"}], "expected until: a date such as 2027-01-31 (not 'soon')"),
-        ([GOOD | {"until": "2027-02-30"}], "(not '2027-02-30')"),
-        ([GOOD | {"until": "20270131"}], "(not '20270131')"),
-        ([GOOD | {"until": 2027}], "(not 2027)"),
-        ([GOOD | {"until": datetime(2027, 1, 1, tzinfo=timezone.utc)}], "expected until: a date "),
-        ([GOOD, GOOD | {"code": ""}], "(not '')"),
+        ("cert", Mentions("(not 'cert'), found 'cert'")),
+        ({"code": "cert"}, Mentions("expected reason: why it is accepted")),
+        (["cert"], Mentions("(not 'cert')")),
+        ([GOOD | {"untill": "2027-01-01"}], Mentions("(not 'untill')")),
+        ([{"code": "cert"}], Mentions("reason:", "none", "{'code': 'cert'}")),
+        ([GOOD | {"reason": "  "}], Mentions("reason:", "' '")),
+        ([GOOD | {"reason": "two\nlines"}], Mentions("reason:", "(not")),
+        ([{"reason": "x"}], Mentions("code:", "pattern")),
+        ([GOOD | {"code": "a b"}], Mentions("(not 'a b')")),
+        ([GOOD | {"code": 7}], Mentions("(not 7)")),
+        ([GOOD | {"subject": None}], Mentions("subject:", "None")),
+        ([GOOD | {"until": "soon"}], Mentions("until:", "date", "'soon'")),
+        ([GOOD | {"until": "2027-02-30"}], Mentions("(not '2027-02-30')")),
+        ([GOOD | {"until": "20270131"}], Mentions("(not '20270131')")),
+        ([GOOD | {"until": 2027}], Mentions("(not 2027)")),
+        ([GOOD | {"until": datetime(2027, 1, 1, tzinfo=timezone.utc)}], Mentions("expected until: a date ")),
+        ([GOOD, GOOD | {"code": ""}], Mentions("(not '')")),
     ],
 )
-def test_a_bad_waiver_is_reported_in_one_line_with_its_location(value: object, said: str) -> None:
+def test_a_bad_waiver_is_reported_in_one_line_with_its_location(value: object, said: Mentions) -> None:
     line = fault(value)
     assert line.startswith("master-1: etcd_waivers: expected ")
     assert line.endswith("(set in group etcd)")
-    assert said in line
+    assert line == said
     assert ", found " in line
 
 

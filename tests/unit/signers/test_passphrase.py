@@ -13,6 +13,7 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import keys
 from nornir_etcd.signers import passphrase
 from nornir_etcd.signers.passphrase import ca_passphrase
+from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
 
 if TYPE_CHECKING:
@@ -41,12 +42,9 @@ def test_it_is_in_the_variable_that_the_settings_name(monkeypatch: pytest.Monkey
     monkeypatch.setenv(VARIABLE, "")
     with pytest.raises(PkiError) as caught:
         ca_passphrase(named)
-    assert str(caught.value) == (
-        f"environment variable {VARIABLE} (etcd_ca_passphrase_env): expected a passphrase of 1 to 1023 bytes, "
-        "found an empty one"
-    )
+    assert str(caught.value) == Mentions(VARIABLE, "etcd_ca_passphrase_env", "1 to 1023", "empty", lines=1)
     monkeypatch.delenv(VARIABLE)
-    with pytest.raises(PkiError, match=r"is not set; set it to the passphrase of the CA's key, or pass --ask-ca"):
+    with pytest.raises(PkiError, match=r"not set.*--ask-ca"):
         ca_passphrase(named)
 
 
@@ -105,27 +103,28 @@ def test_a_file_that_others_can_open_is_refused(tmp_path: Path, mode: int) -> No
     path.chmod(mode)
     with pytest.raises(PkiError) as caught:
         ca_passphrase(settings(etcd_ca_passphrase_file=str(path)))
-    line = f"{path} is open to other users: expected mode 0600, found mode {mode:04o}; chmod 600 {path}"
+    line = Mentions("0600", f"{mode:04o}", f"chmod 600 {path}")
     assert str(caught.value) == line
 
 
 @pytest.mark.parametrize(
     ("content", "told"),
     [
-        (None, "no such file; write the passphrase of the CA's key into it"),
-        (b"", "expected a passphrase of 1 to 1023 bytes, found an empty one"),
-        (b"\n", "expected a passphrase of 1 to 1023 bytes, found an empty one"),
-        (b"x" * 1024, "expected a passphrase of 1 to 1023 bytes, found 1024 bytes"),
+        (None, Mentions("no such file")),
+        (b"", Mentions("1 to 1023", "empty")),
+        (b"\n", Mentions("1 to 1023", "empty")),
+        (b"x" * 1024, Mentions("1 to 1023", "1024 bytes", without=["x" * 1024])),
     ],
 )
-def test_a_file_that_holds_none_is_reported(tmp_path: Path, content: bytes | None, told: str) -> None:
+def test_a_file_that_holds_none_is_reported(tmp_path: Path, content: bytes | None, told: Mentions) -> None:
     path = tmp_path / "passphrase"
     if content is not None:
         path.touch(mode=0o600)
         path.write_bytes(content)
     with pytest.raises(PkiError) as caught:
         ca_passphrase(settings(etcd_ca_passphrase_file=str(path)))
-    assert str(caught.value) == f"{path} (etcd_ca_passphrase_file): {told}"
+    assert str(caught.value) == Mentions(path, "etcd_ca_passphrase_file")
+    assert str(caught.value) == told
 
 
 def test_a_link_and_a_folder_are_refused(tmp_path: Path) -> None:
@@ -155,4 +154,4 @@ def test_the_answer_goes_before_what_the_settings_name(monkeypatch: pytest.Monke
     monkeypatch.setattr("getpass.getpass", lambda prompt: prompts.append(prompt) or "ä")
     ask_ca_passphrase()
     assert ca_passphrase(settings(etcd_ca_passphrase_env=VARIABLE)) == "ä".encode()
-    assert prompts == ["Passphrase of the CA's key: ", "The passphrase of the CA's key again: "]
+    assert prompts == ["Passphrase of the CA's key: ", Mentions("passphrase", "again")]

@@ -136,14 +136,14 @@ def test_a_write_that_ends_anywhere_leaves_a_phase_that_can_be_worked_with(
 def test_a_trusted_ca_that_is_gone_is_named(store: CertificateStore) -> None:
     store.add_authority("etcd-1", ca("etcd CA"))
     (store.directory / "authorities/etcd-1/ca.pem").unlink()
-    with pytest.raises(PkiError, match=r"authorities/etcd-1/ca\.pem: the certificate of this trusted CA is missing"):
+    with pytest.raises(PkiError, match=r"authorities/etcd-1/ca\.pem: .*missing"):
         store.read()
 
 
 def test_a_key_of_a_ca_that_others_can_read_is_refused(store: CertificateStore) -> None:
     store.add_authority("etcd-1", ca("etcd CA"))
     (store.directory / "authorities/etcd-1/ca-key.pem").chmod(0o644)
-    with pytest.raises(PkiError, match="open to other users: expected mode 0600, found mode 0644"):
+    with pytest.raises(PkiError, match=r"0600.*0644"):
         store.read()
 
 

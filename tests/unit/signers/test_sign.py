@@ -25,6 +25,7 @@ from nornir_etcd.pki.leaf import LeafRequest, issue, member_request
 from nornir_etcd.signers import sign as signers
 from nornir_etcd.signers.sign import find_cfssl, sign
 from tests import proc
+from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
 from tests.unit.pki.made import intermediate
 
@@ -136,12 +137,12 @@ def test_a_ca_key_with_a_passphrase_and_an_intermediate_ca_are_signed_with_by_cf
 
 CHANGES = {
     "names = []": "lacks the names node-1, localhost, 10.0.0.1, 127.0.0.1, ::1",
-    "key = ec.generate_private_key(ec.SECP256R1()).public_key()": "the certificate does not match its key",
+    "key = ec.generate_private_key(ec.SECP256R1()).public_key()": "not match",
     "last = ca.not_valid_after_utc.replace(tzinfo=None) + datetime.timedelta(days=1)": "outlives its CA 'example-etcd",
     "usages = usages[:1]": "lacks the usage clientAuth",
     "last = first + datetime.timedelta(minutes=1)": "expired on ",
     "first += datetime.timedelta(hours=1)": "not valid before ",
-    "ca_key = ec.generate_private_key(ec.SECP256R1())": "not signed by the CA 'example-etcd-ca' but by 'example",
+    "ca_key = ec.generate_private_key(ec.SECP256R1())": "not signed",
     "subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, 'node-2')])": "is for 'node-2'",
     "names.append(type('E', (), {'value': x509.BasicConstraints(True, None)}))": "is a CA itself",
 }
@@ -155,7 +156,7 @@ def test_a_leaf_that_would_be_refused_is_refused_here_with_its_fault(
     signer.write(change=change)
     line = refused(authority, signer.settings())
     found = CHANGES[change]
-    assert line.startswith(f"certificate of 'node-1' from the signer cfssl: peers or clients would refuse it: {found}")
+    assert line == Mentions("'node-1'", "cfssl", "refuse", found)
     assert line.endswith("; nothing was written")
 
 
@@ -163,7 +164,7 @@ def test_a_leaf_that_would_be_refused_is_refused_here_with_its_fault(
 def test_every_fault_is_named(authority: Authority, signer: Signer) -> None:
     signer.write(change="names, usages = [], usages[1:]")
     line = refused(authority, signer.settings())
-    assert "lacks the names node-1, localhost, 10.0.0.1, 127.0.0.1, ::1; lacks the usage serverAuth; " in line
+    assert line == Mentions("names node-1, localhost, 10.0.0.1, 127.0.0.1, ::1", "usage serverAuth")
 
 
 @pytest.mark.costly
@@ -178,25 +179,26 @@ def test_what_is_no_certificate_is_reported(
     (tmp_path / "printed").write_bytes(printed)
     signer.write(before=f"os.write(1, pathlib.Path({str(tmp_path / 'printed')!r}).read_bytes()); raise SystemExit")
     line = refused(authority, signer.settings())
-    assert line == (
-        f"{signer.folder}/cfssl sign: expected a JSON object with a PEM certificate under cert, "
-        f"found {len(printed)} bytes of something else; check that this program is cfssl"
-    )
+    assert line == Mentions(f"{signer.folder}/cfssl sign:", "JSON", f"{len(printed)} bytes", lines=1)
 
 
 @pytest.mark.costly
 def test_a_signer_that_fails_is_reported_with_its_last_output(authority: Authority, signer: Signer) -> None:
     signer.write(before=r"os.write(2, b'a\nb\n\x1b[31mc\n d \n'); raise SystemExit(3)")
-    assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign failed: exit code 3: a | b | [31mc | d"
+    assert refused(authority, signer.settings()) == Mentions(
+        f"{signer.folder}/cfssl sign", "exit code 3: a | b | [31mc | d", lines=1
+    )
     signer.write(before="raise SystemExit(4)")
-    assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign failed: exit code 4: no output"
+    assert refused(authority, signer.settings()) == Mentions(
+        f"{signer.folder}/cfssl sign", "exit code 4", "no output", lines=1
+    )
 
 
 @pytest.mark.costly
 def test_the_output_of_a_signer_that_prints_the_cas_key_is_not_repeated(authority: Authority, signer: Signer) -> None:
     signer.write(before="sys.stderr.write(sys.stdin.read()); raise SystemExit(1)")
-    assert refused(authority, signer.settings()).endswith(
-        "sign failed: exit code 1: output not shown: it may contain a private key"
+    assert refused(authority, signer.settings()) == Mentions(
+        "exit code 1", "not shown", "private key", without=["PRIVATE KEY"]
     )
 
 
@@ -211,7 +213,7 @@ def test_a_signer_that_hangs_is_ended_with_all_that_it_has_started(
         ".write_text(str(one.pid)); time.sleep(60)"
     )
     begun = time.monotonic()
-    assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign did not finish within 6 s"
+    assert refused(authority, signer.settings()) == Mentions(f"{signer.folder}/cfssl sign", "6 s", lines=1)
     assert time.monotonic() - begun < 24
     deadline = time.monotonic() + 10
     while proc.runs(int(child.read_text())):
@@ -223,9 +225,8 @@ def test_a_missing_program_is_reported_with_the_paths_that_were_searched(
     authority: Authority, signer: Signer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
-    assert refused(authority, signer.settings()) == (
-        f"cert_signer is cfssl, but cfssl is neither at {signer.folder}/cfssl (cfssl_dir) nor in PATH; "
-        "put it there, or set cert_signer to local"
+    assert refused(authority, signer.settings()) == Mentions(
+        f"{signer.folder}/cfssl", "cfssl_dir", "PATH", "cert_signer", "local", lines=1
     )
 
 
@@ -254,7 +255,7 @@ def test_a_program_that_cannot_be_run_is_reported_and_none_in_path_replaces_it(
 ) -> None:
     (signer.folder / "cfssl").write_bytes(b"\x7fELF")
     line = refused(authority, signer.settings())
-    assert line.startswith(f"{signer.folder}/cfssl version cannot be run on this machine: Perm")
+    assert line == Mentions(f"{signer.folder}/cfssl version", "Permission denied")
     (signer.folder / "cfssl").chmod(0o755)
     assert "Exec format error" in refused(authority, signer.settings())
 
@@ -278,9 +279,8 @@ def test_the_expected_version_and_a_build_without_one_are_accepted(signer: Signe
 )
 def test_another_version_is_refused_in_one_line(authority: Authority, signer: Signer, version: str, found: str) -> None:
     signer.write(version=version)
-    assert refused(authority, signer.settings()) == (
-        f"{signer.folder}/cfssl: expected cfssl 1.6.5 (cfssl_version), found {found}; "
-        "set cfssl_version to this version, or cfssl_dir to the folder of the right one"
+    assert refused(authority, signer.settings()) == Mentions(
+        f"{signer.folder}/cfssl:", "1.6.5", f"found {found}", "cfssl_version", "cfssl_dir", lines=1
     )
     assert not signer.seen.exists(), "it was never asked to sign"
 

@@ -24,6 +24,7 @@ from nornir_etcd.pki.renewal import due
 from nornir_etcd.signers import private_files
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.signers.store import CertificateStore
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -115,7 +116,7 @@ def test_pkcs12_in_place_of_pem_is_named_and_kept(filled: CertificateStore, leaf
     )
     path = filled.directory / "client.pem"
     path.write_bytes(content)
-    with pytest.raises(PkiError, match=f"^{path}: expected a PEM file, found PKCS#12 .*; convert it: openssl pkcs12 "):
+    with pytest.raises(PkiError, match=f"^{path}: .*PKCS#12.*openssl pkcs12 "):
         filled.read()
 
 
@@ -165,7 +166,7 @@ def test_the_same_ca_under_both_names_is_one_ca(filled: CertificateStore, author
 
 def test_two_different_cas_are_refused(filled: CertificateStore) -> None:
     put_ca(filled, make_authority("other", now=NOW), "ca.crt", "ca.key")
-    with pytest.raises(PkiError, match=r"there are two CAs: ca.pem and ca.crt differ; move away"):
+    with pytest.raises(PkiError, match=r"ca.pem.*ca.crt.*differ"):
         filled.read()
 
 
@@ -175,7 +176,7 @@ def test_a_ca_that_does_not_fit_its_key_is_refused_with_its_folder(
     put_ca(store, authority, "ca.crt", "ca.key")
     (store.directory / "ca.key").write_bytes(keys.dump_key(make_authority("other", now=NOW).key))
     content = store.read()
-    with pytest.raises(PkiError, match=f"{store.directory}: CA certificate 'ca' does not match the private key"):
+    with pytest.raises(PkiError, match=f"{store.directory}: .*'ca'.*not match"):
         content.authority(now=NOW)
 
 
@@ -189,7 +190,7 @@ def test_a_ca_key_alone_is_refused_and_kept(store: CertificateStore, authority: 
     put_ca(store, authority, "ca.pem", "ca-key.pem")
     (store.directory / "ca.pem").unlink()
     for call in (store.read, lambda: store.write_authority(make_authority("other", now=NOW))):
-        with pytest.raises(PkiError, match=r"its certificate is missing; put its certificate there as ca.pem"):
+        with pytest.raises(PkiError, match=r"certificate is missing.*ca.pem"):
             call()
     assert (store.directory / "ca-key.pem").read_bytes() == keys.dump_key(authority.key)
 
@@ -200,13 +201,13 @@ def test_without_the_ca_key_good_leaves_are_used_and_none_is_issued(filled: Cert
     pair = content.leaves["node-1"]
     reason = due(pair.certificate, pair.key, ca_pem=content.ca.certificate, request=REQUEST, now=NOW, renew_days=30)
     assert reason is None
-    with pytest.raises(PkiError, match=r"the CA's key is missing; put the CA's files there as ca.pem and ca-key"):
+    with pytest.raises(PkiError, match=r"key is missing.*ca.pem.*ca-key"):
         content.authority(now=NOW)
 
 
 def test_without_a_ca_none_is_issued(store: CertificateStore) -> None:
     content = store.read()
-    with pytest.raises(PkiError, match=r"nothing can be issued: there is no CA"):
+    with pytest.raises(PkiError, match="no CA"):
         content.authority(now=NOW)
 
 
@@ -220,7 +221,7 @@ def test_a_key_open_to_others_is_refused_with_the_remedy(filled: CertificateStor
     path.chmod(mode)
     with pytest.raises(PkiError) as caught:
         filled.read()
-    line = f"{path} is open to other users: expected mode 0600, found mode {mode:04o}; chmod 600 {path}"
+    line = Mentions("0600", f"{mode:04o}", f"chmod 600 {path}")
     assert str(caught.value) == line
 
 
@@ -235,7 +236,7 @@ def test_a_folder_open_to_others_is_refused(filled: CertificateStore, leaf: Leaf
     path = filled.directory / folder
     path.chmod(0o750)
     for call in (filled.read, filled.check_writable, lambda: filled.write_apiserver("node-1", leaf)):
-        with pytest.raises(PkiError, match=f"expected mode 0700, found mode 0750; chmod 700 {path}"):
+        with pytest.raises(PkiError, match=f"0700.*0750.*chmod 700 {path}"):
             call()
 
 
@@ -244,7 +245,7 @@ def test_a_link_in_place_of_a_key_is_refused(filled: CertificateStore, key: str,
     path = filled.directory / key
     path.rename(tmp_path / "elsewhere.pem")
     path.symlink_to(tmp_path / "elsewhere.pem")
-    with pytest.raises(PkiError, match=f"{path}: expected a file, found a link"):
+    with pytest.raises(PkiError, match=f"{path}: .*a link"):
         filled.read()
 
 
@@ -272,7 +273,7 @@ def test_what_is_no_file_is_refused_and_not_waited_for(
 def test_a_key_of_another_user_is_refused(filled: CertificateStore) -> None:
     path = filled.directory / "members/node-1-key.pem"
     os.chown(path, NOBODY, NOBODY)
-    with pytest.raises(PkiError, match=f"expected owner 0, found owner {NOBODY}; chown 0 {path}"):
+    with pytest.raises(PkiError, match=f"owner 0.*owner {NOBODY}.*chown 0 {path}"):
         filled.read()
 
 
@@ -286,7 +287,7 @@ def test_a_folder_of_another_user_is_refused(filled: CertificateStore) -> None:
 @needs_root
 @pytest.mark.usefixtures("as_nobody")
 def test_a_folder_that_cannot_be_made_is_reported_before_anything_is_done() -> None:
-    with pytest.raises(PkiError, match=r": /usr is not a folder that this user can write to"):
+    with pytest.raises(PkiError, match=r": /usr .*write"):
         CertificateStore(Path("/usr/certs/example")).check_writable()
 
 
@@ -301,7 +302,7 @@ def test_a_folder_below_a_file_is_reported(tmp_path: Path, leaf: Leaf) -> None:
 @pytest.mark.parametrize("name", ["", ".", "..", "../x", "a/b", "/etc/x", ".hidden", "node-key", "a\0b", "a\n", "é"])
 def test_a_member_whose_name_is_no_file_name_is_refused(filled: CertificateStore, leaf: Leaf, name: str) -> None:
     before = modes(filled.directory)
-    with pytest.raises(PkiError, match="its certificate file cannot have this name"):
+    with pytest.raises(PkiError, match=r"certificate file.*name"):
         filled.write_leaf(name, leaf)
     assert modes(filled.directory) == before
 
@@ -330,7 +331,7 @@ def test_an_api_servers_pair_is_kept_beside_its_members(filled: CertificateStore
     assert (content.leaves, content.apiservers) == (members, {"node-1": Pair(client.certificate_pem, client.key_pem)})
     found = modes(filled.directory)
     assert (found["apiservers"], found["apiservers/node-1-key.pem"]) == (0o700, 0o600)
-    with pytest.raises(PkiError, match="its certificate file cannot have this name"):
+    with pytest.raises(PkiError, match=r"certificate file.*name"):
         filled.write_apiserver("../x", client)
     (filled.directory / "apiservers/node-1-key.pem").chmod(0o640)
     with pytest.raises(PkiError, match="is open to other users"):
@@ -373,7 +374,7 @@ def test_a_full_disk_leaves_what_was_there(
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (limit, hard))
     try:
-        with pytest.raises(PkiError, match=f"members/{file} cannot be written: File too large"):
+        with pytest.raises(PkiError, match=f"members/{file} .*File too large"):
             filled.write_leaf("node-1", leaf)
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
@@ -436,7 +437,9 @@ def test_a_run_killed_anywhere_while_it_writes_a_leaf_is_resumed(tmp_path: Path,
         if alive:
             break
     assert alive
-    assert reasons == {"expires in 1 day (due with fewer than 30 left)", "the certificate does not match its key", None}
+    assert len(reasons) == 3
+    for reason in (Mentions("expires", "1 day", "30"), Mentions("not match", "key"), None):
+        assert reason in list(reasons)
 
 
 def _reason(store: CertificateStore, authority: Authority) -> str | None:

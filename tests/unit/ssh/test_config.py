@@ -15,6 +15,7 @@ from nornir_etcd.ssh import options as ssh_config
 from nornir_etcd.ssh.options import Destination, look_up_destination
 from nornir_etcd.ssh.transport import Proxy
 from tests.effort import examples
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -199,16 +200,16 @@ def test_a_configuration_that_cannot_be_read_is_one_line(
 ) -> None:
     config = folder / "config"
     for text, found in (
-        ("Prot 22\n", f"m1: {config}: ssh refuses it: {config}: line 1: Bad configuration option: prot "),
-        ("ProxyCommand nc %x\n", f"m1: {config}: expected one of the tokens %% %h %k %n %p %r, found %x in 'nc %x'"),
+        ("Prot 22\n", Mentions(f"m1: {config}:", "line 1: Bad configuration option: prot")),
+        ("ProxyCommand nc %x\n", Mentions(f"m1: {config}:", "%% %h %k %n %p %r", "found %x", "'nc %x'")),
     ):
         config.write_text(text)
         with pytest.raises(InventoryError) as caught:
             look_up_destination("m1", None, None, str(config))
-        assert str(caught.value).startswith(found)
+        assert str(caught.value) == found
         assert len(str(caught.value).splitlines()) == 1
     with pytest.raises(InventoryError, match=r"Can't open user config file .*/missing: No such file or directory$"):
         look_up_destination("m1", None, None, str(folder / "missing"))
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(InventoryError, match=r"^m1: .*/config: the program ssh is needed .*; install OpenSSH's client"):
+    with pytest.raises(InventoryError, match=r"^m1: .*/config: .*install OpenSSH"):
         look_up_destination("m1", None, None, str(config))

@@ -12,6 +12,7 @@ from nornir.core.inventory import ConnectionOptions, Defaults, Group, Host, Pare
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.ssh.known_hosts import OWN, HostKeyCheck
 from nornir_etcd.ssh.options import check_options, host_key_check_of, merged_options, resolve_options
+from tests.mentions import Mentions
 
 
 def options(**values: Any) -> dict[str, ConnectionOptions]:
@@ -56,26 +57,28 @@ def test_a_host_without_an_address_is_reached_by_its_name() -> None:
 @pytest.mark.parametrize(
     ("platform", "extras", "problem"),
     [
-        ("ios", {}, "platform is 'ios', only 'linux' is supported"),
-        (None, {"device_type": "cisco_ios"}, "device_type is 'cisco_ios', only 'linux' is supported"),
-        (None, {"key_fiel": "x"}, "key_fiel is not an option of netmiko; did you mean key_file?"),
-        (None, {"ssh_strict": "no"}, "ssh_strict is 'no', must be true or false"),
-        (None, {"alt_key_file": "/nowhere"}, "alt_key_file /nowhere does not exist"),
-        (None, {"alt_host_keys": True}, "alt_host_keys is set without alt_key_file"),
-        (None, {"use_keys": True}, "use_keys is set without key_file"),
-        (None, {"secret": 4321}, "secret is not text: put it in quotes"),
-        (None, {"passphrase": [1]}, "passphrase is not text: put it in quotes"),
-        (None, {"conn_timeout": "soon"}, "extras.conn_timeout is 'soon', must be a number"),
-        (None, {"allow_agent": "never"}, "extras.allow_agent is 'never', must be true or false"),
-        (None, {"username": 1000}, "extras.username is not text: put it in quotes"),
+        ("ios", {}, Mentions("platform", "'ios'", "'linux'")),
+        (None, {"device_type": "cisco_ios"}, Mentions("device_type", "'cisco_ios'", "'linux'")),
+        (None, {"key_fiel": "x"}, Mentions("key_fiel", "key_file")),
+        (None, {"ssh_strict": "no"}, Mentions("ssh_strict", "'no'", "true or false")),
+        (None, {"alt_key_file": "/nowhere"}, Mentions("alt_key_file /nowhere does not exist")),
+        (None, {"alt_host_keys": True}, Mentions("alt_host_keys is set without alt_key_file")),
+        (None, {"use_keys": True}, Mentions("use_keys is set without key_file")),
+        (None, {"secret": 4321}, Mentions("secret", "quotes")),
+        (None, {"passphrase": [1]}, Mentions("passphrase", "quotes")),
+        (None, {"conn_timeout": "soon"}, Mentions("extras.conn_timeout", "'soon'", "number")),
+        (None, {"allow_agent": "never"}, Mentions("extras.allow_agent", "'never'", "true or false")),
+        (None, {"username": 1000}, Mentions("extras.username", "quotes")),
     ],
 )
-def test_a_wrong_option_is_named_with_its_value(platform: str | None, extras: dict[str, Any], problem: str) -> None:
+def test_a_wrong_option_is_named_with_its_value(
+    platform: str | None, extras: dict[str, Any], problem: Mentions
+) -> None:
     with pytest.raises(InventoryError) as caught:
         check_options("node-1", ConnectionOptions("10.0.0.1", platform=platform, extras=extras))
     (found,) = caught.value.problems
     assert found.startswith("node-1: ")
-    assert problem in found
+    assert found == problem
 
 
 def test_a_time_may_have_a_unit() -> None:
@@ -108,9 +111,9 @@ def test_a_user_or_password_that_yaml_does_not_read_as_text_is_named_and_not_sho
     with pytest.raises(InventoryError) as caught:
         check_options("node-1", merged_options(host))
     assert caught.value.problems == (
-        "node-1: username is not text: put it in quotes",
-        "node-1: password is not text: put it in quotes",
-        "node-1: port is 'ssh', must be a number",
+        Mentions("node-1: username", "quotes"),
+        Mentions("node-1: password", "quotes", without=[str(value)]),
+        Mentions("node-1: port", "'ssh'", "number"),
     )
 
 

@@ -10,6 +10,7 @@ import pytest
 
 import nornir_etcd
 from nornir_etcd.ssh.result import Completed, script_error
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -48,4 +49,4 @@ def test_every_purpose_begins_with_a_verb() -> None:
 
 def test_a_failed_script_is_one_sentence() -> None:
     error = script_error(Completed(5, b"", b"no runtime\n", 0.1), "node-1", "list the images")
-    assert str(error) == "node-1: failed to list the images: exit status 5: no runtime"
+    assert str(error) == Mentions("node-1:", "list the images", "status 5", "no runtime", lines=1)

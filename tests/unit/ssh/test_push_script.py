@@ -14,6 +14,7 @@ import pytest
 
 from nornir_etcd.ssh.push import Item, MakeDirectory, MakeLink, SwitchDirectory, WriteFile, build_script
 from nornir_etcd.ssh.run import _build_stdin
+from tests.mentions import Mentions
 
 pytestmark = pytest.mark.costly  # each shell runs each script
 TOKEN = "20260102T030405Z-0011aabb"  # noqa: S105 - names a push
@@ -194,7 +195,7 @@ def test_a_directory_instead_of_a_file_is_an_error_before_anything_changes(shell
     before = everything(root)
     done = shell([WriteFile(f"{root}/first", b"1", 0o600), WriteFile(f"{root}/x", b"2", 0o600)])
     assert done.returncode == 1
-    assert done.stderr.splitlines()[-1] == f"push: {root}/x: is a directory, a file is expected".encode()
+    assert done.stderr.decode().splitlines()[-1] == Mentions(f"push: {root}/x:", "directory")
     assert everything(root) == before
 
 
@@ -249,9 +250,7 @@ def test_a_directory_keeps_what_is_in_it_and_gets_its_mode(shell: Shell, tmp_pat
 
 def test_a_missing_staging_folder_is_named(shell: Shell, tmp_path: Path) -> None:
     done = shell([WriteFile(f"{tmp_path}/a", b"1", 0o600, staging=f"{tmp_path}/nowhere")])
-    assert (
-        done.stderr.splitlines()[-1] == f"push: {tmp_path}/a: the staging folder {tmp_path}/nowhere is missing".encode()
-    )
+    assert done.stderr.decode().splitlines()[-1] == Mentions(f"push: {tmp_path}/a:", tmp_path / "nowhere", "missing")
 
 
 SHM = "/dev/shm"  # noqa: S108 - a second file system

@@ -6,6 +6,7 @@ import pytest
 
 from nornir_etcd.exceptions import CommandFailed, CommandMissing
 from nornir_etcd.ssh.result import Completed, last_lines, script_error
+from tests.mentions import Mentions
 
 
 @pytest.mark.parametrize(
@@ -24,7 +25,7 @@ from nornir_etcd.ssh.result import Completed, last_lines, script_error
 def test_the_missing_command_is_named_whatever_the_shell(line: str) -> None:
     error = script_error(Completed(127, b"", f"{line}\n".encode(), 0.1), "node-1", "inspect the host")
     assert isinstance(error, CommandMissing)
-    assert str(error).startswith("node-1: failed to inspect the host: crictl is not on the host, or not in the PATH")
+    assert str(error) == Mentions("node-1:", "inspect the host", "crictl", "PATH")
 
 
 @pytest.mark.parametrize(

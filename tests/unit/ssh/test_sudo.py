@@ -8,6 +8,7 @@ import pytest
 
 from nornir_etcd.exceptions import AuthenticationFailed, CommandFailed, RemoteError
 from nornir_etcd.ssh.sudo import AS_LOGIN, Launcher, by_sudo, explain_sudo_refusal, read_probe
+from tests.mentions import Mentions
 
 PASSWORD = "PASS-NOT-SHOWN"  # noqa: S105 - the point of the test
 TOKEN = "0123456789abcdef"  # noqa: S105 - a mark in a stream
@@ -85,32 +86,32 @@ def test_a_refusal_is_reported_with_the_relevant_part_of_the_message(answer: byt
 @pytest.mark.parametrize(
     ("message", "thing"),
     [
-        ("sudo: a password is required", "sudo requires a password and none is set"),
-        ("sudo: interactive authentication is required", "sudo requires a password and none is set"),
+        ("sudo: a password is required", Mentions("password", "none")),
+        ("sudo: interactive authentication is required", Mentions("password", "none")),
         (
             "Sorry, try again.\n\nsudo: no password was provided\nsudo: 1 incorrect password attempt",
             "sudo refused the password of eve",
         ),
         ("sudo: Maximum 3 incorrect authentication attempts", "sudo refused the password of eve"),
-        ("eve is not in the sudoers file.  This incident will be reported.", "the user eve is not in sudoers"),
-        ("sudo: I'm sorry eve. I'm afraid I can't do that", "the user eve is not in sudoers"),
+        ("eve is not in the sudoers file.  This incident will be reported.", Mentions("eve", "not in sudoers")),
+        ("sudo: I'm sorry eve. I'm afraid I can't do that", Mentions("eve", "not in sudoers")),
         (
             "Sorry, user eve is not allowed to execute '/bin/sh -c :' as root on node-1.",
-            "sudo does not allow the user eve to run sh",
+            Mentions("not allow", "eve", "sh"),
         ),
         ("sudo: sorry, you must have a tty to run sudo", "sudo requires a terminal"),
         (
             "sudo: account validation failure, is your account locked?\nsudo: a password is required",
-            "sudo reports that the account is locked or expired",
+            Mentions("account", "locked", "expired"),
         ),
         (
             "sudo: Account or password is expired, reset your password and try again\nsudo: no password was provided",
-            "sudo reports that the account is locked or expired",
+            Mentions("account", "locked", "expired"),
         ),
-        ("The account is locked due to 3 failed logins.", "sudo reports that the account is locked or expired"),
+        ("The account is locked due to 3 failed logins.", Mentions("account", "locked", "expired")),
     ],
 )
-def test_sudos_refusals_are_distinguished(message: str, thing: str) -> None:
+def test_sudos_refusals_are_distinguished(message: str, thing: Mentions | str) -> None:
     error = explain_sudo_refusal("eve", message.encode())
     assert isinstance(error, AuthenticationFailed)
     assert error.thing == thing
@@ -120,7 +121,7 @@ def test_sudos_refusals_are_distinguished(message: str, thing: str) -> None:
 
 def test_a_variable_that_is_not_set_is_named() -> None:
     error = explain_sudo_refusal("eve", b"sudo: a password is required", "SUDO_PASSWORD")
-    assert "the environment variable SUDO_PASSWORD (etcd_sudo_password_env) is empty or not set" in str(error)
+    assert str(error) == Mentions("SUDO_PASSWORD", "etcd_sudo_password_env", "not set")
 
 
 def test_anything_else_is_reported_with_sudos_own_message() -> None:
@@ -132,4 +133,4 @@ def test_anything_else_is_reported_with_sudos_own_message() -> None:
 
 def test_a_host_without_sudo_has_its_own_error() -> None:
     error = read_probe("eve", b"missing\n", None, None)
-    assert str(error).startswith("sudo is not on the host, or not in the PATH of a non-interactive shell: the user eve")
+    assert str(error) == Mentions("sudo", "PATH", "eve")

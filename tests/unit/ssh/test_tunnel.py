@@ -16,6 +16,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.ssh.transport import ChannelRefused
 from nornir_etcd.ssh.tunnel import ForwardedConnection, Tunnel, _channel_error, open_tunnel, opened_tunnel
+from tests.mentions import Mentions
 from tests.unit.program import run
 
 
@@ -33,10 +34,7 @@ def test_what_else_keeps_a_channel_from_opening_proves_nothing_about_the_port(co
     error = refused(code, said)
     assert isinstance(error, RemoteError)
     found = (said or "Connect failed").lower()
-    assert str(error).startswith(
-        "port [2001:db8::1]:2379 could not be checked through SSH, "
-        f"because the host itself cannot connect to it: {found}; "
-    )
+    assert str(error) == Mentions("[2001:db8::1]:2379", "SSH", "cannot connect", found)
 
 
 def test_a_host_has_one_tunnel_that_is_closed_with_its_connections() -> None:

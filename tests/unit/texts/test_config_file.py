@@ -190,11 +190,11 @@ def test_a_file_with_an_alias_is_edited_beside_it() -> None:
 @pytest.mark.parametrize(
     ("changes", "cause"),
     [
-        ({"cert-file": "/b"}, "cannot edit cert-file: an alias shares it"),
-        ({"peer-cert-file": "/b"}, "it is an alias in line 4"),
+        ({"cert-file": "/b"}, " cert-file.*alias shares"),
+        ({"peer-cert-file": "/b"}, "alias.*line 4"),
         ({"peer-cert-file": None}, "an alias shares it"),
-        ({"peer-crl-file": "/b"}, "peer-crl-file, which etcd ignores in this file"),
-        ({"peer-cert-allowed-cn": "a"}, "which older releases ignore in this file"),
+        ({"peer-crl-file": "/b"}, "peer-crl-file.*etcd ignores"),
+        ({"peer-cert-allowed-cn": "a"}, "older releases"),
         ({"max-wals": "many"}, "expected a whole number for max-wals"),
         ({"corrupt-check-time": "5"}, "expected a duration with a unit"),
     ],

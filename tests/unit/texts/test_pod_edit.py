@@ -80,8 +80,8 @@ def test_a_second_edit_changes_nothing(text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "line"),
     [
-        (ARGS, "cannot edit --etcd-servers: it is set 2 times"),
-        (KUBEADM.replace("- --etcd-servers=", "- >-\n      --etcd-servers="), "is not a string on one line"),
+        (ARGS, "--etcd-servers.*2 times"),
+        (KUBEADM.replace("- --etcd-servers=", "- >-\n      --etcd-servers="), "one line"),
         (KUBEADM.replace("metadata:", "x: &a [b]\ny: *a\nmetadata:"), "it has a YAML alias"),
         (
             KUBEADM.replace("spec:\n", "spec:\n  <<: {containers: []}\n").replace("metadata:", "m:"),

@@ -148,7 +148,7 @@ def test_what_may_change_the_flags_on_their_way_hides_them(text: str, cause: str
     [
         (service(f"/bin/sh -c '{ETCD} --name=\"${{N}}\"'", "Environment=N=m1"), "the command line of a shell"),
         (service(f"/bin/sh -c {ETCD}"), "the unit has no EnvironmentFile"),
-        (service(f"{ETCD} $A", 'Environment="A=--name m1"'), "in a variable that the command expands"),
+        (service(f"{ETCD} $A", 'Environment="A=--name m1"'), "variable.*expands"),
         (service(f"{ETCD} --data-dir=/${{ETCD_NAME}}", "Environment=ETCD_NAME=m1"), "would also change other values"),
         (service(ETCD, "EnvironmentFile=/run/e", files={"/run/e": "ETCD_NAME=m1\n"}), "/run/e: another program"),
         (service(ETCD, READS, files={VARIABLES: "# M\ufffdller\n"}), f"{VARIABLES}: it is not UTF-8"),

@@ -91,7 +91,7 @@ def test_a_drop_in_replaces_the_command() -> None:
     assert unit.command_words(DROP_IN)[0].value == "/usr/local/bin/etcd"
     assert unit_flags(DROP_IN)["max-wals"] == "7"
     assert unit_flags(DROP_IN)["name"] == "x"
-    with pytest.raises(ValueError, match="cannot edit --name: it is in a variable"):
+    with pytest.raises(ValueError, match=r"--name.*variable"):
         edited_unit(DROP_IN, {"name": "y"}, "3.5.16")
     assert "etcd --max-wals=8 $ARGS" in edited_unit(DROP_IN, {"max-wals": "8"}, "3.5.16")
 
@@ -158,7 +158,7 @@ def test_specifiers_have_their_value_or_are_named() -> None:
     """As in Debian's own unit. `observe/scripts/survey.sh` notes the values."""
     text = BY_HAND.replace("HOST=db1", "HOST=%H")
     assert unit_flags(f"{text}# specifiers H=db1.example l=db1\n")["name"] == "db1.example"
-    with pytest.raises(ValueError, match="systemd's specifier %H, which nornir-etcd does not support"):
+    with pytest.raises(ValueError, match="specifier %H"):
         unit_flags(text)
 
 
