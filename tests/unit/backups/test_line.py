@@ -80,7 +80,9 @@ def test_only_a_recorded_restore_explains_another_id_and_only_once(tmp_path: Pat
     store = store_with(tmp_path, recorded(0, 50))
     restored = running("cd", BUMP)
     history = history_of(store, "east")
-    assert history.breaks_for(restored) == (Break(after=FIRST, reason=Mentions("cluster ID", "ab to cd")),)
+    (found,) = history.breaks_for(restored)
+    assert found == Break(after=FIRST, reason=found.reason)
+    assert found.reason == Mentions("cluster ID", "ab to cd")
     save_start(store, "east", history.start("cd", ()))
     store_with(tmp_path, recorded(1, 60))  # before the restore has stopped the cluster
     assert history_of(store, "east").breaks_for(restored) == ()
