@@ -153,7 +153,7 @@ def test_a_password_that_cannot_be_looked_up_matters_only_if_secrets_are_carried
     files = {"hosts": f"{ONE}[etcd:vars]\nansible_become_pass=\"{{{{ lookup('no.such.plugin', 'ops') }}}}\"\n"}
     carried = load_members(written(files), secrets=False)
     assert not [text for text in inventory_files(carried).values() if "lookup" in text or "not read" in text]
-    assert Mentions("m1:", "etcd_sudo_password_env", "-K") in left_out(carried).splitlines()
+    assert Mentions("m1:", "etcd_sudo_password_env", "-K") in left_out(carried)
     assert refused(files) == ("m1: ansible_become_pass: it cannot be read",)
 
 
