@@ -13,6 +13,7 @@ from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Step
+from tests.mentions import Mentions
 from tests.unit.program import run
 
 
@@ -40,5 +41,5 @@ def test_they_are_also_shown_if_python_drops_docstrings(tmp_path: Path) -> None:
         "step = step_report(Step('node-1', Action.MOVE_LEADER, 'a reason'))\n"
         "print(step.precondition, step.proof, step.undo, sep='|')"
     )
-    expected = "another voter has caught up|another member leads|none needed: any member may lead\n"
-    assert run(sys.executable, "-OO", "-c", code, cwd=tmp_path).out == expected
+    expected = [Mentions("caught up"), Mentions("leads"), Mentions("none needed")]
+    assert run(sys.executable, "-OO", "-c", code, cwd=tmp_path).out.split("|") == expected

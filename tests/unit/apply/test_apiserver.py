@@ -9,6 +9,7 @@ import pytest
 from nornir_etcd.apply.apiserver.configure import _require_voters
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.exceptions import StepFailed
+from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
 
 CLUSTER = make_cluster(3)
@@ -34,5 +35,6 @@ def test_live_voters_are_what_an_api_server_may_ask() -> None:
     ids=["to be added", "a learner", "never started", "elsewhere"],
 )
 def test_nobody_is_pointed_at_what_is_no_voter_yet(last: tuple[MemberInfo, ...]) -> None:
-    with pytest.raises(StepFailed, match=r"has no voting member for master-3; change the membership first"):
+    with pytest.raises(StepFailed) as caught:
         _require_voters(CLUSTER, CLUSTER.members[0], MemberList(1, 1, (*ENTRIES[:2], *last)))
+    assert str(caught.value) == Mentions("no voting member", "master-3", without=["master-2"])

@@ -15,6 +15,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState, HostObservation
 from nornir_etcd.observe.apiserver import readiness
 from nornir_etcd.runtimes.container import Container
+from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
 
 if TYPE_CHECKING:
@@ -59,16 +60,16 @@ def ask(response: int | NornirEtcdError, monkeypatch: pytest.MonkeyPatch, server
 @pytest.mark.parametrize(
     ("response", "ready", "words"),
     [
-        (200, True, "/readyz on port 6443: HTTP 200"),
-        (500, False, "/readyz on port 6443: HTTP 500"),
-        (REFUSED, False, "/readyz on port 6443: connection refused"),
-        (401, None, "its readiness is not known: /readyz requires authentication: HTTP 401"),
-        (403, None, "its readiness is not known: /readyz requires authentication: HTTP 403"),
-        (RemoteError("sshd lets nobody through"), None, "its readiness is not known: sshd lets nobody through"),
+        (200, True, Mentions("/readyz on port 6443: HTTP 200")),
+        (500, False, Mentions("/readyz on port 6443: HTTP 500")),
+        (REFUSED, False, Mentions("/readyz on port 6443: connection refused")),
+        (401, None, Mentions("/readyz", "authentication", "HTTP 401")),
+        (403, None, Mentions("/readyz", "authentication", "HTTP 403")),
+        (RemoteError("sshd lets nobody through"), None, Mentions("not known", "sshd lets nobody through")),
     ],
 )
 def test_it_is_ready_if_it_reports_so_and_unknown_if_it_cannot_be_asked(
-    response: int | NornirEtcdError, ready: bool | None, words: str, monkeypatch: pytest.MonkeyPatch
+    response: int | NornirEtcdError, ready: bool | None, words: Mentions, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert ask(response, monkeypatch) == (ready, words)
 

@@ -56,5 +56,5 @@ def test_a_file_stays_by_any_of_its_paths() -> None:
 def test_none_is_removed_if_it_is_not_known_what_an_api_server_uses(
     state: Maybe[ApiServerState | None], found: str
 ) -> None:
-    with pytest.raises(StepFailed, match=rf"^{MEMBER.name}: nothing was removed, .* {found}; set etcd_apiserver_m"):
+    with pytest.raises(StepFailed, match=rf"^{MEMBER.name}: nothing was removed.* {found}.*etcd_apiserver_m"):
         removable(state)

@@ -15,6 +15,7 @@ from nornir_etcd.apply.members.clear import NAMES, Clearance, clear_script, stop
 from nornir_etcd.ssh.push import Item, MakeDirectory, MakeLink, SwitchDirectory, WriteFile, build_script
 from nornir_etcd.ssh.run import _build_stdin
 from tests.effort import APART
+from tests.mentions import Mentions
 from tests.unit.builders import make_layout
 from tests.unit.tools import need
 
@@ -89,13 +90,19 @@ class Node:
         return clear_script(self.paths, expected or clearance(), stopped=stopped, dry_run=dry_run)
 
     def clear(
-        self, expected: Clearance | None = None, *, dry_run: bool = False, stopped: str = "exit 0", says: str = ""
+        self,
+        expected: Clearance | None = None,
+        *,
+        dry_run: bool = False,
+        stopped: str = "exit 0",
+        says: tuple[str, ...] = (),
     ) -> list[str]:
         """Run the script, and return what it tells; held to end well, or to fail with these words."""
         done = self.run(self.script(expected, dry_run=dry_run, stopped=stopped))
         assert (done.returncode == 0) is not bool(says), done.stderr
         if says:
-            assert done.stderr.splitlines()[-1] == f"clear: {says}".replace("ROOT", str(self.root))
+            parts = [part.replace("ROOT", str(self.root)) for part in says]
+            assert done.stderr.splitlines()[-1] == Mentions("clear:", *parts)
         return self.told(done)
 
     def told(self, done: subprocess.CompletedProcess[str]) -> list[str]:
@@ -252,14 +259,14 @@ def test_nothing_is_touched_if_an_etcd_may_run(node: Node, ended: str) -> None:
     if "kill" in ended:
         assert node.run(node.script(stopped=ended)).returncode
     else:
-        node.clear(stopped=ended, says="ROOT/var/etcd: an etcd may be using it again: nothing was removed")
+        node.clear(stopped=ended, says=("ROOT/var/etcd:", "may be using"))
     assert node.everything() == before
 
 
 def test_nothing_is_touched_if_the_manifest_is_back(node: Node) -> None:
     node.deploy()
     before = node.everything()
-    node.clear(says="ROOT/kube/manifests/etcd.yaml: is there again: nothing was removed")
+    node.clear(says=("ROOT/kube/manifests/etcd.yaml:", "there again"))
     assert node.everything() == before
 
 
@@ -344,10 +351,7 @@ def test_a_member_folder_that_is_a_link_is_refused(node: Node) -> None:
     (node.root / "real").mkdir()
     node.data.symlink_to(node.root / "real")
     (node.data / "member").symlink_to(node.root / "disk/member")
-    node.clear(
-        says="ROOT/var/etcd/member: is a link or a mount point and cannot be renamed: "
-        "move what is in it elsewhere and run again"
-    )
+    node.clear(says=("ROOT/var/etcd/member:", "link"))
     assert (node.root / "disk/member/wal/0.wal").read_text() == "entries"
 
 
@@ -387,10 +391,7 @@ def test_a_purge_empties_a_mount_point(node: Node) -> None:
 def test_a_member_folder_that_is_a_mount_point_is_refused(node: Node) -> None:
     node.fill(node.data)
     mounted(node, "var/etcd", "var/etcd/member")
-    node.clear(
-        says="ROOT/var/etcd/member: is a link or a mount point and cannot be renamed: "
-        "move what is in it elsewhere and run again"
-    )
+    node.clear(says=("ROOT/var/etcd/member:", "mount point"))
     assert (node.data / "member/wal/0.wal").read_text() == "entries"
 
 

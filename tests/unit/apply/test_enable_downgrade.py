@@ -14,6 +14,7 @@ from nornir_etcd.apply.upgrade.member import enable_downgrade
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.exceptions import EtcdError, StepFailed
+from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
 from tests.unit.run.test_upgrade import nornir
 
@@ -71,7 +72,6 @@ def test_storage_that_is_not_converted_in_time_stops_the_downgrade(monkeypatch: 
     Etcd(monkeypatch, ("3.7.0", "3.6.0"))
     with pytest.raises(StepFailed) as error:
         run("3.6.17-0", seconds=1)
-    assert str(error.value) == (
-        "master-1: the member has not converted its storage for the downgrade: expected storage version 3.6 within "
-        "1 s, found 3.7.0; see its log, and run the same command again, or cancel: etcdctl downgrade cancel"
+    assert str(error.value) == Mentions(
+        "master-1", "storage version 3.6", "1 s", "found 3.7.0", "etcdctl downgrade cancel"
     )

@@ -24,6 +24,7 @@ from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
 from nornir_etcd.run.context import never
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.commands import command_of, desired_by
 from tests.unit.report import samples
@@ -70,7 +71,7 @@ def test_an_error_of_etcd_names_its_host_once_and_one_of_the_controller_none(err
 def test_an_error_that_is_not_ours_is_one_line_with_its_host_and_kind() -> None:
     nr = Nornir(Inventory(Hosts({"node-1": Host("node-1")}), Groups(), Defaults()), runner=SerialRunner())
     results = nr.run(task=nested, depth=2, error=KeyError("a\nb"))
-    assert error_line("node-1", results["node-1"]) == "node-1: internal error: KeyError: 'a\\nb'; see the log"
+    assert error_line("node-1", results["node-1"]) == Mentions("node-1", "internal error", "KeyError: 'a\\nb'", lines=1)
 
 
 def test_a_member_that_was_put_back_is_not_changed_nor_is_one_that_only_got_an_image() -> None:

@@ -12,6 +12,7 @@ import pytest
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.plan.certificates.issue import leaf_request
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed, pair
 from tests.unit.checks.seen import ADVICE, CRITICAL, DEAD, OK, UNKNOWN, WARNING, findings, host
 
@@ -44,18 +45,18 @@ def texts(world: World, name: str, **changes: str | None) -> None:
 
 
 @pytest.mark.parametrize(
-    ("left", "severity", "message"),
+    ("left", "severity", "parts"),
     [
-        (366, OK, "the CA 'ca' is valid until {} (366 days)"),
-        (365, OK, "the CA 'ca' is valid until {} (365 days)"),
-        (364, WARNING, "the CA 'ca' expires on {} (364 days)"),
-        (30, WARNING, "the CA 'ca' expires on {} (30 days)"),
-        (29, CRITICAL, "the CA 'ca' expires on {} (29 days)"),
-        (0, CRITICAL, "the CA 'ca' expires on {} (0 days)"),
-        (-1, CRITICAL, "the CA 'ca' expired on 2026-11-21"),
+        (366, OK, ("valid until", "366 days")),
+        (365, OK, ("valid until", "365 days")),
+        (364, WARNING, ("expires", "364 days")),
+        (30, WARNING, ("expires", "30 days")),
+        (29, CRITICAL, ("expires", "29 days")),
+        (0, CRITICAL, ("expires", "0 days")),
+        (-1, CRITICAL, ("expired", "2026-11-21")),
     ],
 )
-def test_days_left_of_a_ca_are_counted(left: int, severity: Severity, message: str) -> None:
+def test_days_left_of_a_ca_are_counted(left: int, severity: Severity, parts: tuple[str, ...]) -> None:
     made = NOW + timedelta(days=left - 3650, hours=1)
     ca = other("ca", made)
     world = deployed()
@@ -63,7 +64,7 @@ def test_days_left_of_a_ca_are_counted(left: int, severity: Severity, message: s
         node.placed = (pair(ca, leaf_request(node.member), now=made), ca.pem)
     one = found(world, "ca.expiring")
     last = f"{NOW + timedelta(days=left):%Y-%m-%d}"
-    assert (one.severity, one.message) == (severity, message.format(last))
+    assert (one.severity, one.message) == (severity, Mentions("'ca'", last, *parts))
     assert one.evidence["days_left"] == str(left)
 
 

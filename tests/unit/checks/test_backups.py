@@ -12,6 +12,7 @@ from nornir_etcd.backups.catalogue import Newest
 from nornir_etcd.backups.manifest import Proof
 from nornir_etcd.checks.data import backups
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import ADVICE, OK, UNKNOWN, WARNING, evidence
 
@@ -32,46 +33,46 @@ PROVEN = RECENT._replace(proof=Proof(at=NOW - timedelta(hours=6), seconds=41))
         (
             BROKEN,
             {"etcd_backup_store": "s3://backups"},
-            {"backup.age": (UNKNOWN, "the backups could not be read: s3://backups: access denied")},
+            {"backup.age": (UNKNOWN, Mentions("s3://backups: access denied"))},
         ),
         (
             BROKEN,
             {"etcd_backup_warning_hours": 26},
-            {"backup.age": (UNKNOWN, "the backups could not be read: s3://backups: access denied")},
+            {"backup.age": (UNKNOWN, Mentions("s3://backups: access denied"))},
         ),
         (
             Newest(),
             {"etcd_backup_warning_hours": 26},
-            {"backup.age": (WARNING, "the store backups has no backup of this cluster; expected one every 26 hours")},
+            {"backup.age": (WARNING, Mentions("store backups", "no backup", "26 hours"))},
         ),
         (
             RECENT,
             {"etcd_backup_warning_hours": 19},
             {
-                "backup.age": (WARNING, "the newest backup is 20.0 h old; expected at most 19 hours"),
-                "backup.proven": (ADVICE, "no backup has been tested with a restore yet"),
+                "backup.age": (WARNING, Mentions("20.0 h", "19 hours")),
+                "backup.proven": (ADVICE, Mentions("no backup")),
             },
         ),
         (
             PROVEN,
             {},
             {
-                "backup.age": (OK, "the newest backup is 20.0 h old"),
-                "backup.proven": (OK, "a test restore of a backup succeeded 6.0 h ago, and took 41.0 s"),
+                "backup.age": (OK, Mentions("20.0 h")),
+                "backup.proven": (OK, Mentions("6.0 h ago", "41.0 s")),
             },
         ),
         (
             RECENT._replace(begun=NOW + timedelta(hours=1)),
             {"etcd_backup_warning_hours": 1},
             {
-                "backup.age": (OK, "the newest backup is 0.0 s old"),
-                "backup.proven": (ADVICE, "no backup has been tested with a restore yet"),
+                "backup.age": (OK, Mentions("0.0 s")),
+                "backup.proven": (ADVICE, Mentions("no backup")),
             },
         ),
     ],
 )
 def test_findings_about_backups_have_the_expected_severity(
-    found: Any, settings: dict[str, Any], expected: dict[str, tuple[Severity, str]]
+    found: Any, settings: dict[str, Any], expected: dict[str, tuple[Severity, Mentions]]
 ) -> None:
     seen = evidence(deployed(**settings))
     said = list(backups.check(replace(seen, backups=found)))

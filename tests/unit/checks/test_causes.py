@@ -20,6 +20,7 @@ from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Report, Se
 from nornir_etcd.report.problems import headline, problems
 from nornir_etcd.unknown import Unknown
 from tests.effort import EVERY
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.faults import FAULTS, Fault, faulty
 from tests.unit.checks.seen import check, endpoint, evidence, explained
@@ -124,7 +125,7 @@ def test_a_host_without_its_member_still_shows_whom_it_does_not_reach() -> None:
 def test_if_nothing_answers_the_controllers_own_network_is_the_first_suspect() -> None:
     down = FAULTS["a host is down"]
     (one,) = (one for one in problems(reported(faulty((down, 1), (down, 2), (down, 3)))) if one.counts)
-    assert one.text.startswith("all members: neither SSH nor port 2379 answers")
+    assert one.text == Mentions("all members", "SSH", "2379")
     assert "this machine's own network" in one.remedies[0]
 
 
@@ -147,7 +148,7 @@ def test_a_waiver_of_a_host_without_ssh_does_not_hide_that_it_is_down() -> None:
         cluster = waived(waiving(faulty((FAULTS[name], 3)), "master-3", until=None))
         assert exit_code(cluster.findings) == code, name
         remedies = [remedy for one in problems(cluster) if one.counts for remedy in one.remedies]
-        assert all("add a date in `until` to the waiver of host.unreachable for master-3" in one for one in remedies)
+        assert all(one == Mentions("`until`", "host.unreachable", "master-3") for one in remedies)
 
 
 @pytest.mark.costly

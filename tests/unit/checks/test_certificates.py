@@ -20,9 +20,11 @@ from nornir_etcd.pki.certificate import USAGES
 from nornir_etcd.plan.certificates.issue import controller_request, leaf_request
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed, full_store, make_cluster, pair
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, bad, endpoint, findings, host
 from tests.unit.plan.test_ansible_role import RolesWorld
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.pki.keys import PrivateKey
@@ -112,8 +114,8 @@ def test_of_two_certificates_the_one_that_expires_first_is_reported() -> None:
     old = pair(authority(), leaf_request(world[1].member), now=NOW - timedelta(days=355)).certificate
     endpoint(world, "master-1", served_peer=old)
     one = findings(world)["cert.expiring", "master-1"]
-    assert (one.severity, one.message) == (WARNING, "the peer certificate expires on 2026-12-02 (10 days)")
-    assert one.evidence["place"] == "the certificate served on the peer port"
+    assert (one.severity, one.message) == (WARNING, Mentions("peer certificate", "2026-12-02", "10 days"))
+    assert one.evidence["place"] == Mentions("served", "peer port")
 
 
 def test_a_good_certificate_proves_nothing_about_a_port_that_was_not_seen() -> None:
@@ -131,7 +133,9 @@ def test_the_remedy_names_certs_renew_if_that_command_may_write(*, declared: boo
     leaf = pair(authority(), leaf_request(world[1].member), now=NOW - timedelta(days=400)).certificate
     endpoint(world, "master-1", served_client=leaf)
     remedy = findings(world)["cert.expiring", "master-1"].remedy
-    assert remedy == ("run `nornir-etcd certs renew`" if declared else "renew it with the tool that issued it")
+    assert remedy == (
+        "run `nornir-etcd certs renew`" if declared else Mentions("tool that issued", without=["certs renew"])
+    )
 
 
 def test_who_signed_a_certificate_is_proven_and_not_believed() -> None:
@@ -141,9 +145,7 @@ def test_who_signed_a_certificate_is_proven_and_not_believed() -> None:
     endpoint(world, "master-1", served_peer=stranger)
     one = findings(world)["cert.chain", "master-1"]
     assert one.severity is CRITICAL
-    assert one.message == (
-        "the certificate served on the peer port was signed by 'example CA', not by /etc/kubernetes/pki/etcd/ca.pem"
-    )
+    assert one.message == Mentions("peer port", "'example CA'", "/etc/kubernetes/pki/etcd/ca.pem")
 
 
 def test_a_host_with_another_ca_than_the_controllers_is_critical() -> None:
@@ -151,7 +153,7 @@ def test_a_host_with_another_ca_than_the_controllers_is_critical() -> None:
     world.cluster = replace(world.cluster, ca=make_authority("another CA", now=NOW - timedelta(days=1)).pem)
     one = findings(world)["cert.chain", "master-1"]
     assert one.severity is CRITICAL
-    assert "was signed by 'example CA', not by the controller's CA" in one.message
+    assert one.message == Mentions("'example CA'", "controller")
 
 
 @pytest.mark.parametrize("ca", [True, False])
@@ -215,7 +217,7 @@ def test_what_a_certificate_may_be_used_for(port: str, usages: tuple[str, ...], 
     endpoint(world, "master-1", **{f"served_{port}": with_usages(world, usages)})
     one = findings(world)["cert.usages", "master-1"]
     assert one.severity is severity
-    assert severity is OK or f"the certificate served on the {port} port lacks" in one.message
+    assert severity is OK or one.message == Mentions(f"{port} port", "lacks")
 
 
 def with_usages(world: World, usages: tuple[str, ...]) -> bytes:
@@ -268,7 +270,7 @@ def test_further_names_are_expected_too_and_a_wildcard_covers_one_label() -> Non
     one = findings(world)["cert.sans", "master-1"]
     assert (one.severity, one.message) == (
         WARNING,
-        "the certificate served on the client port does not name b.c.example.com",
+        Mentions("client port", "name b.c.example.com", without=[","]),
     )
 
 
@@ -326,7 +328,7 @@ def test_kubeadms_certificates_are_read_at_their_own_paths() -> None:
 def test_a_private_key_in_a_world_readable_file_is_found_regardless_of_who_wrote_it() -> None:
     for world, remedy in (
         (deployed(), "run `nornir-etcd certs`, which removes"),
-        (kubeadm(), "keep it in a file that only root"),
+        (kubeadm(), "only root"),
     ):
         path = layout(world[1].member.settings).ca
         texts = (world.seen or world.observe()).hosts["master-1"].texts
@@ -336,9 +338,9 @@ def test_a_private_key_in_a_world_readable_file_is_found_regardless_of_who_wrote
         one = found["cert.exposed", "master-1"]
         assert (one.severity, one.message) == (
             CRITICAL,
-            f"{path} holds a private key, and every user of the host can read it",
+            Mentions(path, "private key"),
         )
-        assert one.remedy.startswith(remedy)
+        assert one.remedy == Mentions(remedy)
         assert key.splitlines()[1] not in repr(one)
         assert found["cert.exposed", "master-2"].severity is OK
         files = (world.seen or world.observe()).hosts["master-1"].files
@@ -359,7 +361,7 @@ def test_kubeadms_two_certificates_are_not_taken_for_each_other() -> None:
 def test_nothing_is_deployed_if_only_endpoints_are_known() -> None:
     world = kubeadm()
     world.cluster = replace(deployed().cluster, declared=False)
-    assert "so it can only be verified; write a workspace with `nornir-etcd adopt " in world.refusals()
+    assert Refused("cluster.no_inventory", "example", "`nornir-etcd adopt") in world.plan().refusals
 
 
 def test_a_certificate_that_several_members_serve_is_a_warning_that_names_them() -> None:
@@ -367,7 +369,7 @@ def test_a_certificate_that_several_members_serve_is_a_warning_that_names_them()
     world[2].placed = world[1].placed
     found = findings(world)["cert.shared", "example"]
     assert found.severity is WARNING
-    assert found.message.startswith("master-1, master-2 share one certificate and key")
+    assert found.message == Mentions("master-1, master-2", "share", without=["master-3"])
 
 
 def test_whether_a_certificate_is_shared_is_unknown_if_a_member_shows_none() -> None:

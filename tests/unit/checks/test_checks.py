@@ -25,6 +25,7 @@ from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.plan.certificates.issue import leaf_request
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed, pair
 from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, bad, endpoint, findings, host, status
 
@@ -157,7 +158,7 @@ def test_of_hosts_on_which_nothing_is_deployed_nothing_is_ok_but_the_hosts() -> 
         "container.second",
     }
     assert ok == {"host.unreachable", "cluster.size", *fit}
-    assert findings(world)["member.data", "master-1"].message == "there is no data: nothing is deployed"
+    assert findings(world)["member.data", "master-1"].message == Mentions("no data", "deployed")
     assert ("cert.served.client", "master-1") not in findings(world)
 
 

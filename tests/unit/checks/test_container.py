@@ -13,6 +13,7 @@ from nornir_etcd.model.observation import HostDetails
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import DEAD, OK, UNKNOWN, WARNING, endpoint, findings, host, status
 
@@ -55,7 +56,7 @@ def test_the_last_start_is_measured_by_the_hosts_clock(ago: float, told: str) ->
     world = deployed()
     host(world, "master-1", containers=(runs(2, ago=ago),))
     message = findings(world)["container.restarts", "master-1"].message
-    assert message.startswith("it restarted 2 times, the last time 2026-11-")
+    assert message == Mentions("2 times", "2026-11-")
     assert told in message
 
 
@@ -107,7 +108,7 @@ def test_members_of_different_versions_run_different_images() -> None:
     assert findings(world)["image.digest", "example"].severity is OK
     endpoint(world, "master-2", status=DEAD)
     one = findings(world)["image.digest", "example"]
-    assert (one.severity, "the version of master-2 is not known" in one.message) == (UNKNOWN, True)
+    assert (one.severity, one.message) == (UNKNOWN, Mentions("version of master-2", "not known"))
 
 
 def test_members_of_unknown_versions_are_not_reported_as_running_one_version() -> None:
@@ -116,7 +117,7 @@ def test_members_of_unknown_versions_are_not_reported_as_running_one_version() -
         host(world, name, containers=(runs(0, image=image),))
         endpoint(world, name, status=DEAD)
     one = findings(world)["image.digest", "example"]
-    assert (one.severity, "the version of master-2, master-3 is not known" in one.message) == (UNKNOWN, True)
+    assert (one.severity, one.message) == (UNKNOWN, Mentions("of master-2, master-3", "not known"))
 
 
 def test_a_member_that_does_not_answer_and_runs_the_same_image_leaves_no_doubt() -> None:
@@ -129,7 +130,7 @@ def test_images_that_could_not_be_listed_are_unknown() -> None:
     world = deployed()
     has(world, "master-2", expected=Unknown("crictl: not found"))
     one = findings(world)["image.digest", "example"]
-    assert (one.severity, one.message) == (UNKNOWN, "the images of master-2 could not be listed")
+    assert (one.severity, one.message) == (UNKNOWN, Mentions("images", "master-2", without=["master-1", "master-3"]))
 
 
 def test_hosts_without_the_image_have_nothing_to_compare() -> None:

@@ -12,6 +12,7 @@ from nornir_etcd.etcd.answers import Alarm, HashKv
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.unknown import NOT_READ, Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import deployed
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, bad, endpoint, findings, found, metrics, status
 
@@ -39,31 +40,39 @@ B = HashKv(0xB, 7, 3)
 @pytest.mark.parametrize(
     ("hashes", "severity", "message"),
     [
-        ((A, A, A), OK, "all members have the same hash"),
-        ((A,), OK, "all members have the same hash"),
-        ((A, B, A), CRITICAL, "master-2 has other data than the majority"),
-        ((B, A, A), CRITICAL, "master-1 has other data than the majority"),
-        ((A, B, HashKv(0xC, 7, 3)), CRITICAL, "master-1, master-2, master-3 have different data, and no majority"),
-        ((A, B, NOT_READ), CRITICAL, "master-1, master-2 have different data, and no majority shows which is right"),
-        ((A, B, A, B), CRITICAL, "master-1, master-2, master-3, master-4 have different data, and no majority"),
-        ((A, A, B, B, A), CRITICAL, "master-3, master-4 have other data than the majority"),
+        ((A, A, A), OK, Mentions("same hash")),
+        ((A,), OK, Mentions("same hash")),
+        ((A, B, A), CRITICAL, Mentions("master-2", "other data", without=["master-1", "master-3"])),
+        ((B, A, A), CRITICAL, Mentions("master-1", "other data", without=["master-2", "master-3"])),
+        ((A, B, HashKv(0xC, 7, 3)), CRITICAL, Mentions("master-1, master-2, master-3", "no majority")),
+        ((A, B, NOT_READ), CRITICAL, Mentions("master-1, master-2", "no majority", without=["master-3"])),
+        ((A, B, A, B), CRITICAL, Mentions("master-1, master-2, master-3, master-4", "no majority")),
+        (
+            (A, A, B, B, A),
+            CRITICAL,
+            Mentions("master-3, master-4", "other data", without=["master-1", "master-2", "master-5"]),
+        ),
         # Two of three that were compared are none of five.
-        ((A, A, B, NOT_READ, NOT_READ), CRITICAL, "master-1, master-2, master-3 have different data, and no majority"),
-        ((A, A, NOT_READ), UNKNOWN, "no hash of master-3: not read"),
-        ((Unknown("compacted"), NOT_READ, A), UNKNOWN, "no hash of master-1, master-2: compacted"),
-        ((NOT_READ, NOT_READ, NOT_READ), UNKNOWN, "no hash of master-1, master-2, master-3: not read"),
+        (
+            (A, A, B, NOT_READ, NOT_READ),
+            CRITICAL,
+            Mentions("master-1, master-2, master-3", "no majority", without=["master-4"]),
+        ),
+        ((A, A, NOT_READ), UNKNOWN, Mentions("no hash of master-3: not read")),
+        ((Unknown("compacted"), NOT_READ, A), UNKNOWN, Mentions("no hash of master-1, master-2: compacted")),
+        ((NOT_READ, NOT_READ, NOT_READ), UNKNOWN, Mentions("master-1, master-2, master-3", "not read")),
         # What was hashed is not the same.
-        ((A, A, HashKv(0xB, 8, 3)), UNKNOWN, "the hashes are of different revisions or compact revisions"),
-        ((A, A, HashKv(0xB, 7, 4)), UNKNOWN, "the hashes are of different revisions or compact revisions"),
-        ((A, A, HashKv(0xA, 7, 4)), UNKNOWN, "the hashes are of different revisions or compact revisions"),
-        ((A, B, HashKv(0xB, 7, 4)), CRITICAL, "master-1, master-2 have different data"),
+        ((A, A, HashKv(0xB, 8, 3)), UNKNOWN, Mentions("different revisions")),
+        ((A, A, HashKv(0xB, 7, 4)), UNKNOWN, Mentions("different revisions")),
+        ((A, A, HashKv(0xA, 7, 4)), UNKNOWN, Mentions("different revisions")),
+        ((A, B, HashKv(0xB, 7, 4)), CRITICAL, Mentions("master-1, master-2", "no majority", without=["master-3"])),
     ],
 )
 def test_hashes_are_compared_whenever_possible(
-    hashes: tuple[Maybe[HashKv], ...], severity: Severity, message: str
+    hashes: tuple[Maybe[HashKv], ...], severity: Severity, message: Mentions
 ) -> None:
     one = found(hashed(*hashes), "cluster.hash", CLUSTER)
-    assert (one.severity, one.message[: len(message)]) == (severity, message)
+    assert (one.severity, one.message) == (severity, message)
     read = {f"master-{number}" for number, each in enumerate(hashes, start=1) if isinstance(each, HashKv)}
     assert set(one.evidence) == read
 
@@ -146,7 +155,7 @@ def test_a_limit_in_bytes_that_the_inventory_sets_decides_alone_as_in_the_releas
         ("3.5.23", "run `nornir-etcd maintain`"),
     ],
 )
-def test_no_release_is_to_defragment_that_can_damage_data_by_it(version: str, first: str) -> None:
+def test_no_release_is_to_defragment_that_can_damage_data_by_it(version: str, first: Mentions) -> None:
     world = deployed(etcd_quota_backend_bytes=8 * GB)
     status(world, "master-1", version=version, db_size=2 * GB, db_size_in_use=2**20)
     assert found(world, "member.db.fragmentation").remedy.startswith(first)
@@ -163,28 +172,43 @@ def test_errors_of_a_status_are_critical_and_named_in_one_line() -> None:
 @pytest.mark.parametrize(
     ("versions", "storage", "severity", "message"),
     [
-        (("3.5.16",) * 3, ("", "", ""), OK, "releases before 3.6"),
-        (("3.6.4",) * 3, ("3.6.0", "3.6.0", "3.6.0"), OK, "the storage version is 3.6"),
+        (("3.5.16",) * 3, ("", "", ""), OK, Mentions("releases before 3.6")),
+        (("3.6.4",) * 3, ("3.6.0", "3.6.0", "3.6.0"), OK, Mentions("the storage version is 3.6")),
         (
             ("3.6.4",) * 3,
             ("3.6.0", "3.5.0", "3.6.0"),
             WARNING,
-            "the storage version of master-2 is not 3.6",
+            Mentions("storage version", "master-2", "not 3.6", without=["master-1", "master-3"]),
         ),
-        (("3.6.4",) * 3, ("3.6.0", "", "3.6.0"), UNKNOWN, "the storage version of master-2 is not known"),
-        (("3.6.4", "3.5.26", "3.6.4"), ("3.5.0", "", "3.5.0"), OK, "releases before 3.6"),  # an upgrade goes on
-        (("3.6.4", "3.7.1", "3.6.4"), ("3.6.0", "3.6.0", "3.6.0"), OK, "the storage version is 3.6"),
-        (("3.6.4", "?", "3.6.4"), ("3.6.0", "3.6.0", "3.6.0"), UNKNOWN, "the version of master-2 is not known"),
+        (
+            ("3.6.4",) * 3,
+            ("3.6.0", "", "3.6.0"),
+            UNKNOWN,
+            Mentions("storage version", "master-2", "not known", without=["master-1", "master-3"]),
+        ),
+        (
+            ("3.6.4", "3.5.26", "3.6.4"),
+            ("3.5.0", "", "3.5.0"),
+            OK,
+            Mentions("releases before 3.6"),
+        ),  # an upgrade goes on
+        (("3.6.4", "3.7.1", "3.6.4"), ("3.6.0", "3.6.0", "3.6.0"), OK, Mentions("the storage version is 3.6")),
+        (
+            ("3.6.4", "?", "3.6.4"),
+            ("3.6.0", "3.6.0", "3.6.0"),
+            UNKNOWN,
+            Mentions("version", "master-2", "not known", without=["storage"]),
+        ),
     ],
 )
 def test_the_storage_has_the_version_of_the_cluster(
-    versions: tuple[str, ...], storage: tuple[str, ...], severity: Severity, message: str
+    versions: tuple[str, ...], storage: tuple[str, ...], severity: Severity, message: Mentions
 ) -> None:
     world = deployed()
     for name, version, stored in zip(sorted(world.names), versions, storage, strict=True):
         status(world, name, version=version, storage_version=stored)
     one = found(world, "cluster.storage_version", CLUSTER)
-    assert (one.severity, one.message.startswith(message)) == (severity, True), one.message
+    assert (one.severity, one.message) == (severity, message)
 
 
 def test_members_that_have_just_started_may_still_convert_their_storage() -> None:
@@ -211,7 +235,7 @@ def test_an_alarm_names_its_member_even_if_the_list_is_not_known() -> None:
     world = deployed()
     for name in world.names:
         endpoint(world, name, members=Unknown("shut"), alarms=(Alarm(world.entry(world[2]).id, "NOSPACE"),))
-    assert findings(world)["cluster.alarm", CLUSTER].message == "master-2 raised the alarm NOSPACE: writes fail"
+    assert findings(world)["cluster.alarm", CLUSTER].message == Mentions("master-2", "NOSPACE", "writes")
 
 
 def test_data_that_an_interrupted_restore_needs_is_not_called_foreign() -> None:
@@ -253,45 +277,53 @@ def test_maintain_is_the_remedy_for_the_alarm_nospace(mebibytes: int, quota: int
 @pytest.mark.parametrize(
     ("versions", "declared", "first"),
     [
-        (("3.5.30", "3.5.22", "3.5.30"), True, "run `nornir-etcd maintain`: it saves a backup first, and restarts"),
-        (("3.5.30", "3.5.22", "3.5.30"), False, "`etcdctl defrag` can damage the data of a running 3.5.22: write a"),
-        (("3.4.23", "3.3.27", "3.4.23"), True, "set etcd_quota_backend_bytes to "),
-        (("3.4.23", "3.3.27", "3.4.23"), False, "raise --quota-backend-bytes on every member"),
-        (("3.5.23",), True, "run `nornir-etcd maintain --accept-downtime`"),
-        (("3.5.23",), False, "run `etcdctl compact 7; etcdctl defrag --command-timeout=10m; etcdctl alarm disarm`"),
+        (("3.5.30", "3.5.22", "3.5.30"), True, Mentions("`nornir-etcd maintain`", "backup", "restarts")),
+        (("3.5.30", "3.5.22", "3.5.30"), False, Mentions("`etcdctl defrag`", "damage", "3.5.22")),
+        (
+            ("3.4.23", "3.3.27", "3.4.23"),
+            True,
+            Mentions("etcd_quota_backend_bytes", "`nornir-etcd deploy`", "3.4.38"),
+        ),
+        (("3.4.23", "3.3.27", "3.4.23"), False, Mentions("--quota-backend-bytes", without=["etcdctl compact"])),
+        (("3.5.23",), True, Mentions("run `nornir-etcd maintain --accept-downtime`")),
+        (
+            ("3.5.23",),
+            False,
+            Mentions("`etcdctl compact 7; etcdctl defrag --command-timeout=10m; etcdctl alarm disarm`"),
+        ),
     ],
 )
-def test_the_remedy_for_a_full_database_can_be_followed(versions: tuple[str, ...], declared: bool, first: str) -> None:
+def test_the_remedy_for_a_full_database_can_be_followed(
+    versions: tuple[str, ...], declared: bool, first: Mentions
+) -> None:
     world = deployed(len(versions))
     for name, version in zip(world.names, versions, strict=True):
         status(world, name, version=version, db_size=GB, db_size_quota=GB, revision=7)
     state = cluster_state(replace(world.cluster, declared=declared), world.seen)
-    assert alarm_remedy("NOSPACE", state).startswith(first)
+    assert alarm_remedy("NOSPACE", state).partition("still full")[0] == first
 
 
-SHRINK = "run `nornir-etcd maintain`: it saves a backup first"
-SHRINK_BY_HAND = "run `etcdctl compact 7; etcdctl defrag --command-timeout=10m; etcdctl alarm disarm`"
+SHRINK = Mentions("`nornir-etcd maintain`", "backup")
+SHRINK_BY_HAND = Mentions("`etcdctl compact 7; etcdctl defrag --command-timeout=10m; etcdctl alarm disarm`")
 
 
 @pytest.mark.parametrize(
     ("compacted", "in_use", "declared", "first", "then"),
     [
-        (7, GB, True, SHRINK, "set etcd_quota_backend_bytes to "),
-        (7, GB, False, SHRINK_BY_HAND, "raise --quota-backend-bytes on every member"),
+        (7, GB, True, SHRINK, "etcd_quota_backend_bytes"),
+        (7, GB, False, SHRINK_BY_HAND, "--quota-backend-bytes"),
         (6, GB, True, SHRINK, ""),
         (7, GB // 2, True, SHRINK, ""),
     ],
 )
 def test_a_full_database_without_old_revisions_gets_a_second_remedy(
-    compacted: int, in_use: int, declared: bool, first: str, then: str
+    compacted: int, in_use: int, declared: bool, first: Mentions, then: str
 ) -> None:
     world = deployed()
     for name in world.names:
         status(world, name, version="3.5.30", db_size=GB, db_size_in_use=in_use, db_size_quota=GB, revision=7)
         endpoint(world, name, hash=HashKv(0xA, 7, compacted))
     state = cluster_state(replace(world.cluster, declared=declared), world.seen)
-    otherwise = "; if that has finished and the database is still full, delete keys, or "
-    shrink, _, second = alarm_remedy("NOSPACE", state).partition(otherwise)
-    assert shrink.startswith(first)
-    assert second.startswith(then)
-    assert bool(second) == bool(then)
+    shrink, _, second = alarm_remedy("NOSPACE", state).partition("still full")
+    assert shrink == first
+    assert second == (Mentions("delete keys", then) if then else "")

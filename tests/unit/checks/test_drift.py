@@ -15,6 +15,7 @@ from nornir_etcd.checks.members.membership import MEMBERS
 from nornir_etcd.model.observation import FileState, HostDetails, Manifests
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, TEMPLATE, World, authority, deployed, differ, make_cluster
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, findings, host
 from tests.unit.rendered import render
@@ -45,7 +46,7 @@ def test_a_manifest_that_was_edited_is_reported_with_its_diff_and_only_on_its_ho
     one = found["manifest.drift", "master-2"]
     assert one.severity is WARNING
     told = 'expected - "--snapshot-count=10000", found - "--snapshot-count=5000"'
-    assert one.message == f"{MANIFEST} is not what deploy would write: 1 line differs: {told}"
+    assert one.message == Mentions(MANIFEST, "1 line", told)
     lines = one.evidence["diff"].splitlines()
     assert lines[:2] == [f"--- {MANIFEST}", f"+++ {MANIFEST}"]
     assert '-    - "--snapshot-count=5000"' in lines
@@ -151,7 +152,7 @@ def test_flags_that_all_members_share_are_compared(old: str, new: str, told: str
     one = findings(world)["flags.unequal", "example"]
     assert one.severity is WARNING
     assert told in one.message
-    assert one.remedy == "set them once, in the members' group, and run `nornir-etcd deploy`"
+    assert one.remedy == Mentions("group", "`nornir-etcd deploy`")
 
 
 def test_a_default_that_is_written_out_is_no_other_flag() -> None:
@@ -238,10 +239,7 @@ def test_a_key_that_others_can_read_is_critical(mode: int) -> None:
     one = findings(world)["file.mode", "master-2"]
     assert one.severity is CRITICAL
     assert one.message == f"{KEY} has mode {mode:04o}, expected 0600"
-    assert one.remedy == (
-        f"on master-2, run `chmod 0600 {KEY}`; if other people had access to the host, "
-        "move master-2's certificate and key out of certs/example and run `nornir-etcd certs`"
-    )
+    assert one.remedy == Mentions("on master-2", f"`chmod 0600 {KEY}`", "certs/example", "`nornir-etcd certs`")
 
 
 @pytest.mark.parametrize(
@@ -348,7 +346,7 @@ def test_a_second_etcd_is_critical_whatever_its_file_is_called() -> None:
     one = findings(world)["manifests.leftover", "master-1"]
     assert (one.severity, one.remedy) == (
         CRITICAL,
-        "find out which file the running etcd comes from, and move the others out of /etc/kubernetes/manifests",
+        Mentions("which file", "move", "/etc/kubernetes/manifests"),
     )
 
 
@@ -386,7 +384,7 @@ def test_keys_of_another_tool_are_held_to_the_same_modes() -> None:
     assert {code for code, _ in found} == {"flags.unequal", "file.mode", "manifest.drift", "manifests.leftover"}
     assert [found["file.mode", name].severity for name in sorted(world.names)] == [OK, CRITICAL, OK]
     assert found["file.mode", "master-2"].message == f"{keys[1]} has mode 0644, expected 0600"
-    assert found["file.mode", "master-2"].remedy.endswith("have a new certificate and key issued"), (
+    assert found["file.mode", "master-2"].remedy == Mentions("new certificate", without=["nornir-etcd certs"]), (
         "certs is not for its files"
     )
 

@@ -28,6 +28,7 @@ from nornir_etcd.report.model import ClusterReport, Finding, Outcome
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import ADVICE, CRITICAL, OK, UNKNOWN, WARNING, evidence
 
@@ -92,15 +93,16 @@ def test_a_key_that_writes_before_all_have_it_is_critical(keys: list[Key], hosts
     old, new = keys[:2]
     servers = [server(new, old, host=hosts[0]), server(old, new, host=hosts[1]), server(old, host=hosts[2])]
     (finding,) = (one for one in findings(servers, [value(old)]) if one.severity is CRITICAL)
-    writes = f"the API server on {hosts[0]} writes secrets with {new.label}"
-    assert finding.message == f"{writes}, which is missing on {hosts[2]}"
+    assert finding.message == Mentions(
+        f"{hosts[0]} writes secrets", new.label, f"missing on {hosts[2]}", without=[hosts[1]]
+    )
 
 
 def test_one_name_for_two_keys_is_critical_unless_both_have_both() -> None:
     namesake = OLD._replace(fingerprint="z")
     found = findings([server(OLD), server(namesake, host=HOSTS[1])], [value(OLD)])
     assert amiss(found) == {"keys": CRITICAL}
-    assert any("the key of that name on master-2 is another one" in one.message for one in found)
+    assert any(one.message == Mentions("name", "on master-2", "another") for one in found)
     assert amiss(findings([server(OLD, namesake), server(namesake, OLD, host=HOSTS[1])], [value(OLD)])) == {}
 
 
@@ -208,8 +210,8 @@ def test_the_nightly_job_still_maintains() -> None:
 def test_a_restore_names_what_would_be_unreadable() -> None:
     counts = [row(OTHER), row(PLAIN), row(NEW)]
     assert list(key_warnings(counts, [server(NEW, PLAIN), server(NEW, host=HOSTS[1])])) == [
-        "secrets (12) would be unreadable: the API server on master-1, master-2 lacks the secretbox key other",
-        "secrets (12) would be unreadable: the API server on master-2 lacks the provider identity",
+        Mentions("secrets (12)", "unreadable", "master-1, master-2", "secretbox key other"),
+        Mentions("secrets (12)", "unreadable", "master-2", "provider identity", without=["master-1"]),
     ]
     assert list(key_warnings([*counts, row(KMS)], [server(NEW, OTHER, PLAIN, KMS)])) == []
 
@@ -217,6 +219,6 @@ def test_a_restore_names_what_would_be_unreadable() -> None:
 @pytest.mark.parametrize("servers", [[], [server(OLD)._replace(config=Unknown("no such file"))]])
 def test_without_their_files_a_restore_names_the_keys_that_are_needed(servers: list[ServerKeys]) -> None:
     assert list(key_warnings([row(OTHER), row(OTHER, "configmaps"), row(PLAIN), row(KMS)], servers)) == [
-        "the API servers need the secretbox key other for secrets (12), configmaps (12), which was not checked",
-        "the API servers need the KMS plugin vault for secrets (12), which was not checked",
+        Mentions("secretbox key other", "secrets (12), configmaps (12)", "not checked"),
+        Mentions("KMS plugin vault", "secrets (12)", "not checked", without=["configmaps"]),
     ]

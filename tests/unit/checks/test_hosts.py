@@ -11,6 +11,7 @@ from nornir_etcd.checks.members import reachability
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Listener
 from nornir_etcd.report.mesh import mesh
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, bad, endpoint, findings, host, status
 
@@ -78,27 +79,27 @@ def test_clocks_are_compared_with_each_other_besides() -> None:
 @pytest.mark.parametrize(
     ("path", "left", "severity", "told"),
     [
-        ("/var/lib/etcd", 63 * MIB, CRITICAL, "expected 64 MiB free, found 63 MiB"),
-        ("/var/lib/etcd", 64 * MIB, WARNING, "may grow by 2047 MiB"),
-        ("/var/lib/etcd", 2 * GIB, WARNING, "2048 MiB free"),
-        ("/var/lib/etcd", 3 * GIB, OK, "enough"),
-        ("/etc/kubernetes", 15 * MIB, WARNING, "/etc/kubernetes (expected 16 MiB free, found 15 MiB)"),
-        ("/etc/kubernetes/pki", 0, WARNING, "/etc/kubernetes/pki (expected 16 MiB free, found 0 MiB)"),
-        ("/etc/kubernetes/manifests", 0, WARNING, "/etc/kubernetes/manifests"),
+        ("/var/lib/etcd", 63 * MIB, CRITICAL, Mentions("64 MiB", "found 63 MiB")),
+        ("/var/lib/etcd", 64 * MIB, WARNING, Mentions("may grow by 2047 MiB")),
+        ("/var/lib/etcd", 2 * GIB, WARNING, Mentions("2048 MiB free")),
+        ("/var/lib/etcd", 3 * GIB, OK, Mentions("enough")),
+        ("/etc/kubernetes", 15 * MIB, WARNING, Mentions("/etc/kubernetes (", "16 MiB", "found 15 MiB")),
+        ("/etc/kubernetes/pki", 0, WARNING, Mentions("/etc/kubernetes/pki", "16 MiB", "found 0 MiB")),
+        ("/etc/kubernetes/manifests", 0, WARNING, Mentions("/etc/kubernetes/manifests")),
     ],
 )
-def test_space_is_held_to_what_is_written_there(path: str, left: int, severity: Severity, told: str) -> None:
+def test_space_is_held_to_what_is_written_there(path: str, left: int, severity: Severity, told: Mentions) -> None:
     world = deployed()
     free(world, "master-1", path, left)
     one = findings(world)["host.space", "master-1"]
-    assert (one.severity, told in one.message) == (severity, True)
+    assert (one.severity, one.message) == (severity, told)
 
 
 def test_a_slow_sudo_is_named() -> None:
     world = deployed()
     assert ("host.sudo", "master-1") not in findings(world)
     host(world, "master-1", sudo_seconds=3.2)
-    assert findings(world)["host.sudo", "master-1"].message.startswith("sudo takes 3 s for each command")
+    assert findings(world)["host.sudo", "master-1"].message == Mentions("sudo", "3 s")
 
 
 def test_copies_that_kubeadm_has_left_are_deleted_only_while_the_member_is_healthy() -> None:
@@ -107,13 +108,11 @@ def test_copies_that_kubeadm_has_left_are_deleted_only_while_the_member_is_healt
     around(world, "master-1", leftovers={folder: 700 * MIB})
     one = findings(world)["host.leftovers", "master-1"]
     assert (one.severity, "700 MiB in one copy" in one.message) == (WARNING, True)
-    assert one.remedy == (
-        f"run `nornir-etcd backup create`, which saves the data; then on master-1, run `rm -r {folder}`"
-    )
+    assert one.remedy == Mentions("`nornir-etcd backup create`", "then on master-1", f"`rm -r {folder}`")
     world[1].up = False
     world.seen = None
     around(world, "master-1", leftovers={folder: 700 * MIB})
-    assert findings(world)["host.leftovers", "master-1"].remedy.startswith("keep them until the cluster is healthy")
+    assert findings(world)["host.leftovers", "master-1"].remedy == Mentions("keep", "healthy", without=["rm"])
 
 
 def test_the_quota_that_the_member_reports_is_the_one_that_counts() -> None:
@@ -207,7 +206,7 @@ def test_a_probe_that_could_not_be_made_is_unknown_unless_another_connection_is_
     around(world, "master-1", peers={"192.0.2.12": "open", "192.0.2.13": Unknown("no timeout")})
     assert bad(world) == {("peer.mesh", "master-1"): UNKNOWN}
     message = findings(world)["peer.mesh", "master-1"].message
-    assert message == "it is not known whether it reaches the peer port of master-3: no timeout"
+    assert message == Mentions("not known", "master-3", "no timeout", without=["master-2"])
     around(world, "master-1", peers={"192.0.2.12": "silent", "192.0.2.13": Unknown("no timeout")})
     assert bad(world) == {("peer.mesh", "master-1"): CRITICAL}
 

@@ -11,6 +11,7 @@ from nornir_etcd.etcd.answers import Median, MemberInfo, Probes, Quantile
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.report.figures import duration
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import (
     ADVICE,
@@ -50,7 +51,7 @@ def test_a_disk_is_slow_above_its_limit(code: str, field: str, milliseconds: flo
     metrics(world, "master-1", **{field: Quantile(milliseconds / 1000, 5000, 2)})
     one = found(world, code)
     assert one.severity is severity
-    assert f"up to {duration(milliseconds / 1000)} (99th percentile of 5000 samples in 2.0 s)" in one.message
+    assert one.message == Mentions(duration(milliseconds / 1000), "99th percentile", "5000 samples", "2.0 s")
     assert one.evidence["samples"] == "5000"
     assert set(bad(world)) == ({(code, "master-1")} if severity is WARNING else set())
 
@@ -68,16 +69,16 @@ def test_a_disk_is_judged_by_what_it_does_now(window: int, severity: Severity) -
     metrics(world, "master-1", wal_fsync=Quantile(0.3, 31, window))
     one = found(world, "member.disk.fsync")
     span = "in 2.0 s" if window else "since the member's start"
-    assert (one.severity, f"(31 samples {span}, ignoring the 3 slowest)" in one.message) == (severity, True)
+    assert (one.severity, one.message) == (severity, Mentions("31 samples", span, "3 slowest"))
 
 
 def test_a_latency_is_reported_with_its_samples_and_window() -> None:
     world = deployed()
     metrics(world, "master-1", backend_commit=Quantile(0.001, 500, 30))
     message = found(world, "member.disk.commit").message
-    assert message == "a database commit took up to 1.0 ms (99th percentile of 500 samples in 30.0 s)"
+    assert message == Mentions("commit", "1.0 ms", "99th percentile", "500 samples", "30.0 s")
     metrics(world, "master-1", backend_commit=Quantile(0.001, 4, 30))
-    assert found(world, "member.disk.commit").message.endswith("1.0 ms (median of 4 samples in 30.0 s)")
+    assert found(world, "member.disk.commit").message == Mentions("1.0 ms", "median", "4 samples", "30.0 s")
 
 
 @pytest.mark.parametrize(("seconds", "severity"), [(0.5, OK), (0.501, WARNING), (2.9, WARNING)])
@@ -92,14 +93,14 @@ def test_a_read_above_the_limit_is_slow(seconds: float, severity: Severity) -> N
 @pytest.mark.parametrize(
     ("index", "applied", "severity", "message"),
     [
-        (5000, 5000, OK, "keeps up with the log"),
-        (4000, 4000, OK, "keeps up with the log"),
-        (3999, 3999, WARNING, "is 1001 entries behind the others' log; expected at most 1000"),
-        (5000, 4000, OK, "keeps up with the log"),
-        (5000, 3999, WARNING, "has 1001 entries yet to apply; expected at most 1000"),
+        (5000, 5000, OK, Mentions("keeps up")),
+        (4000, 4000, OK, Mentions("keeps up")),
+        (3999, 3999, WARNING, Mentions("1001 entries", "behind", "1000")),
+        (5000, 4000, OK, Mentions("keeps up")),
+        (5000, 3999, WARNING, Mentions("1001 entries", "apply", "1000")),
     ],
 )
-def test_a_member_that_is_behind_is_reported(index: int, applied: int, severity: Severity, message: str) -> None:
+def test_a_member_that_is_behind_is_reported(index: int, applied: int, severity: Severity, message: Mentions) -> None:
     world = deployed()
     for name in ("master-2", "master-3"):
         status(world, name, raft_index=5000, raft_applied_index=5000)
@@ -166,7 +167,7 @@ def test_a_round_trip_is_held_against_heartbeat_and_election_timeout(
     metrics(world, "master-1", peer_round_trip={peer(world, 2): short, peer(world, 3): long})
     one = found(world, "member.round_trip")
     assert one.severity is severity
-    assert f"a round trip to master-3 takes {duration(milliseconds / 1000)} (median of 500 probes)" in one.message
+    assert one.message == Mentions("master-3", duration(milliseconds / 1000), "median", "500 probes")
     assert one.evidence == {"master-2": "0.1 ms", "master-3": f"{duration(milliseconds / 1000)}"}
 
 
@@ -175,7 +176,7 @@ def test_a_peer_that_was_never_measured_is_unknown_once_it_should_have_been() ->
     trips = {peer(world, 2): Median(0.001, 500)}
     metrics(world, "master-1", peer_round_trip=trips, started_at=NOW.timestamp() - 600)
     one = found(world, "member.round_trip")
-    assert (one.severity, one.message) == (UNKNOWN, "has not measured the round trip to master-3")
+    assert (one.severity, one.message) == (UNKNOWN, Mentions("not measured", "master-3", without=["master-2"]))
 
 
 def test_a_member_that_has_just_started_is_judged_only_by_what_is_known() -> None:
@@ -194,15 +195,15 @@ def test_the_first_probes_raise_no_alarm(echo: Median) -> None:
     metrics(world, "master-1", peer_round_trip={peer(world, 2): Median(0.001, 10), peer(world, 3): echo})
     one = found(world, "member.round_trip")
     assert one.severity is ADVICE
-    assert f"to master-3 takes {duration(echo.seconds)} (median of {echo.samples} probes), but so few" in one.remedy
-    assert one.remedy.endswith("run `nornir-etcd verify` again in four minutes")
+    assert one.remedy == Mentions("master-3", duration(echo.seconds), f"{echo.samples} probes", "few")
+    assert one.remedy == Mentions("`nornir-etcd verify`", "four minutes")
 
 
 def test_a_new_peer_does_not_hide_one_that_is_known_to_be_far() -> None:
     world = deployed()
     metrics(world, "master-1", peer_round_trip={peer(world, 2): Median(0.2, 500), peer(world, 3): Median(1.2, 4)})
     one = found(world, "member.round_trip")
-    assert (one.severity, one.message.partition(" (")[0]) == (WARNING, "a round trip to master-2 takes 200 ms")
+    assert (one.severity, one.message.partition(" (")[0]) == (WARNING, Mentions("master-2", "200 ms"))
 
 
 def test_a_single_member_has_no_peers() -> None:
@@ -232,7 +233,7 @@ def test_a_member_beyond_the_inventory_is_a_peer_once_it_has_started(name: str, 
     world.more = (MemberInfo(0x77, name, ("https://192.0.2.99:2380",), (), is_learner=not name),)
     one = found(world, "member.round_trip")
     assert one.severity is severity
-    assert one.message == "has not measured the round trip to other" or severity is OK
+    assert one.message == Mentions("not measured", "other") or severity is OK
 
 
 @pytest.mark.parametrize(

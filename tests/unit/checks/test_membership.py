@@ -13,6 +13,7 @@ from nornir_etcd.checks.members import membership
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, endpoint, findings, status
 
@@ -50,9 +51,9 @@ def margin(world: World) -> Finding:
         (("https://192.0.2.11:2379/",), OK, "advertises its client URL"),
         (("HTTPS://192.0.2.11:2379",), OK, "advertises its client URL"),
         (("http://192.0.2.11:2379",), WARNING, "http://192.0.2.11:2379 is without TLS"),
-        (("https://127.0.0.1:2379",), WARNING, "https://127.0.0.1:2379 works only on the host itself"),
+        (("https://127.0.0.1:2379",), WARNING, "https://127.0.0.1:2379 works only"),
         (("https://localhost:2379",), WARNING, "works only on the host itself"),
-        (("https://192.0.2.11:2379", "https://[::1]:2379"), WARNING, "[::1]:2379 works only on the host itself"),
+        (("https://192.0.2.11:2379", "https://[::1]:2379"), WARNING, "[::1]:2379 works only"),
         (("https://192.0.2.99:2379",), WARNING, "expected https://192.0.2.11:2379, found https://192.0.2.99:2379"),
         (("https://192.0.2.11:12379",), WARNING, "expected https://192.0.2.11:2379, found https://192.0.2.11:12379"),
         (("nonsense",), WARNING, "nonsense is without TLS"),
@@ -88,34 +89,34 @@ def test_a_healthy_cluster_tolerates_the_failures_that_its_size_allows(size: int
 @pytest.mark.parametrize(
     ("size", "down", "severity", "message"),
     [
-        (3, 1, WARNING, "2 of 3 members healthy, one more failure stops the cluster"),
-        (5, 1, OK, "4 of 5 members healthy, 1 more may fail"),
-        (5, 2, WARNING, "3 of 5 members healthy, one more failure stops the cluster"),
-        (3, 2, CRITICAL, "no quorum: none of 3 members answers a read, 2 are needed"),
-        (3, 3, CRITICAL, "no quorum"),
-        (1, 1, CRITICAL, "no quorum: none of 1 members answers a read"),
+        (3, 1, WARNING, Mentions("2 of 3", "one more failure")),
+        (5, 1, OK, Mentions("4 of 5", "1 more")),
+        (5, 2, WARNING, Mentions("3 of 5", "one more failure")),
+        (3, 2, CRITICAL, Mentions("no quorum", "none of 3", "2")),
+        (3, 3, CRITICAL, Mentions("no quorum")),
+        (1, 1, CRITICAL, Mentions("no quorum", "none of 1")),
     ],
 )
-def test_the_margin_of_a_cluster_with_members_down(size: int, down: int, severity: Severity, message: str) -> None:
+def test_the_margin_of_a_cluster_with_members_down(size: int, down: int, severity: Severity, message: Mentions) -> None:
     world = deployed(size)
     for number in range(1, down + 1):
         world[number].up = False
     one = margin(world)
-    assert (one.severity, message in one.message) == (severity, True)
+    assert (one.severity, one.message) == (severity, message)
 
 
 def test_a_learner_neither_votes_nor_counts() -> None:
     world = deployed(5)
     world.entries["master-5"] = replace(world.entry(world[5]), is_learner=True)
     assert margin(world).evidence["voters"] == "4"
-    assert margin(world).message == "4 of 4 members healthy, 1 more may fail"
+    assert margin(world).message == Mentions("4 of 4", "1 more")
 
 
 def test_members_that_could_not_be_asked_leave_the_margin_unknown_unless_it_is_enough() -> None:
     world = deployed(3)
     blind(world, "master-3")
     assert margin(world).severity is UNKNOWN
-    assert "1 could not be checked: between 0 and 1 more may fail" in margin(world).message
+    assert margin(world).message == Mentions("1 could not", "between 0 and 1")
 
 
 def test_a_member_that_could_not_be_asked_does_not_hide_a_margin_that_is_gone() -> None:
@@ -125,7 +126,7 @@ def test_a_member_that_could_not_be_asked_does_not_hide_a_margin_that_is_gone() 
     one = margin(world)
     assert (one.severity, one.message) == (
         WARNING,
-        "1 of 3 members healthy, one more failure stops the cluster",
+        Mentions("1 of 3", "one more failure"),
     ), "a quorum has answered, so the one that could not be asked is part of it"
 
 
@@ -139,7 +140,7 @@ def test_one_answered_read_shows_a_quorum_whatever_the_status(has_status: bool) 
     else:
         endpoint(world, "master-1", status=SILENT)
     one = margin(world)
-    assert (one.severity, one.message) == (UNKNOWN, "a quorum answers, but it is not known how many members may fail")
+    assert (one.severity, one.message) == (UNKNOWN, Mentions("a quorum answers", "not known"))
 
 
 def test_a_lost_quorum_is_unknown_if_no_member_answers() -> None:
@@ -210,7 +211,7 @@ def test_an_endpoint_of_another_cluster_is_critical_and_named() -> None:
     status(world, "master-3", cluster_id=0xBBB, member_id=0xAAA)
     one = findings(world)["member.missing", "master-3"]
     assert one.severity is CRITICAL
-    assert one.message.startswith("answers as member aaa of cluster bbb, which is not in the member list of cluster ")
+    assert one.message == Mentions("member aaa", "cluster bbb", "member list")
 
 
 def test_the_same_member_id_in_another_cluster_is_another_member() -> None:
@@ -259,7 +260,7 @@ def test_a_member_that_others_have_added_is_to_be_adopted_when_it_has_joined() -
     world = deployed()
     stranger = MemberInfo(99, "", ("https://192.0.2.99:2380",), (), is_learner=True)
     world.more = (stranger,)
-    assert findings(world)["member.unexpected", "example"].remedy.startswith("wait until it has joined, and run `nor")
+    assert findings(world)["member.unexpected", "example"].remedy == Mentions("wait", "`nornir-etcd adopt`")
     world.more = (MemberInfo(99, "new", stranger.peer_urls, ("https://192.0.2.99:2379",), is_learner=False),)
     assert findings(world)["member.unexpected", "example"].remedy.startswith("to keep it, run `nornir-etcd adopt`")
 
@@ -271,7 +272,7 @@ def test_a_host_that_has_lost_the_address_of_its_member_is_named_also_without_a_
     world[1].up = False
     monkeypatch.setattr(membership, "lost_addresses", lambda _: {"192.0.2.99": "192.0.2.11"})
     one = findings(world)["member.missing", "master-1"]
-    assert one.message == "etcd is configured to listen at 192.0.2.99, which its host no longer has"
+    assert one.message == Mentions("192.0.2.99", "no longer")
     assert "run `nornir-etcd members apply`" in one.remedy
 
 

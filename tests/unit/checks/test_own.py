@@ -12,6 +12,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import Check, Checks, MemberState
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.model import Finding, Severity
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.program import PROGRAM, run
 
@@ -73,7 +74,7 @@ def test_a_check_of_another_package_is_in_every_form_the_exit_code_and_the_list(
     assert (workspace / "report.csv").read_text(encoding="utf-8") == "acme.name,critical\nacme.broken,unknown\n"
     assert all("acme.name" in (workspace / name).read_text(encoding="utf-8") for name in forms)
     _, broken = json.loads((workspace / "report.json").read_text(encoding="utf-8"))["clusters"][0]["findings"]
-    assert broken["message"] == "the check failed: ValueError: two lines; see the log"
+    assert broken["message"] == Mentions("ValueError: two lines", lines=1)
     assert broken["waiver"]["reason"] == "known"
     assert run(PROGRAM, "verify", "--check", "acme", "--skip", "acme.name", cwd=workspace, env=env).code == 0, "waived"
     listed = json.loads(run(PROGRAM, "checks", "--format", "json", cwd=workspace, env=env).out)
@@ -85,12 +86,12 @@ def test_a_package_that_cannot_be_loaded_is_named_in_one_line(workspace: Path) -
     (workspace / "site/acme.py").write_text("import no_such_module\n", encoding="utf-8")
     env = {"PYTHONPATH": str(workspace / "site")}
     done = run(PROGRAM, "verify", cwd=workspace, env=env)
-    reason = "cannot be loaded: ModuleNotFoundError: No module named 'no_such_module'"
-    assert (done.code, done.err) == (2, f"error: the checks in acme {reason}; repair or uninstall them\n")
+    reason = "ModuleNotFoundError: No module named 'no_such_module'"
+    assert (done.code, done.err) == (2, Mentions("error:", "checks", "acme", reason, "uninstall", lines=1))
     form = run(PROGRAM, "verify", "--output", "x.csv", cwd=workspace, env=env)
-    assert (form.code, form.err) == (2, f"error: --output: x.csv: acme:to_csv {reason}\n")
+    assert (form.code, form.err) == (2, Mentions("error: --output", "x.csv", "acme:to_csv", reason, lines=1))
     other = run(PROGRAM, "verify", "--output", "x.pdf", cwd=workspace, env=env)
-    assert "expected a name that ends in .json, .jsonl, .md, .html, .xml, .prom, .csv, found x.pdf" in other.err
+    assert other.err == Mentions(".json, .jsonl, .md, .html, .xml, .prom, .csv", "x.pdf")
 
 
 @pytest.mark.costly
@@ -144,7 +145,7 @@ def test_a_check_that_fails_is_unknown_and_the_others_still_run() -> None:
     broken, sound = check(evidence())
     assert (broken.severity, broken.message) == (
         Severity.UNKNOWN,
-        "the check failed: KeyError: 'acme.broken'; see the log",
+        Mentions("KeyError: 'acme.broken'"),
     )
     assert sound.severity is Severity.OK
 

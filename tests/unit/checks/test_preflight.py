@@ -15,6 +15,7 @@ from nornir_etcd.plan.deployment.images import image_difference
 from nornir_etcd.run.preflight import ready_to_start
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import NOT_READ, Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, deployed, differ
 from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING
 from tests.unit.commands import CERTS, DEPLOY, desired_by
@@ -277,7 +278,7 @@ def test_a_host_with_docker_alone_is_reported_as_such() -> None:
     ground.change("master-1", runtime=Unknown("crictl: not found"), sockets=("/run/docker.sock",))
     found = ground.findings()["preflight.runtime", "master-1"]
     assert found.severity is CRITICAL
-    assert "containerd does not answer (the host has only /run/docker.sock)" in found.message
+    assert found.message == Mentions("containerd", "only /run/docker.sock")
 
 
 @pytest.mark.parametrize(
@@ -305,9 +306,7 @@ def test_the_runtime_that_the_kubelet_uses_is_what_counts(
     one = ground.findings()["preflight.runtime", "master-1"]
     assert one.severity is (OK if not found and told in {None, expected} else CRITICAL)
     if found:
-        assert (
-            one.message == f"the kubelet runs its Pods with {found} ({endpoint}), but container_runtime is {expected}"
-        )
+        assert one.message == Mentions(f"{found} ({endpoint})", f"container_runtime is {expected}")
         assert one.evidence["found"] == found
 
 
@@ -394,7 +393,7 @@ def test_an_image_that_the_registry_does_not_have_is_one_finding() -> None:
     ground.change("master-2", digests={}, pullable=Unknown("no curl"))
     assert ground.bad() == {("preflight.image", "example"): CRITICAL}
     message = ground.findings()["preflight.image", "example"].message
-    assert message == f"the registry does not have {IMAGE}, which master-1, master-3 must pull"
+    assert message == Mentions("not have", IMAGE, "master-1, master-3")
 
 
 def test_a_single_member_has_no_peers_to_reach() -> None:

@@ -13,10 +13,10 @@ from nornir_etcd.checks.preflight import concern, preflight
 from nornir_etcd.etcd.answers import Alarm, HashKv
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.unknown import Unknown
-from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import endpoint, status
 from tests.unit.commands import UPGRADE, desired_by
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -49,18 +49,17 @@ def test_a_member_that_is_down_is_named_with_a_remedy() -> None:
     world = deployed(5)
     world[3].up = False
     assert codes(world) == {("member.unhealthy", "master-3"), ("cluster.hash", "example")}
-    (line, _) = as_lines(upgrade.upgrade_refusals(found(world)))
-    assert line == (
-        "master-3: does not answer a linearizable read: the port refuses connections (check member.unhealthy); "
-        "look at its container and at the quorum of the cluster"
+    (line, _) = upgrade.upgrade_refusals(found(world))
+    assert line == Refused(
+        "member.unhealthy", "master-3", "refuses connections", "check member.unhealthy", "container", "quorum"
     )
 
 
 def test_a_finding_without_a_remedy_gets_one() -> None:
     world = deployed()
     endpoint(world, "master-3", hash=Unknown("deadline exceeded"))
-    assert as_lines(upgrade.upgrade_refusals(found(world))) == (
-        "example: no hash of master-3: deadline exceeded (check cluster.hash); make the cluster healthy first",
+    assert upgrade.upgrade_refusals(found(world)) == (
+        Refused("cluster.hash", "example", "master-3", "deadline exceeded", "check cluster.hash", "healthy first"),
     )
 
 

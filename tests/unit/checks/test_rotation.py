@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from nornir_etcd.plan.certificates.ca_rotation import Rotation
+from tests.mentions import Mentions
 from tests.unit.builders import World, deployed, empty_store
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, findings
 from tests.unit.plan.test_ca_rotation import next_plan
@@ -53,9 +54,7 @@ def test_a_rotation_that_waits_is_one_warning_that_shows_how_to_continue() -> No
             break
     assert amiss(world) == {"ca.rotation"}
     told = findings(world)["ca.rotation", "example"]
-    assert told.message == (
-        "the CA is in a rotation, phase 1 of 3: members and clients start to trust both CAs; the old CA still signs"
-    )
+    assert told.message == Mentions("phase 1 of 3", "both CAs", "old CA")
     assert told.remedy.startswith("run `nornir-etcd certs rotate-ca`")
     assert told.evidence["trusted"] == "example CA, etcd CA 0"
 

@@ -10,6 +10,7 @@ from nornir_etcd.checks.kinds import BOTH, ENDPOINT, HOST, NOTHING, Kind
 from nornir_etcd.checks.selection import Selection, matches, select
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.model import Finding, Severity
+from tests.mentions import Mentions
 
 KINDS = (
     Kind("host.unreachable", "?", HOST, "critical"),
@@ -77,8 +78,8 @@ def test_without_ssh_what_reads_hosts_is_left_out_and_named() -> None:
 def test_a_pattern_that_fits_nothing_is_reported_with_the_nearest_code() -> None:
     lines = refused(check=["cert.expirng", "cert"], skip=["hots"])
     assert [line.partition(", ")[0] for line in lines] == [
-        "check: no check has the code 'cert.expirng'; the nearest is cert.expiring",
-        "skip: no check has the code 'hots'; the nearest is host",
+        Mentions("check:", "'cert.expirng'", "cert.expiring"),
+        Mentions("skip:", "'hots'", "host"),
     ]
 
 
@@ -91,20 +92,20 @@ def test_any_pattern_that_fits_nothing_is_refused_in_one_line(pattern: str) -> N
 @pytest.mark.parametrize(
     ("criteria", "message"),
     [
-        ({"skip": ["*"]}, "the selection matches no check; `nornir-etcd checks` prints them all"),
-        ({"check": ["cert"], "skip": ["cert.*"]}, "the selection matches no check; "),
-        ({"check": ["host"], "ssh": False}, "the selection matches no check without SSH (host.unreachable need it); "),
+        ({"skip": ["*"]}, Mentions("no check", "`nornir-etcd checks`", without=["SSH"])),
+        ({"check": ["cert"], "skip": ["cert.*"]}, Mentions("no check", without=["SSH"])),
+        ({"check": ["host"], "ssh": False}, Mentions("no check", "without SSH", "(host.unreachable need")),
     ],
 )
 def test_a_selection_that_leaves_nothing_is_refused_since_nothing_would_be_ok(
-    criteria: dict[str, Any], message: str
+    criteria: dict[str, Any], message: Mentions
 ) -> None:
     (line,) = refused(**criteria)
-    assert line.startswith(message)
+    assert line == message
 
 
 def test_another_severity_is_refused() -> None:
-    assert refused(min_severity="bad") == ("min_severity: expected warning or critical, found 'bad'",)
+    assert refused(min_severity="bad") == (Mentions("min_severity:", "warning", "critical", "'bad'"),)
 
 
 @pytest.mark.parametrize(

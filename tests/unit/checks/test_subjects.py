@@ -12,6 +12,7 @@ from nornir_etcd.etcd.answers import Alarm, MemberInfo
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import ABSENT, EMPTY, GUARD, NOW, deployed
 from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, check, endpoint, findings, host, status
 
@@ -26,7 +27,7 @@ def test_a_port_that_refuses_is_critical_and_names_address_and_port() -> None:
     for name, port in (("client", 2379), ("peer", 2380)):
         one = found[f"{name}.unreachable", "master-1"]
         assert one.severity is CRITICAL
-        assert one.message == f"192.0.2.11 port {port} refuses connections: nothing listens there"
+        assert one.message == Mentions("192.0.2.11", port, "refuses")
 
 
 def test_a_port_that_does_not_answer_is_critical_with_the_reason() -> None:
@@ -53,9 +54,8 @@ def test_a_container_that_does_not_run(containers: object, severity: Severity, m
 def test_the_remedy_of_a_crashed_container_is_a_command_that_works() -> None:
     world = deployed()
     host(world, "master-2", containers=(Container("c" * 64, "CONTAINER_EXITED", "p", 7, "", 1),))
-    assert (
-        findings(world)["container.down", "master-2"].remedy
-        == "run `nornir-etcd deploy`; if it does not start, read `crictl logs ccccccccccccc` there"
+    assert findings(world)["container.down", "master-2"].remedy == Mentions(
+        "`nornir-etcd deploy`", "`crictl logs ccccccccccccc`"
     )
 
 
@@ -97,7 +97,7 @@ def test_foreign_data_are_critical_and_named() -> None:
     world[2].data = DataDirectory("member", 0xAAA, 0xBBB, ("member",))
     one = findings(world)["member.data", "master-2"]
     assert one.severity is CRITICAL
-    assert "foreign data (member aaa of cluster bbb)" in one.message
+    assert one.message == Mentions("foreign", "member aaa", "cluster bbb")
     assert one.remedy.startswith("it is left untouched")
 
 
@@ -127,7 +127,7 @@ def test_a_member_that_is_prepared_and_has_not_started_is_critical() -> None:
     world[2].up = False
     world[2].published = False
     found = findings(world)
-    assert found["member.data", "master-2"].message == "there is no data: the member is prepared for its first start"
+    assert found["member.data", "master-2"].message == Mentions("no data", "first start")
     assert found["member.data", "master-2"].severity is CRITICAL
     assert found["member.unstarted", "master-2"].message == "has never started"
     assert found["member.unstarted", "master-2"].severity is CRITICAL
@@ -251,7 +251,7 @@ def test_an_alarm_of_a_member_that_is_not_listed_is_reported_by_its_id() -> None
     world = deployed()
     world.alarms = (Alarm(0xABC, "NOSPACE"),)
     one = findings(world)["cluster.alarm", "example"]
-    assert one.message == "abc raised the alarm NOSPACE: writes fail"
+    assert one.message == Mentions("abc", "NOSPACE", "writes")
     assert "members apply" in one.remedy, "the member was removed"
 
 

@@ -16,6 +16,7 @@ from nornir_etcd.observe.member import NO_CERTIFICATE
 from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.report.model import Finding
 from nornir_etcd.run.preflight import Preflight
+from tests.mentions import Mentions
 from tests.refusal_lines import as_line
 from tests.unit.builders import deployed, make_cluster
 from tests.unit.checks.seen import ADVICE, CRITICAL, OK, WARNING, evidence
@@ -86,16 +87,17 @@ def test_every_kind_has_one_warning(ports: tuple[str, str]) -> None:
 
 def test_members_that_differ_are_named() -> None:
     (finding,) = problems(facts_of(("none", "none"), ("mutual", "mutual"), ("server", "none")))
-    assert finding.message.startswith(
-        "clients connect without TLS (master-1); peers connect without TLS (master-1, master-3); "
-        "clients need no certificate (master-3): "
-    )
+    assert finding.message.split("; ")[:3] == [
+        Mentions("clients", "without TLS", "(master-1)"),
+        Mentions("peers", "without TLS", "(master-1, master-3)"),
+        Mentions("clients", "no certificate", "(master-3)"),
+    ]
 
 
 def test_peers_that_got_tls_since_the_inventory_was_written_are_not_called_plain() -> None:
     found = problems(facts_of(*[("mutual", "none")] * 3, listed_scheme="https"))
     assert {(finding.code, finding.severity) for finding in found} == {("tls.peer_scheme", CRITICAL)}
-    assert found[0].message == "expected a peer URL with http:// (etcd_peer_tls), found https://"
+    assert found[0].message == Mentions("http://", "etcd_peer_tls", "found https://")
 
 
 @pytest.mark.parametrize(("url", "is_reported"), [("http://0.0.0.0:4001", True), ("http://127.0.0.1:4001", False)])
@@ -106,7 +108,7 @@ def test_a_second_url_without_tls_counts_if_other_hosts_reach_it(url: str, *, is
     texts = observation.hosts["master-1"].texts
     texts[path] = texts[path].replace("--listen-client-urls=", f"--listen-client-urls={url},")
     messages = [finding.message.partition(":")[0] for finding in transport.check(evidence(world, observation))]
-    assert messages == ["clients can also connect without TLS (master-1)"] * is_reported
+    assert messages == [Mentions("clients", "also", "without TLS", "(master-1)")] * is_reported
 
 
 def refusal_of(command: Command, cluster: Cluster) -> str:
@@ -120,7 +122,7 @@ def test_only_backups_and_maintenance_are_allowed(command: Command) -> None:
     cluster = make_cluster(etcd_preset="found", etcd_peer_tls="auto")
     assert not any(refusal_of(working, cluster) for working in (BACKUP, MAINTAIN, MOVE_LEADER))
     line = refusal_of(command, cluster)
-    assert line.startswith("example: it needs mutual TLS on all ports, but the inventory has etcd_peer_tls: auto; ")
+    assert line == Mentions("example", "mutual TLS", "etcd_peer_tls: auto")
     assert "verify, backup, usage, maintain" in line
     assert not refusal_of(command, make_cluster())
 

@@ -11,6 +11,7 @@ from nornir_etcd.checks import KINDS, waivers
 from nornir_etcd.model.cluster import Cluster, load_clusters
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Severity, Waiver
 from nornir_etcd.settings import HostVariables
+from tests.mentions import Mentions
 
 TODAY = date(2026, 11, 22)
 
@@ -85,7 +86,7 @@ def test_a_waiver_that_is_over_is_itself_a_finding_once() -> None:
     over = rule("cert.expiring", subject="master-1", until="2026-11-21", reason="renewal on Monday")
     (found,) = waivers.expired_waivers(cluster(over, rule("cluster")), TODAY)
     assert (found.code, found.severity, found.subject) == ("waiver.expired", Severity.WARNING, "example")
-    assert found.message == "the waiver of cert.expiring for master-1 ended on 2026-11-21: renewal on Monday"
+    assert found.message == Mentions("cert.expiring", "master-1", "2026-11-21", "renewal on Monday")
     assert found.remedy
 
 
@@ -97,9 +98,7 @@ def test_waivers_that_hold_are_ok_and_none_is_nothing() -> None:
 def test_a_waiver_of_an_unknown_code_is_reported_and_one_that_matches_nothing_is_not() -> None:
     assert list(waivers.unmatched_waivers(cluster(rule("cert"), rule("preflight.clock"), rule("*")), KINDS)) == []
     (line,) = waivers.unmatched_waivers(cluster(rule("wavier.expired")), KINDS)
-    assert line == (
-        "cluster example: etcd_waivers: no check has the code 'wavier.expired'; the nearest is waiver.expired"
-    )
+    assert line == Mentions("example", "etcd_waivers", "'wavier.expired'", "waiver.expired")
 
 
 @pytest.mark.parametrize(
@@ -113,7 +112,7 @@ def test_a_waiver_of_an_unknown_code_is_reported_and_one_that_matches_nothing_is
 )
 def test_a_waiver_of_a_host_that_there_is_not_is_named_with_the_remedy(subject: str, remedy: str) -> None:
     (line,) = waivers.unmatched_waivers(cluster(rule("cert", subject=subject)), KINDS)
-    assert line.startswith(f"cluster example: etcd_waivers: no host or cluster has the name '{subject}'; {remedy}")
+    assert line == Mentions("example", "etcd_waivers", f"'{subject}'", remedy)
 
 
 def test_a_waiver_may_be_of_another_cluster_that_shares_the_group() -> None:

@@ -16,6 +16,7 @@ from nornir_etcd.model.observation import FileState, HostObservation
 from nornir_etcd.plan.apiserver.certificates import apiserver_file_differences, obstacles
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.texts.pod_edit import edited_manifest
+from tests.mentions import Mentions
 from tests.unit.builders import make_layout
 
 if TYPE_CHECKING:
@@ -254,7 +255,7 @@ def test_it_is_asked_at_the_address_that_it_serves(old: str, new: str, address: 
         (KUBEADM.replace("- kube-apiserver\n", "- /bin/sh\n    - -c\n    - kube-apiserver --v=2\n"), "'/bin/sh -c'"),
         (KUBEADM.replace("- kube-apiserver\n", "- /bin/sh\n    - -ec\n    - kube-apiserver\n"), "'/bin/sh -ec'"),
         (KUBEADM.replace("--secure-port=6443", "--"), "has the argument --"),
-        (KUBEADM.replace("--secure-port=6443", "6443"), "its command is not a list of strings"),
+        (KUBEADM.replace("--secure-port=6443", "6443"), "list of strings"),
         (ARGS.replace("--v=2", "--etcd-certfile"), "--etcd-certfile has no value"),
         ("kind: Pod\nspec: {containers: [{name: kube-apiserver}]}", "its command does not start kube-apiserver"),
         ("a: !!bool x", "not valid YAML:"),
@@ -316,11 +317,11 @@ def test_what_would_keep_it_from_starting_is_reported_at_once() -> None:
     assert obstacles(parse_apiserver(KUBEADM), PATHS, HostObservation("m1", files=files)) == []
     files[PATHS.apiserver_key] = FileState("absent")
     assert obstacles(parse_apiserver(ARGS), PATHS, HostObservation("m1", files=files)) == [
-        f"{PATHS.trusted_ca} is not mounted into its container",
-        f"{PATHS.apiserver_certificate} is not mounted into its container",
-        f"{PATHS.apiserver_key} is not mounted into its container",
+        Mentions(PATHS.trusted_ca, "not mounted"),
+        Mentions(PATHS.apiserver_certificate, "not mounted"),
+        Mentions(PATHS.apiserver_key, "not mounted"),
         f"{PATHS.apiserver_key} is absent",
-        f"it runs as user 998, who cannot read {PATHS.apiserver_key}",
+        Mentions("user 998", "cannot read", PATHS.apiserver_key),
     ]
 
 

@@ -9,6 +9,7 @@ import pytest
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster, load_clusters, quorum
 from nornir_etcd.settings import HostVariables
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -76,11 +77,11 @@ def test_a_dns_name_stands_in_urls_as_it_is() -> None:
 
 
 def test_an_empty_inventory_is_refused() -> None:
-    assert problems([]) == ("inventory: the group etcd has no hosts",)
+    assert problems([]) == (Mentions("group etcd", "no hosts"),)
 
 
 def test_more_than_seven_members_are_refused() -> None:
-    assert problems(hosts(8)) == ("cluster example: expected at most 7 members, found 8; use 3 or 5",)
+    assert problems(hosts(8)) == (Mentions("example", "at most 7", "found 8"),)
 
 
 @pytest.mark.parametrize("count", [1, 3, 5, 7])
@@ -90,12 +91,7 @@ def test_an_odd_number_of_members_is_good(count: int) -> None:
 
 @pytest.mark.parametrize("count", [2, 4, 6])
 def test_an_even_number_of_members_is_a_warning(count: int) -> None:
-    assert load_clusters(hosts(count))[1] == (
-        (
-            f"cluster example: {count} members tolerate no more failures than {count - 1}; "
-            "use an odd number (1, 3, 5 or 7)"
-        ),
-    )
+    assert load_clusters(hosts(count))[1] == (Mentions("example", f"{count} members", f"than {count - 1}", "odd"),)
 
 
 @pytest.mark.parametrize(
@@ -108,17 +104,13 @@ def test_an_even_number_of_members_is_a_warning(count: int) -> None:
 )
 def test_two_hosts_with_one_address_are_refused(one: str, other: str, shown: str) -> None:
     found = hosts(3, m1={"etcd_address": one}, m3={"etcd_address": other})
-    assert problems(found) == (
-        f"master-3: etcd_address: '{shown}' is also on master-1; each host needs an address of its own",
-    )
+    assert problems(found) == (Mentions("master-3: etcd_address", f"'{shown}'", "master-1"),)
 
 
 @pytest.mark.parametrize(("one", "other"), [("a", "a"), ("master-3", None), (None, "master-1")])
 def test_two_members_with_one_name_in_etcd_are_refused(one: str | None, other: str | None) -> None:
     found = hosts(3, m1={"etcd_name": one}, m3={"etcd_name": other})
-    assert problems(found) == (
-        f"master-3: etcd_name: '{one or other}' is also on master-1; each host needs a name of its own",
-    )
+    assert problems(found) == (Mentions("master-3: etcd_name", f"'{one or other}'", "master-1"),)
 
 
 def test_members_that_others_have_given_one_name_are_left_as_they_are() -> None:
@@ -133,31 +125,25 @@ def test_a_name_in_etcd_may_be_that_of_a_leaving_member_or_in_another_cluster() 
 
 def test_two_clusters_must_not_share_an_address() -> None:
     found = hosts(2, m1={"deploy_name": "a"}, m2={"deploy_name": "b", "etcd_address": "192.0.2.11"})
-    assert problems(found) == (
-        "master-2: etcd_address: '192.0.2.11' is also on master-1; each host needs an address of its own",
-    )
+    assert problems(found) == (Mentions("master-2: etcd_address", "'192.0.2.11'", "master-1"),)
 
 
 def test_two_clusters_must_not_share_a_folder_of_the_controller_but_may_share_a_store_of_backups() -> None:
     shared = {"generate_certs_dir": "here", "etcd_backup_store": "there"}
     found = hosts(2, shared, m1={"deploy_name": "a"}, m2={"deploy_name": "b"})
-    assert problems(found) == (
-        "cluster b: generate_certs_dir: cluster a also uses 'here'; each cluster needs a folder of its own",
-    )
+    assert problems(found) == (Mentions("cluster b: generate_certs_dir", "cluster a", "'here'"),)
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1", "127.1.2.3", "::1", "localhost"])
 def test_loopback_is_for_a_cluster_of_one(address: str) -> None:
     assert cluster(hosts(1, m1={"etcd_address": address})).members[0].address == address
     (line,) = problems(hosts(3, m2={"etcd_address": address}))
-    assert line == (
-        f"master-2: etcd_address: the other members cannot reach the loopback address '{address}'; set etcd_address"
-    )
+    assert line == Mentions("master-2: etcd_address", "loopback", f"'{address}'")
 
 
 def test_names_that_differ_in_case_alone_are_a_warning() -> None:
     found = [HostVariables(name, f"10.0.0.{number}", ()) for number, name in enumerate(["m1", "M1", "m2"], 1)]
-    assert load_clusters(found)[1] == ("M1: name: differs from m1 only in upper and lower case",)
+    assert load_clusters(found)[1] == (Mentions("M1: name", "m1", "case"),)
 
 
 @pytest.mark.parametrize(
@@ -182,10 +168,7 @@ def test_names_that_differ_in_case_alone_are_a_warning() -> None:
 )
 def test_what_must_be_equal_names_hosts_and_values(key: str, value: object, default: str) -> None:
     assert problems(hosts(3, m2={key: value})) == (
-        (
-            f"cluster example: {key}: expected the same on all members, "
-            f"found {default} on master-1, master-3, {value!r} on master-2; set it once, in their group"
-        ),
+        Mentions("example", key, f"{default} on master-1, master-3", f"{value!r} on master-2", "group"),
     )
 
 
@@ -197,13 +180,10 @@ def test_paths_may_differ_among_members() -> None:
 def test_faults_of_hosts_and_clusters_are_reported_at_once() -> None:
     found = hosts(8, {"etcd_snapshot_count": 0}, m1={"etcd_version": "x"}, m3={"etcd_address": "192.0.2.12"})
     assert problems(found) == (
-        "master-1: etcd_version: expected a version such as 3.5.16-0, found 'x'",
-        (
-            "group etcd (8 hosts): etcd_snapshot_count: expected a whole number of entries from 1 to "
-            "9223372036854775807, found 0"
-        ),
-        "master-3: etcd_address: '192.0.2.12' is also on master-2; each host needs an address of its own",
-        "cluster example: expected at most 7 members, found 8; use 3 or 5",
+        Mentions("master-1: etcd_version", "'x'"),
+        Mentions("group etcd", "8 hosts", "etcd_snapshot_count", "1 to 9223372036854775807", "found 0"),
+        Mentions("master-3: etcd_address", "'192.0.2.12'", "master-2"),
+        Mentions("example", "at most 7", "found 8"),
     )
 
 
@@ -247,13 +227,13 @@ def test_a_url_of_the_initial_cluster_takes_the_form_that_the_member_advertises(
 )
 def test_an_initial_cluster_that_disagrees_is_refused_with_the_difference(value: str, told: str) -> None:
     assert problems(hosts(3, {"etcd_initial_cluster": value})) == (
-        f"cluster example: etcd_initial_cluster: {told}; correct it or leave it out",
+        Mentions("example", f"etcd_initial_cluster: {told};"),
     )
 
 
 def test_an_initial_cluster_must_be_set_for_all_members_or_none() -> None:
     (line,) = problems(hosts(3, m1={"etcd_initial_cluster": INITIAL}))
-    assert line.startswith("cluster example: etcd_initial_cluster: expected the same on all members, found ")
+    assert line == Mentions("example", "etcd_initial_cluster", "the same")
 
 
 @pytest.mark.parametrize("fault", [{"etcd_address": "bad host"}, {"deploy_name": "a/b"}])

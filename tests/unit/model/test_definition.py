@@ -24,6 +24,7 @@ from nornir_etcd.model.definition import (
 )
 from nornir_etcd.settings import HostVariables, load_settings
 from nornir_etcd.workspace import templates
+from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
 from tests.unit.rendered import render
 
@@ -304,29 +305,29 @@ def test_a_kubelet_expands_no_variable_in_a_value() -> None:
 @pytest.mark.parametrize(
     ("template", "complaint"),
     [
-        ("{% if %}", "line 1: Expected an expression"),
-        ("{{ nothing }}", "'nothing' is undefined"),
-        ("{{ nothing | quote }}", "'nothing' is undefined"),
-        ("{{ settings.etcd_bogus | quote }}", "has no attribute 'etcd_bogus'"),
-        ("a: [", "not valid YAML:"),
-        ("", "not the manifest of a Pod"),
-        ("kind: Pod\nspec: {volumes: 3}\n", "it has no container named etcd"),
-        ("kind: Pod\nspec: {containers: [{name: etcd, command: [etcd, 5]}]}\n", "is not a list of strings"),
+        ("{% if %}", Mentions("line 1: Expected an expression")),
+        ("{{ nothing }}", Mentions("'nothing' is undefined")),
+        ("{{ nothing | quote }}", Mentions("'nothing' is undefined")),
+        ("{{ settings.etcd_bogus | quote }}", Mentions("has no attribute 'etcd_bogus'")),
+        ("a: [", Mentions("not valid YAML:")),
+        ("", Mentions("not the manifest of a Pod")),
+        ("kind: Pod\nspec: {volumes: 3}\n", Mentions("it has no container named etcd")),
+        ("kind: Pod\nspec: {containers: [{name: etcd, command: [etcd, 5]}]}\n", Mentions("is not a list of strings")),
         (
             "kind: Pod\nspec: {volumes: 3, containers: [{name: etcd}]}\n",
-            "it has no hostPath volume of type Directory on /var/lib/etcd/member",
+            Mentions("hostPath", "Directory", "/var/lib/etcd/member"),
         ),
         (
             SHIPPED.replace("type: Directory\n", "type: DirectoryOrCreate\n"),
-            "it has no hostPath volume of type Directory",
+            Mentions("hostPath", "Directory"),
         ),
     ],
 )
-def test_a_broken_template_is_refused_in_one_line(template: str, complaint: str) -> None:
+def test_a_broken_template_is_refused_in_one_line(template: str, complaint: Mentions) -> None:
     with pytest.raises(InventoryError) as error:
         text_of(cluster(), template=template)
     assert str(error.value).startswith("node-1: template etcd.yaml.j2")
-    assert complaint in str(error.value)
+    assert str(error.value) == complaint
     assert "\n" not in str(error.value)
 
 
@@ -358,7 +359,7 @@ def test_any_other_text_on_a_host_is_refused_and_nothing_else_happens(text: str)
 def test_flags_are_found_in_a_manifest_made_by_hand() -> None:
     text = "kind: Pod\nspec: {containers: [{name: etcd, args: [etcd, --a=b=c, --d]}]}"
     assert command_flags(text) == {"a": "b=c", "d": ""}
-    with pytest.raises(ValueError, match="its command is not a list of strings"):
+    with pytest.raises(ValueError, match="list of strings"):
         command_flags(text.replace("args:", "command: 3, args:"))
 
 

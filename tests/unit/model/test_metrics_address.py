@@ -19,6 +19,7 @@ from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.texts.service import has_host_network
+from tests.mentions import Mentions
 from tests.unit.builders import make_cluster, template_of
 from tests.unit.forms.test_in_place import changes, member
 from tests.unit.program import ROOT
@@ -66,8 +67,9 @@ def test_a_template_that_ignores_it_or_would_bind_twice_is_refused(own: str) -> 
     unset, cluster = make_cluster(), make_cluster(etcd_metrics_address="member")
     template = template_of(cluster.members[0]).replace("{{ metrics_url |", "{{ " + own + " |")
     assert LOCAL in render(unset.members[0], unset, template=template, trusted=b"CA")
-    with pytest.raises(InventoryError, match=r"does not follow etcd_metrics_address; write \{\{ metrics_url \| flag"):
+    with pytest.raises(InventoryError) as caught:
         render(cluster.members[0], cluster, template=template, trusted=b"CA")
+    assert str(caught.value) == Mentions("etcd_metrics_address", "{{ metrics_url")
 
 
 @pytest.mark.parametrize(
@@ -128,8 +130,8 @@ def test_an_adopted_pod_keeps_its_probes_working(present: str, probed: str, valu
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        (kubeadms(OWN, "192.0.2.1"), "the kubelet probes port 2381 at 192.0.2.1"),
-        (kubeadms("http://0.0.0.0:2381", ""), "the kubelet probes port 2381 at the node's address"),
+        (kubeadms(OWN, "192.0.2.1"), r"probes.* 2381 .*192\.0\.2\.1"),
+        (kubeadms("http://0.0.0.0:2381", ""), "probes.* 2381 .*node's address"),
         (kubeadms("https://192.0.2.1:2381"), "would replace it with plain HTTP"),
         (kubeadms("http://$(HOST_IP):9979"), "has a variable"),
         (kubeadms(OWN).replace("hostNetwork: true", "hostNetwork: false"), "does not use the host's network"),

@@ -9,6 +9,7 @@ import pytest
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.settings import HostVariables, load_settings
+from tests.mentions import Mentions
 
 
 def paths(**data: Any) -> Layout:
@@ -87,7 +88,7 @@ def test_no_key_is_ever_read() -> None:
 )
 @pytest.mark.parametrize("path", ["/etc/kubernetes/pki/etcd/server.key", "/x/member-key.pem", "/x/any.key"])
 def test_a_key_with_the_path_of_a_certificate_is_refused(name: str, path: str) -> None:
-    line = f"m1: {name}: expected a file without a private key, because it is read, found '{path}' (set in group etcd)"
+    line = Mentions(f"m1: {name}", "private key", f"'{path}'", "group etcd")
     assert line in problems(etcd_preset="kubeadm", **{name: path})
 
 
@@ -108,16 +109,18 @@ def test_another_tools_paths_are_kept() -> None:
 
 def test_the_paths_that_deploy_writes_cannot_be_set_file_by_file() -> None:
     (line,) = problems(etcd_server_certificate="/etc/ssl/etcd/member.pem")
-    assert line == (
-        "m1: etcd_server_certificate: expected /etc/kubernetes/pki/etcd/etcd.pem, where deploy writes it, "
-        "found '/etc/ssl/etcd/member.pem'; remove it, or set etcd_preset to kubeadm for files of another tool "
-        "(set in group etcd)"
+    assert line == Mentions(
+        "m1: etcd_server_certificate",
+        "/etc/kubernetes/pki/etcd/etcd.pem",
+        "'/etc/ssl/etcd/member.pem'",
+        "etcd_preset to kubeadm",
+        "group etcd",
     )
 
 
 def test_a_preset_that_is_none_is_one_line() -> None:
     assert problems(etcd_preset="kops") == (
-        "m1: etcd_preset: expected 'cfssl' or 'kubeadm' or 'found', found 'kops' (set in group etcd)",
+        Mentions("m1: etcd_preset", "'cfssl'", "'kubeadm'", "'found'", "found 'kops'", "group etcd"),
     )
 
 

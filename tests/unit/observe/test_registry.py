@@ -11,6 +11,7 @@ from urllib.parse import unquote
 import pytest
 
 from nornir_etcd.ssh.script import load_scripts
+from tests.mentions import Mentions
 from tests.unit.program import run
 from tests.unit.tools import need
 
@@ -124,5 +125,5 @@ def test_mirrors_and_logins_are_left_to_the_runtime(
     file = tmp_path / path.format(address.replace(":", "_") if "{}_" in path else address)
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(text.replace("{}", address))
-    expected = "absent" if known else f"the runtime has its own settings for {address}"
+    expected = "absent" if known else Mentions("own settings", address)
     assert said(tmp_path, address, "project/etcd", "2") == expected

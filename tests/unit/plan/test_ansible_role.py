@@ -15,9 +15,11 @@ from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import World, authority, deployed, digest, full_store, make_cluster, pair
 from tests.unit.commands import CERTS, UPGRADE
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.step import Step
@@ -70,15 +72,12 @@ def test_a_dry_run_shows_each_change_with_its_reason() -> None:
     world = RolesWorld()
     flagged(world[2], "--auto-compaction-retention=8")
     said = told(world)
-    assert (
-        "example: master-1, master-2, master-3: deployed by the Ansible role, with one certificate and key for master-1"
-        in said
-    )
-    assert f"{PKI}/etcd.pem and {PKI}/etcd-key.pem become links to it, and the old files are kept beside them" in said
-    assert "/var/lib/etcd/member must exist, so that a member which lost its data does not start empty" in said
+    assert Mentions("master-1, master-2, master-3", "Ansible role", "key for master-1") in said.splitlines()
+    assert Mentions(f"{PKI}/etcd.pem", f"{PKI}/etcd-key.pem", "links", "kept") in said.splitlines()
+    assert Mentions("/var/lib/etcd/member", "must exist") in said.splitlines()
     assert "flag: --quota-backend-bytes=2147483648, not set before (etcd_quota_backend_bytes)" in said
     assert "flag: --initial-cluster-token=" in said
-    assert "flag: --auto-compaction-retention=8 is removed; put it into etcd_extra_args to keep it on master-2" in said
+    assert Mentions("--auto-compaction-retention=8", "removed", "etcd_extra_args", "master-2") in said.splitlines()
     for same in ("listen-client-urls", "snapshot-count", "cert-file", "image:"):
         assert same not in said
 
@@ -103,7 +102,7 @@ def test_members_are_brought_over_one_at_a_time_the_leader_last() -> None:
     assert all(step.reason.startswith("replaces the Ansible role's manifest") for step in rolled)
     assert all("2 of 3 voters stay" in step.margin for step in rolled)
     assert all(
-        f"{PKI}/etcd-key.pem is a file, and must be a link" in step.reason
+        step.reason == Mentions(f"{PKI}/etcd-key.pem is a file", "link")
         for step in planned.steps
         if step.action == "place-files"
     )
@@ -145,13 +144,13 @@ def test_the_selected_host_alone_is_changed_and_the_rest_stays_the_roles() -> No
     planned = world.plan({"master-1"})
     world.carry_out(planned)
     assert [is_roles(member) for member in world.state.members] == [False, True, True]
-    assert "master-2, master-3: deployed by the Ansible role" in told(world)
+    assert Mentions("master-2, master-3:", "Ansible role") in told(world).splitlines()
 
 
 def test_certificates_alone_are_served_after_deploy_and_that_is_reported() -> None:
     planned = RolesWorld().plan(command=CERTS)
     assert [step.host for step in planned.steps if step.action == "place-files"] == ["master-1", "master-2", "master-3"]
-    assert "once `nornir-etcd deploy` has replaced their manifests" in planned.notes[-1]
+    assert planned.notes[-1] == Mentions("`nornir-etcd deploy`", "manifests")
 
 
 @pytest.mark.parametrize(
@@ -172,8 +171,7 @@ def test_data_at_another_path_than_the_inventorys_is_refused() -> None:
     world = RolesWorld()
     assert world[1].manifest is not None
     world[1].manifest = world[1].manifest.replace("path: /var/lib/etcd", "path: /data/etcd")
-    refused = "master-1: etcd_data_dir is /var/lib/etcd, but etcd keeps its data in /data/etcd"
-    assert refused in world.refusals()
+    assert Refused("data.elsewhere", "master-1", "/var/lib/etcd", "in /data/etcd") in world.plan().refusals
 
 
 @pytest.mark.parametrize("text", ["", "a: [", "kind: Pod", "kind: Pod\nspec: {containers: [{name: etcd}]}", "- 1"])
@@ -190,8 +188,8 @@ def test_an_upgrade_is_refused_until_the_members_are_brought_over() -> None:
     world = RolesWorld()
     assert not world.plan(command=UPGRADE).refusals, "every member runs the version already"
     world.want(etcd_version="3.5.33-0")
-    said = "\n".join(as_lines(world.plan(command=UPGRADE).refusals))
-    assert "master-1, master-2, master-3: deployed by the Ansible role; run `nornir-etcd deploy` first" in said
+    refusals = world.plan(command=UPGRADE).refusals
+    assert Refused("role.not_taken_over", "example", "`nornir-etcd deploy`") in refusals
 
 
 def test_a_member_that_lets_in_certain_names_alone_would_refuse_others_that_are_changed() -> None:

@@ -24,6 +24,7 @@ from nornir_etcd.plan.apiserver.endpoints import (
 from nornir_etcd.plan.apiserver.owners import endpoint_owners, place_of
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import EMPTY, World, deployed, make_cluster
 from tests.unit.model.test_apiserver import KUBEADM
 
@@ -141,7 +142,7 @@ def test_a_member_that_the_inventory_names_as_leaving_is_taken_from_the_list() -
     )
     assert found is not None
     assert (found.leaving, found.expected) == ((M3,), (M1, M2))
-    assert found.reason == f"{M3} belongs to a member that leaves"
+    assert found.reason == Mentions(M3, "leaves", without=[M1, M2])
 
 
 def test_members_of_a_list_that_are_all_gone_are_known_from_the_first_start() -> None:
@@ -213,7 +214,7 @@ def test_a_member_that_is_to_come_is_missing() -> None:
     assert found is not None
     assert found.missing == (M3,)
     told = lines(world, seen(world, OWN, number=3))
-    assert "https://127.0.0.1:2379: only the etcd on its own host, which is not a member yet; left unchanged" in told
+    assert Mentions("https://127.0.0.1:2379", "own host", "not a member yet", "unchanged") in told.splitlines()
 
 
 def test_without_a_quorum_nothing_is_judged() -> None:
@@ -223,7 +224,7 @@ def test_without_a_quorum_nothing_is_judged() -> None:
     observation = seen(world, M1, GONE)
     assert stale_clients(cluster_state(world.cluster, observation)) == ()
     assert plan_clients(cluster_state(world.cluster, observation), world.names) == ()
-    assert "without a quorum, these cannot be compared with the member list" in lines(world, observation)
+    assert Mentions("without a quorum", "compared") in lines(world, observation).splitlines()
 
 
 def test_one_api_server_a_wave_in_inventory_order_and_within_the_scope() -> None:
@@ -237,7 +238,7 @@ def test_one_api_server_a_wave_in_inventory_order_and_within_the_scope() -> None
         [f"master-{number}/replace-etcd-servers"] for number in (1, 2, 3)
     ]
     ((first,), *_) = waves
-    assert first.reason == f"the API server's --etcd-servers: {GONE} belongs to no member; {M3} is missing"
+    assert first.reason == Mentions("--etcd-servers", f"{GONE} belongs to no", f"{M3} is missing", without=[M1, M2])
     assert not first.disruptive
     assert [line for line in first.diff.splitlines()[2:] if line[0] in "+-"] == [
         f"-    - --etcd-servers={M1},{M2},{GONE}",
@@ -253,12 +254,12 @@ def test_a_manifest_that_cannot_be_edited_is_named_and_has_no_step() -> None:
     observation = seen(world, M1, M2, more=f"\n    - --etcd-servers={GONE}")
     assert not plan_clients(cluster_state(world.cluster, observation), world.names)
     assert "set it by hand, since" in lines(world, observation)
-    assert "cannot edit --etcd-servers: it is set 2 times" in lines(world, observation)
+    assert Mentions("cannot edit", "--etcd-servers", "2 times") in lines(world, observation).splitlines()
     path = layout(world[1].member.settings).apiserver_manifest
     observation = seen(world, M1, M2)
     observation.hosts["master-1"].files[path] = FileState("link")
     assert not plan_clients(cluster_state(world.cluster, observation), world.names)
-    assert f"set it by hand, since {path}: expected a file, found link" in lines(world, observation)
+    assert Mentions("by hand", path, "found link") in lines(world, observation).splitlines()
 
 
 def test_the_api_server_of_a_cluster_that_others_built_gets_its_members_too() -> None:
@@ -276,19 +277,23 @@ def test_every_api_server_is_named_with_what_it_asks() -> None:
     world = deployed()
     assert lines(world, world.observe()) == ""
     first, *more = lines(world, seen(world, M1, M2, GONE, BALANCER)).splitlines()
-    assert first.startswith(
-        f"client: master-1: kube-apiserver uses {M1}, {M2}, {GONE}, {BALANCER}: {GONE} belongs to no member; {M3} is "
-        f"missing; expected --etcd-servers={M1},{M2},{M3},{BALANCER}; run `nornir-etcd members apply --update-"
+    assert first == Mentions(
+        "master-1",
+        f"{M1}, {M2}, {GONE}, {BALANCER}",
+        f"{GONE} belongs to no",
+        f"{M3} is missing",
+        f"--etcd-servers={M1},{M2},{M3},{BALANCER};",
+        "`nornir-etcd members apply --update-",
     )
-    assert more == [f"client: master-1: kube-apiserver: {BALANCER}: not a known member; left unchanged"]
+    assert more == [Mentions("master-1", BALANCER, "known member", "unchanged")]
     for servers, verdict in (
-        ((OWN,), "only the etcd on its own host; left unchanged"),
-        ((M2,), "only master-2; left unchanged"),
-        ((M3, M2, M1), "all members"),
-        ((BALANCER,), "no member of this cluster; another etcd or a load balancer, left unchanged"),
+        ((OWN,), ("own host", "unchanged")),
+        ((M2,), ("only master-2", "unchanged")),
+        ((M3, M2, M1), ("all members",)),
+        ((BALANCER,), ("load balancer", "unchanged")),
     ):
         asked = ", ".join(servers)
-        assert lines(world, seen(world, *servers)) == f"client: master-1: kube-apiserver uses {asked}: {verdict}"
+        assert lines(world, seen(world, *servers)) == Mentions("master-1", f"uses {asked}:", *verdict, lines=1)
 
 
 def test_servers_of_a_single_resource_are_named_if_they_are_gone_and_never_changed() -> None:
@@ -297,24 +302,21 @@ def test_servers_of_a_single_resource_are_named_if_they_are_gone_and_never_chang
     observation = seen(world, M1, M2, M3, more=flag)
     assert not stale_clients(cluster_state(world.cluster, observation))
     (_, told) = lines(world, observation).splitlines()
-    assert told == (
-        f"client: master-1: kube-apiserver: --etcd-servers-overrides for /events: the inventory has no member "
-        f"at {GONE}; set it by hand"
-    )
+    assert told == Mentions("master-1", "--etcd-servers-overrides", "/events", GONE, "by hand", lines=1)
 
 
 @pytest.mark.parametrize(
     ("state", "words"),
     [
-        (Unknown("crictl: not found"), "it is not known whether one runs: crictl: not found"),
-        (ApiServerState(None, ()), "it runs, and its manifest is not at /"),
-        (ApiServerState(Unknown("not valid YAML:"), ()), "not valid YAML:"),
+        (Unknown("crictl: not found"), ("not known", "crictl: not found")),
+        (ApiServerState(None, ()), ("runs", "manifest", "not at /")),
+        (ApiServerState(Unknown("not valid YAML:"), ()), ("not valid YAML:",)),
     ],
 )
-def test_one_that_could_not_be_read_is_named(state: Maybe[ApiServerState | None], words: str) -> None:
+def test_one_that_could_not_be_read_is_named(state: Maybe[ApiServerState | None], words: tuple[str, ...]) -> None:
     world = deployed()
     world[2].apiserver = state
-    assert f"client: master-2: kube-apiserver: {words}" in lines(world, world.observe())
+    assert Mentions("master-2", "kube-apiserver", *words) in lines(world, world.observe()).splitlines()
     assert not plan_clients(world.state, world.names)
 
 

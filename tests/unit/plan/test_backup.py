@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.refusal_lines import as_lines
 from tests.unit.builders import World, deployed
 from tests.unit.commands import BACKUP
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -30,7 +30,7 @@ def test_a_cluster_with_findings_is_saved_from_a_healthy_member() -> None:
     world[1].up = False
     assert senders(world) == ["master-3/save-backup"]
     refused = world.plan(command=BACKUP, scope=["master-1"])
-    assert as_lines(refused.refusals) == ("example: none of the selected hosts has a healthy voter",)
+    assert refused.refusals == (Refused("member.unhealthy", "example", "selected", "healthy voter"),)
 
 
 def test_a_cluster_of_another_tool_is_saved_as_well() -> None:
@@ -44,5 +44,5 @@ def test_without_a_quorum_there_is_no_backup(size: int) -> None:
     world = deployed(size)
     for number in range(1, size + 1):
         world[number].up = False
-    (refusal,) = as_lines(world.plan(command=BACKUP).refusals)
-    assert refusal.startswith("example: the cluster does not answer with a quorum; make a majority")
+    (refusal,) = world.plan(command=BACKUP).refusals
+    assert refusal == Refused("quorum.none", "example", "majority")

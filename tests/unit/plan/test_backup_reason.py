@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from tests.mentions import Mentions
 from tests.unit.builders import NOW
 from tests.unit.commands import UPGRADE
 from tests.unit.plan.test_moves import served_by_services
@@ -15,12 +16,12 @@ from tests.unit.plan.upgrade.test_planner import upgrading
 @pytest.mark.parametrize(
     ("age", "reason"),
     [
-        (76, "the newest backup (76 s old) is from before the last change of a member"),
-        (600, "no backup is younger than 10 min"),
-        (-60, "no backup is younger than 10 min, apart from backups dated in the future"),
+        (76, Mentions("76 s", "last change")),
+        (600, Mentions("10 min", without=["future"])),
+        (-60, Mentions("10 min", "future")),
     ],
 )
-def test_an_upgrade_names_what_is_wrong_with_the_newest_backup(age: int, reason: str) -> None:
+def test_an_upgrade_names_what_is_wrong_with_the_newest_backup(age: int, reason: Mentions) -> None:
     world = upgrading()
     world.backups = (NOW - timedelta(days=2), NOW - timedelta(seconds=age))
     world[3].manifest_age = world[3].late = 70

@@ -15,6 +15,7 @@ from nornir_etcd.plan.boot import boot_fault
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.pod_start import sandbox_fault, stopped_runtime, unstarted_pod
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import deployed
 from tests.unit.plan.gate.situations import observed
 
@@ -141,7 +142,7 @@ def test_a_pod_that_has_not_started_since_the_boot_gets_the_kubelets_reason(memb
     host = {"containers": (replace(member.host.container, state="CONTAINER_EXITED", created_ns=10**10),), "clock": 99}
     kubelet = parse_kubelet('error E0102 1 a.go:1] "Error syncing pod" err="no \\"runc\\"" pod="kube-system/etcd-a"')
     fault = str(unstarted_pod(having(member, host=host, kubelet=kubelet, booted=20)))
-    assert 'the kubelet reports: no "runc"; read `journalctl --unit=kubelet`' in fault
+    assert fault == Mentions("kubelet", 'no "runc"', "`journalctl --unit=kubelet`")
     assert unstarted_pod(having(member, host=host, kubelet=KubeletStart(), booted=5)) is None
 
 

@@ -10,6 +10,7 @@ from nornir_etcd.model.definition import command_flags
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import EMPTY, GUARD, World, deployed
+from tests.unit.refused import Refused
 
 
 def actions(world: World) -> list[tuple[str, list[str]]]:
@@ -129,9 +130,9 @@ def test_no_guard_is_made_if_others_have_data_or_a_manifest(*, manifest: bool) -
         world.start(world[1])
         world[1].manifest = None
     world[3].data = EMPTY
-    said = world.refusals()
-    assert "master-3: /var/lib/etcd is absent or empty while other members" in said
-    assert "master-1" not in said
+    refusals = world.plan().refusals
+    assert Refused("data.lost", "master-3", "/var/lib/etcd", "other members") in refusals
+    assert not any("master-1" in line for line in as_lines(refusals))
 
 
 def test_no_guard_is_made_beside_a_quorum_that_lives() -> None:
@@ -140,7 +141,7 @@ def test_no_guard_is_made_beside_a_quorum_that_lives() -> None:
     world[3].up = world[3].published = False
     world[3].data = EMPTY
     world[3].manifest = None
-    assert "master-3: /var/lib/etcd is absent or empty, but master-3 (" in world.refusals()
+    assert Refused("data.lost", "master-3", "/var/lib/etcd", "master-3 (") in world.plan().refusals
 
 
 @pytest.mark.parametrize("age", [0.0, 149.0, 151.0])
@@ -159,10 +160,9 @@ def test_a_member_without_data_is_awaited_however_old_its_manifest_is() -> None:
 
 
 def test_a_bootstrap_of_a_part_of_the_hosts_is_refused() -> None:
-    said = World().refusals({"master-1"})
-    assert (
-        said == "example: a new cluster starts on all its hosts, the selection leaves out master-2, master-3; "
-        "select all its hosts"
+    refusals = World().plan({"master-1"}).refusals
+    assert refusals == (
+        Refused("selection.partial", "example", "new cluster", "master-2, master-3", without=["master-1"]),
     )
 
 
@@ -204,10 +204,7 @@ def test_a_host_whose_user_is_not_root_is_refused() -> None:
     observation = world.observe()
     observation.hosts["master-2"] = replace(observation.hosts["master-2"], uid=1000)
     world.seen = observation
-    assert (
-        world.refusals()
-        == "master-2: changes need root, but commands run as user ID 1000; log in as root, or as a user with sudo"
-    )
+    assert world.plan().refusals == (Refused("host.not_root", "master-2", "1000", "sudo"),)
 
 
 def test_no_new_cluster_begins_with_a_release_that_may_not_start() -> None:

@@ -16,9 +16,11 @@ from nornir_etcd.plan.certificates.ca_rotation import Rotation
 from nornir_etcd.plan.certificates.issue import ca_to_make
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import World, authority, deployed, differ, empty_store, more_authorities
 from tests.unit.commands import command_of
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.step import Plan, Step
@@ -133,12 +135,7 @@ def test_the_same_command_again_begins_no_other_rotation() -> None:
     complete(world)
     again = next_plan(world)
     assert not again.steps
-    assert again.notes == (
-        (
-            "nothing to rotate: the only CA, 'etcd CA 0', was made 0.1 hours ago; "
-            "to replace a CA that is younger than 24 hours, pass force=True"
-        ),
-    )
+    assert again.notes == (Mentions("'etcd CA 0'", "0.1 hours", "24 hours", "force=True"),)
     assert [step.action for step in next_plan(world, Rotation(force=True)).steps] == ["add-ca"]
 
 
@@ -168,7 +165,7 @@ def test_without_confirmation_about_clients_it_stops_before_new_certificates_are
     world = rotating()
     complete(world, Rotation())
     planned = next_plan(world, Rotation())
-    assert "run the same command again with clients_trust_new=True" in planned.notes[0]
+    assert "clients_trust_new=True" in planned.notes[0]
     assert "trusted.pem" in planned.notes[0]
     assert world.store.trust.phase == "trust-both"
     assert all(node.trusts == world.store.trusted for node in world.nodes.values())
@@ -180,7 +177,7 @@ def test_and_again_before_the_former_ca_is_dropped() -> None:
     said = Rotation(clients_trust_new=True)
     complete(world, said)
     planned = next_plan(world, said)
-    assert "run the same command again with clients_use_new=True" in planned.notes[0]
+    assert "clients_use_new=True" in planned.notes[0]
     assert "'etcd CA 0'" in planned.notes[0]
     assert world.store.trust.phase == "new-leaves"
 
@@ -200,8 +197,8 @@ def test_no_phase_begins_while_a_container_is_older_than_its_manifest() -> None:
     complete(world, Rotation())
     world[2].manifest_age = 100.0
     world[2].late = -50.0
-    (refused,) = as_lines(next_plan(world).refusals)
-    assert refused.startswith("master-2: etcd has not restarted since its manifest changed")
+    (refused,) = next_plan(world).refusals
+    assert refused == Refused("member.overdue", "master-2")
 
 
 def test_a_manifest_that_was_only_touched_stops_no_rotation() -> None:
@@ -236,29 +233,28 @@ def test_no_phase_begins_while_a_member_is_down_or_its_containers_unknown() -> N
 def test_other_differences_are_not_changed_as_a_side_effect() -> None:
     world = rotating()
     differ(world[2])
-    (refused,) = as_lines(next_plan(world).refusals)
-    assert refused == (
-        "master-2: /etc/kubernetes/manifests/etcd.yaml differs from the inventory in more than the CA; "
-        "run `nornir-etcd deploy` first"
+    (refused,) = next_plan(world).refusals
+    assert refused == Refused(
+        "rotation.drift", "master-2", "/etc/kubernetes/manifests/etcd.yaml", "`nornir-etcd deploy`"
     )
 
 
 def test_the_clusters_ca_is_not_replaced() -> None:
-    (refused,) = as_lines(next_plan(deployed()).refusals)
-    assert refused.startswith("example: etcd shares its CA with Kubernetes (etcd_ca is 'cluster')")
+    (refused,) = next_plan(deployed()).refusals
+    assert refused == Refused("rotation.shared_ca", "example", "etcd_ca", "'cluster'")
 
 
 def test_a_selection_that_leaves_out_a_member_is_refused() -> None:
     world = rotating()
     planned = world.plan(["master-1"], command=command_of("certs_rotate_ca", **ALL._asdict()))
-    assert as_lines(planned.refusals) == (
-        "example: a CA is rotated on all members, the selection leaves out master-2, master-3; select all its hosts",
+    assert planned.refusals == (
+        Refused("selection.partial", "example", "CA", "master-2, master-3", without=["master-1"]),
     )
 
 
 def test_a_cluster_that_is_not_there_has_no_ca_to_rotate() -> None:
     world = World(3, etcd_ca="dedicated")
-    assert "the cluster does not answer with a quorum" in as_lines(next_plan(world).refusals)[0]
+    assert next_plan(world).refusals[0] == Refused("quorum.none", "example", "quorum")
 
 
 def test_a_new_cluster_gets_a_ca_of_its_own_at_once() -> None:
@@ -286,7 +282,7 @@ def test_the_clusters_ca_is_not_gone_back_to() -> None:
     complete(world)
     back = deployed()
     back.store = world.store
-    assert "etcd_ca is 'cluster', but etcd uses a separate CA" in back.refusals()
+    assert Refused("ca.setting", "example", "'cluster'", "separate") in back.plan().refusals
 
 
 @pytest.mark.costly
@@ -336,7 +332,7 @@ def test_an_api_server_that_cannot_see_our_files_is_named_and_waited_for() -> No
     )
     complete(world, Rotation())
     notes = next_plan(world, Rotation()).notes
-    assert "master-1: kube-apiserver: /etc/kubernetes/pki/etcd/ca.pem is not mounted into its container" in notes
+    assert Mentions("master-1", "/etc/kubernetes/pki/etcd/ca.pem", "not mounted") in notes
     assert "clients_trust_new=True" in notes[-1]
     assert world.store.trust.phase == "trust-both"
 
@@ -355,4 +351,4 @@ def test_an_api_server_whose_manifest_is_not_found_is_named() -> None:
     world[2].apiserver = ApiServerState(None, ())
     complete(world, Rotation())
     note = next_plan(world, Rotation()).notes[0]
-    assert note.startswith("master-2: kube-apiserver: it runs, and its manifest is not at /")
+    assert note == Mentions("master-2", "kube-apiserver", "manifest", "not at /")

@@ -5,21 +5,25 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
+from unittest.mock import ANY
 
 import pytest
 
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import layout
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.plan.certificates.issue import controller_request, leaf_request, without_key
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, authority, deployed, differ, empty_store, full_store, pair
 from tests.unit.commands import CERTS, DEPLOY, command_of
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.run.command import Command
@@ -31,12 +35,12 @@ def ids(world: World, *scope: str) -> list[str]:
     return [step.id for step in world.plan(scope or None, command=CERTS).steps]
 
 
-def refusals(world: World) -> str:
+def refusals(world: World) -> tuple[Refusal, ...]:
     """Return why certs is refused; deploy must be refused for the same reasons."""
-    found = as_lines(world.plan(command=CERTS).refusals)
+    found = world.plan(command=CERTS).refusals
     assert found
-    assert set(found) <= set(as_lines(world.plan().refusals))
-    return "\n".join(found)
+    assert set(found) <= set(world.plan().refusals)
+    return found
 
 
 def lean(world: World) -> World:
@@ -129,11 +133,11 @@ def test_a_host_with_another_ca_is_refused(where: str) -> None:
         node.ca = OTHER.pem
     if where in {"etcd", "both"}:
         node.placed = (pair(OTHER, leaf_request(node.member)), OTHER.pem)
-    said = refusals(world)
+    refused = refusals(world)
     paths = layout(node.member.settings)
     named = paths.ca if where in {"ca_dir", "both"} else f"{paths.etcd}/ca.pem"
-    assert f"master-2: {named}: the host has another CA than the one in certs/example" in said
-    assert ("never replaces a CA" in said) or ("rsync -a CONTROLLER:" in said)
+    assert Refused("ca.other", "master-2", named, "certs/example") in refused
+    assert any("never replaces a CA" in line or "rsync -a CONTROLLER:" in line for line in as_lines(refused))
 
 
 @pytest.mark.parametrize("text", [OTHER.pem, b"no certificate"])
@@ -150,7 +154,7 @@ def test_another_ca_on_all_hosts_is_refused_and_not_replaced() -> None:
     for node in world.nodes.values():
         assert node.placed is not None
         node.placed = (node.placed[0], OTHER.pem)
-    assert refusals(world).count("the host has another CA") == 3
+    assert refusals(world).count(Refused("ca.other", ANY, "another CA")) == 3
 
 
 @pytest.mark.parametrize("placed", [False, True])
@@ -162,13 +166,13 @@ def test_a_host_with_a_ca_is_refused_if_the_folder_has_none(*, placed: bool) -> 
             node.ca = None
         else:
             node.placed = None
-    assert refusals(world).count("the host has a CA and certs/example has none; copy the cluster's ca.pem") == 3
+    assert refusals(world).count(Refused("ca.missing", ANY, "certs/example", "copy", "ca.pem")) == 3
 
 
 def test_a_folder_with_certificates_and_without_their_ca_is_refused() -> None:
     world = World()
     world.store = full_store()._replace(ca=Pair())
-    assert "certs/example holds certificates, but not the CA that signed them; put its ca.pem" in refusals(world)
+    assert Refused("ca.missing", "example", "certs/example", "holds certificates", "ca.pem") in refusals(world)
 
 
 def test_a_ca_that_differs_in_white_space_alone_is_the_same_and_stays_as_it_is() -> None:
@@ -226,30 +230,30 @@ def test_a_ca_that_is_absent_is_placed() -> None:
 @pytest.mark.parametrize(
     ("path", "state", "reason"),
     [
-        ("etcd", FileState("directory", mode=0o755), "/etc/kubernetes/pki/etcd has mode 0755, expected 0700"),
-        ("etcd/etcd-key.pem", None, "/etc/kubernetes/pki/etcd/etcd-key.pem has mode 0644, expected 0600"),
-        ("etcd/etcd.pem", FileState("absent"), "/etc/kubernetes/pki/etcd/etcd.pem is absent"),
-        ("etcd/etcd.pem", FileState("link", 0o644, sha256="0", target="x"), "pki/etcd/etcd.pem differs"),
+        ("etcd", FileState("directory", mode=0o755), Mentions("/etc/kubernetes/pki/etcd", "mode 0755", "0700")),
+        ("etcd/etcd-key.pem", None, Mentions("/etc/kubernetes/pki/etcd/etcd-key.pem", "mode 0644", "0600")),
+        ("etcd/etcd.pem", FileState("absent"), Mentions("/etc/kubernetes/pki/etcd/etcd.pem is absent")),
+        ("etcd/etcd.pem", FileState("link", 0o644, sha256="0", target="x"), Mentions("pki/etcd/etcd.pem differs")),
         (
             "etcd.pem",
             FileState("file", 0o644),
-            "/etc/kubernetes/pki/etcd.pem is a file, and must be a link to etcd/etcd.pem",
+            Mentions("/etc/kubernetes/pki/etcd.pem", "a file", "link to etcd/etcd.pem"),
         ),
         (
             "etcd.pem",
             FileState("link", target="x.pem"),
-            "etcd.pem is a link to x.pem, and must be a link to etcd/etcd.pem",
+            Mentions("etcd.pem", "link to x.pem", "link to etcd/etcd.pem"),
         ),
-        ("etcd-key.pem", FileState("absent"), "etcd-key.pem is missing, and must be a link to etcd/etcd-key.pem"),
+        ("etcd-key.pem", FileState("absent"), Mentions("etcd-key.pem", "missing", "link to etcd/etcd-key.pem")),
     ],
 )
-def test_a_file_that_differs_is_placed_again(path: str, state: FileState | None, reason: str) -> None:
+def test_a_file_that_differs_is_placed_again(path: str, state: FileState | None, reason: Mentions) -> None:
     world = deployed()
     whole = f"/etc/kubernetes/pki/{path}"
     world[3].files = {whole: state or world[3].observed_files()[whole]._replace(mode=0o644)}
     (step,) = world.plan().steps
     assert step.id == "master-3/place-files"
-    assert reason in step.reason
+    assert step.reason == reason
 
 
 def test_files_are_placed_before_a_manifest_that_differs_and_after_the_certificates_are_made() -> None:
@@ -283,7 +287,7 @@ def test_a_renewal_within_days_is_of_those_that_have_fewer() -> None:
     assert not world.plan(command=CERTS).steps
     planned = world.plan(command=command_of("certs_renew", within=100))
     assert [step.id for step in planned.steps] == ["master-2/issue-certificate", "master-2/place-files"]
-    assert "expires in 65 days (due with fewer than 100 left)" in planned.steps[0].reason
+    assert planned.steps[0].reason == Mentions("65 days", "100")
 
 
 def test_expired_certificates_are_renewed_side_by_side_if_no_quorum_answers() -> None:
@@ -305,10 +309,9 @@ def test_a_certificate_without_the_address_at_which_peers_see_a_member_is_refuse
     host = address.strip("[]")
     world = deployed()
     world.entries["master-1"] = replace(world.entry(world[1]), peer_urls=(f"https://{address}:2380",))
-    (refused,) = as_lines(world.plan(command=CERTS).refusals)
-    assert refused == (
-        f"master-1: its certificate would be for 192.0.2.11 and not for {host}, its address in the live member "
-        "list: peers would refuse it; run `nornir-etcd members apply`, which also moves the member to its new address"
+    (refused,) = world.plan(command=CERTS).refusals
+    assert refused == Refused(
+        "certificate.address", "master-1", "192.0.2.11", f"not for {host}", "`nornir-etcd members apply`"
     )
     assert "run `nornir-etcd members apply`" in world.refusals()
     assert as_lines(world.plan(["master-2"], command=CERTS).refusals) == ()

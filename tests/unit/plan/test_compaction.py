@@ -16,6 +16,7 @@ from nornir_etcd.etcd.metrics import parse_metrics, read_metrics
 from nornir_etcd.plan.data.maintenance import Maintenance
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import endpoint, evidence, findings, found, metrics
@@ -49,7 +50,8 @@ def compacted(world: World, minutes_ago: float) -> World:
 def why_not(world: World, *inputs: object, **options: object) -> str:
     assert COMPACT not in ids(world, *inputs, **options)
     (note,) = planned(world, *inputs, **options).notes
-    return note.removeprefix("example: the database is near its quota, and is not compacted: ")
+    assert note == Mentions("example", "quota", "not compacted")
+    return note
 
 
 @pytest.mark.costly
@@ -62,9 +64,7 @@ def test_a_retention_of_zero_is_off(retention: str) -> None:
 @pytest.mark.parametrize("retention", ["8", "30m", "0h5m", "0.5h", "500ms"])
 def test_another_retention_is_respected_and_named(retention: str) -> None:
     for world in (crowded(f"retention={retention}"), crowded(environment=retention)):
-        assert (
-            why_not(world) == f"that is left to etcd's --auto-compaction-retention={retention}: lower it to keep less"
-        )
+        assert why_not(world) == Mentions(f"--auto-compaction-retention={retention}", "lower")
 
 
 @pytest.mark.costly
@@ -85,7 +85,7 @@ def test_api_servers_are_trusted_until_their_compaction_is_overdue() -> None:
     )
     step = planned(compacted(crowded(), 600), Maintenance(is_compacted_by_clients=True)).steps[1]
     assert step.id == COMPACT
-    assert "nothing has compacted it for 600 min" in step.reason
+    assert step.reason == Mentions("compacted", "600 min")
 
 
 def test_without_a_compaction_since_the_start_the_oldest_member_counts() -> None:
@@ -107,7 +107,7 @@ def test_too_few_revisions_and_a_selection_are_reasons_too() -> None:
     world = crowded()
     assert why_not(world, scope=frozenset({"master-1"})).endswith("leaves out master-2, master-3")
     endpoint(world, "master-1", hash=HashKv(1, 5000, 3001))
-    assert why_not(world).startswith("it has 1999 revisions, fewer than twice etcd_compaction_revisions (1000)")
+    assert why_not(world) == Mentions("1999 revisions", "etcd_compaction_revisions", "1000")
 
 
 @pytest.mark.costly

@@ -13,6 +13,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.corruption import damages, doubts
 from nornir_etcd.plan.data.backup import sender
 from nornir_etcd.unknown import NOT_READ, Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import deployed
 from tests.unit.checks.seen import endpoint, host
 
@@ -71,9 +72,7 @@ def test_another_alarm_is_no_evidence_of_corrupt_data() -> None:
 
 def test_an_alarm_of_3_6_that_names_a_member_is_believed() -> None:
     world = corrupt(at("3.6.12"), 2)
-    assert certain(world) == {
-        "master-2": "etcd has raised a CORRUPT alarm for it: a majority of all members has other data"
-    }
+    assert certain(world) == {"master-2": Mentions("CORRUPT", "majority")}
     assert said(world) == ""
 
 
@@ -86,7 +85,7 @@ def test_an_alarm_of_an_earlier_release_names_whom_the_leader_contradicts(versio
     world = corrupt(at(version), 2)
     assert certain(world) == {}
     assert "master-2: a CORRUPT alarm names member" in said(world)
-    assert "releases before 3.6 compare only with the leader" in said(world)
+    assert said(world) == Mentions("before 3.6", "leader")
 
 
 def test_an_alarm_is_not_believed_while_a_member_of_an_earlier_release_may_lead() -> None:
@@ -101,14 +100,14 @@ def test_an_alarm_that_names_nobody_is_reported() -> None:
     world = at("3.5.30")
     world.alarms = (Alarm(0, "CORRUPT"),)
     assert certain(world) == {}
-    assert said(world) == "example: a CORRUPT alarm names no member: etcd did not know whose data is corrupt"
+    assert said(world) == Mentions("example", "CORRUPT", "no member", lines=1)
 
 
 def test_an_alarm_that_is_left_of_a_removed_member_is_reported() -> None:
     world = at("3.6.12")
     world.alarms = (Alarm(0xABC, "CORRUPT"),)
     assert certain(world) == {}
-    assert "names member abc, which is no longer in the live list" in said(world)
+    assert said(world) == Mentions("abc", "no longer")
 
 
 def test_a_member_that_no_host_is_gets_no_verdict() -> None:
@@ -116,17 +115,17 @@ def test_a_member_that_no_host_is_gets_no_verdict() -> None:
     world.more = (replace(world.entry(world[1]), id=0xABC, name="stranger", peer_urls=("https://192.0.2.99:2380",)),)
     world.alarms = (Alarm(0xABC, "CORRUPT"),)
     assert certain(world) == {}
-    assert "which is on no host of the inventory" in said(world)
+    assert said(world) == Mentions("no host")
     # Its flags are not known either: it may check periodically.
     corrupt(world, 2)
     assert certain(world) == {}
-    assert "the flags of member stranger are not known" in said(world)
+    assert said(world) == Mentions("flags", "stranger", "not known")
 
 
 def test_alarms_that_leave_no_majority_are_not_believed() -> None:
     world = corrupt(at("3.6.12"), 1, 2)
     assert certain(world) == {}
-    assert said(world).count("alarms name at least half of the voters") == 2
+    assert said(world).count("at least half") == 2
 
 
 def with_flags(world: World, *flags: str) -> None:
@@ -142,7 +141,7 @@ def test_an_alarm_may_be_that_of_a_periodic_check(name: str) -> None:
     world = corrupt(at("3.6.12"), 2)
     with_flags(world, f"--{name}=4h")
     assert certain(world) == {}
-    assert f"and may be wrong: --{name} of master-3 compares only with the leader" in said(world)
+    assert said(world) == Mentions(f"--{name} of master-3", "leader")
 
 
 def test_a_periodic_check_that_is_off_names_nobody() -> None:
@@ -156,7 +155,7 @@ def test_an_alarm_is_not_believed_if_flags_are_not_known(texts: dict[str, str]) 
     world = corrupt(at("3.6.12"), 2)
     host(world, "master-1", texts=texts)
     assert certain(world) == {}
-    assert "the flags of master-1 are not known" in said(world)
+    assert said(world) == Mentions("flags of master-1", "not known")
 
 
 def test_an_alarm_that_only_a_member_without_a_quorum_lists_is_not_believed() -> None:
@@ -175,10 +174,7 @@ def hashed(*hashes: Maybe[HashKv]) -> World:
 
 
 def test_a_hash_that_a_majority_of_all_voters_contradicts_is_corrupt_data() -> None:
-    assert certain(hashed(A, B, A)) == {
-        "master-2": "its hash (0000000b) differs at the same revision from that of master-1, master-3, "
-        "a majority of all voters"
-    }
+    assert certain(hashed(A, B, A)) == {"master-2": Mentions("0000000b", "master-1, master-3", "majority")}
     assert set(certain(hashed(A, B, A, C, A))) == {"master-2", "master-4"}
     assert said(hashed(A, B, A)) == ""
 
@@ -195,7 +191,7 @@ def test_a_hash_that_a_majority_of_all_voters_contradicts_is_corrupt_data() -> N
 )
 def test_without_a_majority_nobody_is_called_corrupt(hashes: tuple[Maybe[HashKv], ...]) -> None:
     assert certain(hashed(*hashes)) == {}
-    assert "have different hashes at one revision, and no majority shows which is right" in said(hashed(*hashes))
+    assert said(hashed(*hashes)) == Mentions("different hashes", "no majority")
 
 
 @pytest.mark.parametrize("other", [HashKv(0xB, 8, 3), HashKv(0xB, 7, 4), Unknown("compacted")])
@@ -258,26 +254,21 @@ def stopped(world: World, lines: Maybe[tuple[str, ...]], member: int = 3) -> Wor
 
 def test_a_member_that_refuses_to_start_for_its_data_is_found() -> None:
     world = stopped(deployed(3), (CRC,))
-    assert certain(world) == {
-        "master-3": "it refuses to start: a record of its WAL does not have the checksum it was written with "
-        "(discovery failed: walpb: crc mismatch)"
-    }
+    assert certain(world) == {"master-3": Mentions("WAL", "checksum", "discovery failed: walpb: crc mismatch")}
     assert said(world) == ""
 
 
 def test_a_log_with_another_error_is_reported_and_is_no_evidence() -> None:
     world = stopped(deployed(3), (NO_SPACE,))
     assert certain(world) == {}
-    assert said(world) == (
-        'master-3: it does not run; its log ends with "failed to create WAL: no space left on device"'
-    )
+    assert said(world) == Mentions("master-3", "failed to create WAL: no space left on device", lines=1)
 
 
 def test_a_log_that_could_not_be_read_is_reported() -> None:
     world = stopped(deployed(3), Unknown("no such container"))
     assert (certain(world), said(world)) == (
         {},
-        "master-3: it does not run, and its log is not known: no such container",
+        Mentions("master-3", "log", "not known", "no such container", lines=1),
     )
 
 
@@ -317,7 +308,7 @@ def initial_check(world: World, hashes: dict[int, int]) -> tuple[str, ...]:
 def test_a_member_that_refuses_to_start_beside_a_majority_of_other_data_is_found() -> None:
     world = deployed(3)
     assert certain(stopped(world, initial_check(world, {1: 10, 2: 10}))) == {
-        "master-3": "it has other data than master-1, master-2, a majority of all voters, and refuses to start"
+        "master-3": Mentions("master-1, master-2", "majority", "refuses to start")
     }
     assert said(world) == ""
 
@@ -334,10 +325,7 @@ def test_a_member_that_refuses_to_start_beside_others_may_be_right(hashes: dict[
     world = deployed(3)
     stopped(world, initial_check(world, hashes))
     assert certain(world) == {}
-    assert said(world) == (
-        "master-3: it refuses to start, since its data differs from that of other members, "
-        "and no majority shows which is right"
-    )
+    assert said(world) == Mentions("master-3", "refuses to start", "no majority", lines=1)
 
 
 def test_two_pieces_of_evidence_are_reported_together() -> None:

@@ -7,7 +7,9 @@ import pytest
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import ABSENT, EMPTY, World, deployed, differ
+from tests.unit.refused import Refused
 
 FOREIGN = DataDirectory("member", 0xAAA, 0xBBB, ("member",))
 
@@ -24,8 +26,8 @@ def stopped(size: int = 3) -> World:
 def test_the_only_member_that_lost_its_data_is_refused(lost: DataDirectory) -> None:
     world = stopped(1)
     world[1].data = lost
-    said = world.refusals(accept_downtime=True)
-    assert said.startswith("master-1: /var/lib/etcd is absent or empty, but the member has a manifest: it lost")
+    refusals = world.plan(accept_downtime=True).refusals
+    assert refusals[0] == Refused("data.lost", "master-1", "/var/lib/etcd", "has a manifest")
 
 
 @pytest.mark.parametrize("lost", [ABSENT, EMPTY])
@@ -50,10 +52,19 @@ def test_a_member_that_a_live_cluster_knows_is_not_started_without_its_data(
     world[2].data = lost
     if not manifest:
         world[2].manifest = None
-    said = world.refusals()
-    assert "master-2: /var/lib/etcd is absent or empty, but master-2 (" in said
-    assert "must not start again under its old ID; run `nornir-etcd members apply --hosts master-2 --accept" in said
-    assert "master-1" not in said
+    refusals = world.plan().refusals
+    assert (
+        Refused(
+            "data.lost",
+            "master-2",
+            "/var/lib/etcd",
+            "master-2 (",
+            "old ID",
+            "`nornir-etcd members apply --hosts master-2 --accept",
+        )
+        in refusals
+    )
+    assert not any("master-1" in line for line in as_lines(refusals))
 
 
 def test_a_guard_made_by_hand_does_not_let_a_known_member_start_empty() -> None:
@@ -91,10 +102,9 @@ def test_foreign_data_are_refused_and_named(life: str, wrong: str) -> None:
     }[wrong]
     world[2].data = found
     world[2].up = False
-    said = world.refusals()
+    refusals = world.plan().refusals
     member = f"member {hexadecimal(found.node_id)} of cluster {hexadecimal(found.cluster_id)}"
-    assert f"master-2: /var/lib/etcd holds foreign data ({member}): this host should have " in said
-    assert "it is left untouched" in said
+    assert Refused("data.foreign", "master-2", "/var/lib/etcd", member, "should have", "untouched") in refusals
 
 
 @pytest.mark.parametrize("size", [1, 3])
@@ -129,10 +139,9 @@ def test_data_of_a_host_that_the_live_cluster_does_not_know_are_foreign() -> Non
     world.unlisted = frozenset({"master-3"})
     world[3].up = False
     world[3].data = FOREIGN
-    said = world.refusals()
-    assert "master-3: /var/lib/etcd holds foreign data (" in said
-    assert "this host is not a member of cluster " in said
-    assert "is not in the live member list" in said
+    refusals = world.plan().refusals
+    assert Refused("data.foreign", "master-3", "/var/lib/etcd", "not a member") in refusals
+    assert Refused("member.not_listed", "master-3") in refusals
 
 
 @pytest.mark.parametrize("life", ["new", "live"])
@@ -140,16 +149,16 @@ def test_a_directory_with_something_else_in_it_is_refused(life: str) -> None:
     world = {"new": World, "live": deployed}[life]()
     world[2].up = False
     world[2].data = DataDirectory("other", content=("backup.tar", "notes"))
-    said = world.refusals()
-    assert "master-2: /var/lib/etcd holds files that are not etcd's: backup.tar, notes" in said
+    refusals = world.plan().refusals
+    assert Refused("data.foreign", "master-2", "/var/lib/etcd", "backup.tar, notes") in refusals
 
 
 @pytest.mark.parametrize("life", ["new", "live", "down"])
 def test_a_directory_that_could_not_be_read_is_refused(life: str) -> None:
     world = {"new": World, "live": deployed, "down": stopped}[life]()
     world[2].data = Unknown("/var/lib/etcd could not be listed")
-    said = world.refusals()
-    assert "master-2: /var/lib/etcd could not be read: /var/lib/etcd could not be listed" in said
+    refusals = world.plan().refusals
+    assert Refused("data.unreadable", "master-2", "/var/lib/etcd could not be listed") in refusals
 
 
 def test_own_data_are_started_from_without_being_prepared() -> None:

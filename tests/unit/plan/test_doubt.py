@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest.mock import ANY
 
 import pytest
 
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import World, deployed, differ
 from tests.unit.checks.seen import endpoint, status
+from tests.unit.refused import Refused
 
 NO_CERTIFICATE = Unknown("certs/example: expected a CA and a client certificate of the controller, found none")
 FILTERED = Unknown("no answer to the TCP connection within 3 s")
@@ -52,8 +56,8 @@ def test_a_cluster_that_cannot_be_asked_for_want_of_a_client_certificate_gets_th
 def test_a_cluster_behind_a_firewall_is_not_restarted() -> None:
     world = all_differ(3)
     world.seen = unseen(world, 1, 2, 3, why=FILTERED)
-    said = world.refusals()
-    assert said.count("the controller cannot ask it: no answer to the TCP connection") == 3
+    refusals = world.plan().refusals
+    assert refusals.count(Refused("member.may_serve", ANY, "cannot ask", FILTERED.reason)) == 3
 
 
 def restarted(seen: ClusterObservation) -> ClusterObservation:
@@ -69,7 +73,7 @@ def restarted(seen: ClusterObservation) -> ClusterObservation:
 def test_a_cluster_behind_a_firewall_is_not_restarted_just_after_a_power_failure() -> None:
     world = all_differ(3)
     world.seen = restarted(unseen(world, 1, 2, 3, why=FILTERED))
-    assert world.refusals().count("the controller cannot ask it: no answer to the TCP connection") == 3
+    assert world.plan().refusals.count(Refused("member.may_serve", ANY, "cannot ask", FILTERED.reason)) == 3
 
 
 def test_a_cluster_that_is_known_to_be_down_is_started_all_the_same() -> None:
@@ -85,7 +89,7 @@ def test_an_unseen_member_that_the_quorum_may_hang_on_is_not_restarted() -> None
     world[3].up = False
     differ(world[2])
     world.seen = unseen(world, 2, why=FILTERED)
-    assert "master-2: not stopped: quorum would be lost (1 of 3 voters stay" in world.refusals()
+    assert Refused("quorum.lost", "master-2", Margin(1, 3)) in world.plan().refusals
 
 
 def test_an_unseen_member_beside_a_seen_quorum_is_restarted_after_a_fresh_look() -> None:
@@ -113,7 +117,7 @@ def test_a_cluster_that_answers_too_late_is_not_restarted(*, after_a_power_failu
     late = Unknown("no answer within 3 s")
     for name, seen in world.seen.endpoints.items():
         world.seen.endpoints[name] = seen._replace(read_seconds=late, members=late, alarms=late)
-    assert world.refusals().count("etcd has a leader, but did not answer a read within") == 3
+    assert world.plan().refusals.count(Refused("member.may_serve", ANY, "has a leader", "read")) == 3
     assert len(world.plan(accept_downtime=True).steps) == 3
 
 
@@ -142,7 +146,7 @@ def test_a_quorum_that_answers_only_a_read_is_not_called_lost() -> None:
     state = cluster_state(world.cluster, world.seen)
     judgement = judge_stop(Question("machine", state, "master-1"), accept_unknown=True)
     assert judgement.safe is None
-    assert "a quorum answers a read, but no member returns both its status and the member list" in judgement.reason
+    assert judgement.reason == Mentions("quorum answers", "status", "member list")
 
 
 def test_a_port_that_refuses_the_controller_proves_nothing() -> None:
@@ -150,4 +154,4 @@ def test_a_port_that_refuses_the_controller_proves_nothing() -> None:
     world.seen = world.observe()
     refused = EndpointObservation(False, False, FILTERED, FILTERED, FILTERED, FILTERED, FILTERED, FILTERED)
     world.seen = replace(world.seen, endpoints=dict.fromkeys(world.names, refused._replace(blind=FILTERED)))
-    assert world.refusals().count("etcd runs and the controller cannot ask it") == 3
+    assert world.plan().refusals.count(Refused("member.may_serve", ANY, "etcd runs", "cannot ask")) == 3

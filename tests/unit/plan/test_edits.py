@@ -12,6 +12,7 @@ from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.in_place import as_found, kept, reasons
 from nornir_etcd.model.member_state import NOT_QUERIED, MemberState
 from nornir_etcd.model.observation import ClusterObservation, FileState, HostObservation, Process
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.model.uneditable import Uneditable, by_hand
 from nornir_etcd.plan import guards
@@ -20,9 +21,10 @@ from nornir_etcd.plan.deployment.edits import READING, join_refusals
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.texts.process import ON_THE_HOST
-from tests.refusal_lines import as_lines
+from tests.mentions import Mentions
 from tests.unit.builders import NOW
 from tests.unit.commands import CERTS, DEPLOY, MAINTAIN, MEMBERS, MOVE_LEADER, RESTORE, UPGRADE, desired_by
+from tests.unit.refused import Refused
 from tests.unit.rendered import expected_text
 from tests.unit.texts.test_service import CONFIG, ETCD, READS, SHAPES, UNIT, VARIABLES, service
 
@@ -30,10 +32,7 @@ if TYPE_CHECKING:
     from nornir_etcd.plan.desired import Desired
     from nornir_etcd.run.command import Command
 
-IN_TURN = (
-    "when `nornir-etcd safe-to-stop m1` allows it, one member at a time, "
-    "run `systemctl daemon-reload && systemctl restart etcd.service` there"
-)
+IN_TURN = ("`nornir-etcd safe-to-stop m1`", "at a time", "`systemctl daemon-reload && systemctl restart etcd.service`")
 SCRIPT = service(ETCD, program="#!/bin/sh\nexec /opt/etcd \\\n  --experimental-max-wals=1 \\\n  --max-wals=5\n")
 SHELL = service(f"/bin/sh -c '{ETCD} --name=m1 --data-dir=/data --initial-cluster=m1=https://192.0.2.1:2380'")
 
@@ -75,16 +74,16 @@ def desired(state: ClusterState, command: Command) -> Desired:
     return desired_by(command, state.cluster, texts, frozenset(texts), NOW)._replace(uneditable=faults)
 
 
-def refusals(state: ClusterState, command: Command) -> list[str]:
+def refusals(state: ClusterState, command: Command) -> list[Refusal]:
     """Return why a command is refused before it is planned."""
     with patch.object(guards, "origin_refusals", return_value=[]):  # these hosts only show how etcd is started
-        return [line for guard in command.plans.refuses for line in as_lines(guard(desired(state, command), state))]
+        return [refusal for guard in command.plans.refuses for refusal in guard(desired(state, command), state)]
 
 
 def test_a_script_only_stops_a_command_that_changes_its_flags() -> None:
     state = found(SCRIPT, flags={"max-wals": "5"}, etcd_extra_args={"max-wals": "7"})
     assert refusals(state, DEPLOY) == [
-        f"m1: {UNIT}: etcd is started by the script {ETCD}; by hand, set `--max-wals=7` in {ETCD} line 4; {IN_TURN}"
+        Refused("file.uneditable", "m1", UNIT, f"script {ETCD}", "`--max-wals=7`", f"{ETCD} line 4", *IN_TURN)
     ]
     assert refusals(state, MAINTAIN) == refusals(state, CERTS) == refusals(state, MEMBERS) == []
     assert refusals(found(SCRIPT, flags={"max-wals": "7"}, etcd_extra_args={"max-wals": "7"}), DEPLOY) == []
@@ -92,14 +91,13 @@ def test_a_script_only_stops_a_command_that_changes_its_flags() -> None:
 
 def test_a_release_behind_a_script_is_installed_by_hand() -> None:
     (refusal,) = refusals(found(SCRIPT, flags={"name": "m1"}, etcd_version="3.6.5-0"), UPGRADE)
-    assert f"the script {ETCD}; by hand, install etcd 3.6.5; " in refusal
+    assert refusal == Refused("file.uneditable", "m1", f"script {ETCD}", "install etcd 3.6.5")
 
 
 def test_a_plain_process_is_never_stopped() -> None:
     state = found(None, None, flags={"name": "m"}, etcd_deploy_mode="process")
     (refusal,) = refusals(state, RESTORE)
-    assert refusal.startswith("m1, m2: etcd_deploy_mode is process")
-    assert refusal.endswith(READING)
+    assert refusal == Refused("member.read_only", "m1, m2", "etcd_deploy_mode", "process", READING)
     assert refusals(state, MOVE_LEADER) == []
 
 
@@ -122,23 +120,25 @@ BOTH = service(
 @pytest.mark.parametrize(
     ("text", "flag", "value", "advice"),
     [
-        (BOTH, "cert-file", "/c", f"set `--cert-file=/c` in {UNIT} line 5"),
-        (BOTH, "name", "m2", f"set `ETCD_NAME=m2` in {VARIABLES} line 1"),
-        (BOTH, "cors", None, f"remove --cors from {UNIT} line 6"),
-        (BOTH, "max-wals", "2", f"add `ETCD_MAX_WALS=2` to {VARIABLES}"),
-        (SHAPES["Patroni"], "peer-key-file", "/k", f'set `key-file: "/k"` under peer-transport-security in {CONFIG}'),
-        (SHAPES["Patroni"], "peer-key-file", None, f"remove key-file from peer-transport-security in {CONFIG}"),
+        (BOTH, "cert-file", "/c", ("set `--cert-file=/c`", f"{UNIT} line 5")),
+        (BOTH, "name", "m2", ("set `ETCD_NAME=m2`", f"{VARIABLES} line 1")),
+        (BOTH, "cors", None, ("remove --cors", f"{UNIT} line 6")),
+        (BOTH, "max-wals", "2", ("add `ETCD_MAX_WALS=2`", VARIABLES)),
+        (SHAPES["Patroni"], "peer-key-file", "/k", ('set `key-file: "/k"`', "peer-transport-security", CONFIG)),
+        (SHAPES["Patroni"], "peer-key-file", None, ("remove key-file", "peer-transport-security", CONFIG)),
         (
             SHAPES["Patroni"],
             "peer-crl-file",
             "/c",
-            f"remove peer-crl-file from etcd_extra_args (etcd does not read it from {CONFIG})",
+            ("remove peer-crl-file", "etcd_extra_args", CONFIG),
         ),
     ],
     ids=lambda value: "" if "\n" in str(value) else None,
 )
-def test_the_advice_names_the_place_that_counts(text: str, flag: str, value: str | None, advice: str) -> None:
-    assert by_hand(member(text), {flag: value}) == f"by hand, {advice}; {IN_TURN}"
+def test_the_advice_names_the_place_that_counts(
+    text: str, flag: str, value: str | None, advice: tuple[str, ...]
+) -> None:
+    assert by_hand(member(text), {flag: value}) == Mentions(*advice, *IN_TURN)
 
 
 def test_an_upgrade_translates_a_configuration_file() -> None:
@@ -152,8 +152,9 @@ def test_an_upgrade_translates_a_configuration_file() -> None:
 def test_an_upgrade_is_refused_for_an_unknown_flag_beside_a_configuration_file() -> None:
     text = SHAPES["one dash"].replace("--name=ignored", "--enable-v2")
     assert kept(member(text)) == text
-    with pytest.raises(Uneditable, match=r"etcd 3\.6\.5 does not start with --enable-v2; remove that from the command"):
+    with pytest.raises(Uneditable) as caught:
         kept(member(text, etcd_version="3.6.5-0"))
+    assert str(caught.value) == Mentions("3.6.5", "--enable-v2", "remove")
 
 
 def test_an_upgrade_keeps_a_switch_on_and_an_empty_variable_off() -> None:
@@ -168,28 +169,28 @@ def test_a_broken_configuration_file_is_a_refusal_and_no_error() -> None:
     state = found(service(f"{ETCD} --config-file={CONFIG}", files={CONFIG: "name: [\n"}))
     assert reasons(state.members) == ()
     (refusal,) = refusals(state, DEPLOY)
-    assert f"{CONFIG}: etcd's configuration is not valid YAML or JSON: an error in line 2" in refusal
+    assert refusal == Refused("file.uneditable", "m1", CONFIG, "YAML", "line 2")
 
 
-def before_joining(state: ClusterState, host: str) -> list[str]:
+def before_joining(state: ClusterState, host: str) -> list[Refusal]:
     """Return why a plan is refused in which a host joins."""
     planned = Plan(waves=((Step(host, Action.ADD_LEARNER, "joins"),),))
-    return list(as_lines(join_refusals(planned, desired(state, MEMBERS), state)))
+    return list(join_refusals(planned, desired(state, MEMBERS), state))
 
 
 def test_no_member_is_touched_whose_text_cannot_join_again() -> None:
     assert before_joining(found(SHAPES["Patroni"], SHAPES["RHEL and Fedora"]), "m2") == []
     (refusal,) = before_joining(found(SHELL, SHELL), "m1")
-    assert "it is in the command line of a shell; add the member by hand" in refusal
+    assert refusal == Refused("file.uneditable", "m1", "shell", "by hand")
 
 
 def test_no_host_is_made_after_a_script() -> None:
     (refusal,) = refusals(found(SCRIPT, None), MEMBERS)
-    assert refusal.startswith(f"m2: its files cannot be copied from those of m1: {UNIT}: etcd is started by the script")
+    assert refusal == Refused("file.uneditable", "m2", "copied", "m1", UNIT, "script")
 
 
 def test_a_host_without_data_dir_only_joins_if_the_inventory_has_its_folder() -> None:
     text = service(f"{ETCD} --name=m1", "WorkingDirectory=/srv")
     (refusal,) = before_joining(found(text, None, etcd_data_dir="/srv/m1.etcd"), "m2")
-    assert refusal.endswith("set etcd_data_dir of this host to /srv/m2.etcd")
+    assert refusal == Refused("file.uneditable", "m2", "etcd_data_dir", "to /srv/m2.etcd")
     assert before_joining(found(text, None, etcd_data_dir="/srv/{{ inventory_hostname }}.etcd"), "m2") == []

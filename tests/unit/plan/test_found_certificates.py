@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import timedelta
+from unittest.mock import ANY
 
 import pytest
 
@@ -11,9 +12,10 @@ from nornir_etcd.pki.certificate import describe
 from nornir_etcd.plan.certificates import copies
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.content import Pair
-from tests.refusal_lines import as_lines
+from tests.mentions import Mentions
 from tests.unit.builders import NOW
 from tests.unit.plan.others import HOSTS, PKI, SSL, Others, certificate, kubeadms, kubesprays
+from tests.unit.refused import Refused
 
 ALL = Renewal(force=True)
 SERVER = f"{PKI}/etcd/server.crt"
@@ -94,7 +96,7 @@ def test_kubesprays_copies_stay_the_same_on_all_hosts() -> None:
     planned = found.plan(ALL)
     assert [step.host for step in planned.issue] == ["", *HOSTS]
     assert len(planned.notes) == 1, planned.notes
-    assert "worker1, which is not in the inventory: run kubespray's" in planned.notes[0]
+    assert planned.notes[0] == Mentions("worker1", "inventory", "kubespray")
     before = dict(found.files["node1"])
     found.issue(ALL, now=NOW + timedelta(days=1))
     found.place()
@@ -109,20 +111,21 @@ def test_kubesprays_copies_stay_the_same_on_all_hosts() -> None:
 def test_a_copy_that_the_selection_leaves_out_is_refused() -> None:
     planned = kubesprays().plan(ALL, scope=["node1"])
     assert planned.refusals
-    assert all("is also on node2, node3, which the selection leaves out" in one for one in as_lines(planned.refusals))
+    assert all(refusal == Refused("selection.partial", ANY, "node2, node3") for refusal in planned.refusals)
     assert not kubeadms().plan(ALL, scope=["node1"]).refusals
 
 
 def test_without_the_cas_key_one_line_names_its_expected_path() -> None:
     found = kubeadms(age=350)
     found.store = found.store._replace(ca=Pair(found.ca.pem))
-    (refusal,) = as_lines(found.plan().refusals)
-    assert "the key of the CA 'etcd-ca' is not at certs/example/ca-key.pem" in refusal
-    assert "`kubeadm certs renew all`" in refusal
+    (refusal,) = found.plan().refusals
+    assert refusal == Refused(
+        "ca.no_key", "example", "'etcd-ca'", "certs/example/ca-key.pem", "`kubeadm certs renew all`"
+    )
     other = kubeadms()
     found.store = other.store
-    (refusal,) = as_lines(found.plan().refusals)
-    assert "the issuer is 'etcd-ca', but certs/example has another CA" in refusal
+    (refusal,) = found.plan().refusals
+    assert refusal == Refused("ca.other", "example", "'etcd-ca'", "certs/example", "another CA")
 
 
 def test_the_inventory_decides_how_long_and_for_which_names() -> None:
@@ -204,8 +207,8 @@ def test_no_cluster_is_built_in_the_name_of_another_tool() -> None:
     found.files = {host: {} for host in HOSTS}
     planned = found.plan()
     assert not (*planned.issue, *planned.place)
-    (refusal,) = as_lines(planned.refusals)
-    assert "no etcd is found on its hosts, but etcd_preset 'kubeadm'" in refusal
+    (refusal,) = planned.refusals
+    assert refusal == Refused("cluster.absent", "example", "etcd_preset", "'kubeadm'")
 
 
 def test_files_that_are_named_after_their_host_are_not_taken_for_kubesprays() -> None:

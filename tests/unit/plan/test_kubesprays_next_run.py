@@ -14,11 +14,13 @@ from nornir_etcd.model.in_place import kept
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.plan.deployment.other_tools import former_files, notes_on_keys, program_refusals, tool_notes
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import UPGRADE, desired_by
 from tests.unit.forms.test_in_place import member
 from tests.unit.plan.others import PKI, Others, kubeadms, kubesprays
+from tests.unit.refused import Refused
 from tests.unit.texts.test_unit import KUBESPRAY
 
 if TYPE_CHECKING:
@@ -43,7 +45,7 @@ def told(**data: object) -> str:
 def test_kubesprays_inventory_needs_the_release_and_no_flag_that_its_file_has_by_another_name() -> None:
     """Etcd 3.6 does not start if it gets a flag by its new and by its old name, which kubespray's file always has."""
     note = told(etcd_version="3.6.17")
-    assert "etcd_version: 3.6.17 (and its etcd_binary_checksum, if kubespray does not know this release)" in note
+    assert note == Mentions("etcd_version: 3.6.17", "etcd_binary_checksum")
     assert "ETCD_" not in note
 
 
@@ -59,11 +61,9 @@ def test_an_etcd_that_shares_the_program_is_named_and_never_more_than_a_minor_re
 ) -> None:
     one, expected = change(etcd_version="3.6.17")
     one.host.beside["etcd-events.service"] = runs
-    refusal = "\n".join(as_lines(program_refusals([one], expected)))
-    assert ("etcd-events.service starts the same program and runs etcd" in refusal) == refused
-    assert "run `systemctl restart etcd-events.service` on one host after another" in "\n".join(
-        tool_notes([one], expected)
-    )
+    refusals = program_refusals([one], expected)
+    assert (Refused("upgrade.shared_program", "cp1", "etcd-events.service") in refusals) == refused
+    assert "\n".join(tool_notes([one], expected)) == Mentions("`systemctl restart etcd-events.service`", "one host")
     one, expected = change(etcd_snapshot_count=5000)
     one.host.beside["etcd-events.service"] = "3.4.23"
     assert not list(as_lines(program_refusals([one], expected)))

@@ -12,7 +12,7 @@ from nornir_etcd.model.observation import SpareFile
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.leftovers import leftovers, room_remedy
 from nornir_etcd.plan.data.restore import restore_token
-from tests.refusal_lines import as_lines
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import found, host, status
 from tests.unit.commands import RESTORE, desired_by, plan_of
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from tests.unit.builders import World
 
 MEMBER = "/var/lib/etcd/member"
-DELETE = f"on master-1, run `rm -f {MEMBER}/snap/db.tmp.1 {MEMBER}/snap/tmp2`: etcd has left these 600 MiB behind"
+DELETE = Mentions("master-1", f"`rm -f {MEMBER}/snap/db.tmp.1 {MEMBER}/snap/tmp2`", "600 MiB")
 
 
 def spare(name: str, size: int = 300, *, is_open: bool | None = False, hours: int = 0) -> SpareFile:
@@ -42,9 +42,9 @@ def with_files(world: World, *files: SpareFile, free: int = 50) -> MemberState:
 def test_verify_and_maintain_name_them(free: int) -> None:
     world = cluster(1000, 300)
     with_files(world, spare("snap/db.tmp.1"), spare("snap/tmp2"), free=free)
-    assert found(world, "host.space").remedy.startswith(DELETE)
-    assert DELETE in found(world, "member.db.fragmentation").remedy
-    assert DELETE in planned(world).notes[0]
+    assert found(world, "host.space").remedy.split("; ")[0] == DELETE
+    assert found(world, "member.db.fragmentation").remedy == DELETE
+    assert planned(world).notes[0] == DELETE
 
 
 def test_preflight_and_restore_name_them() -> None:
@@ -53,10 +53,11 @@ def test_preflight_and_restore_name_them() -> None:
     state = cluster_state(world.cluster, world.seen)
     facts = ClusterFacts(state, {}, NOW, concern=Concern(world.names, world.names))
     remedies = {(finding.code, finding.subject): finding.remedy for finding in fitness.check(facts)}
-    assert remedies["preflight.space", "master-1"].startswith(DELETE)
+    assert remedies["preflight.space", "master-1"].split("; ")[0] == DELETE
     restoration = BACKUP._replace(token=restore_token(state, BACKUP, "1"))
     desired = desired_by(RESTORE, world.cluster, world.expected, frozenset(), NOW).with_inputs(restoration)
-    assert DELETE in as_lines(plan_of(RESTORE, desired, world.seen, world.store).refusals)[0]
+    refusal = plan_of(RESTORE, desired, world.seen, world.store).refusals[0]
+    assert (refusal.code, refusal.remedy) == ("restore.space", DELETE)
 
 
 @pytest.mark.parametrize(
@@ -92,4 +93,4 @@ def test_of_many_files_the_largest_are_named_first() -> None:
     member = with_files(deployed(), *(spare(f"snap/tmp{size}", size) for size in range(1, 23)))
     remedy = room_remedy(member, "enlarge", 1)
     assert f"rm -f {MEMBER}/snap/tmp22 " in remedy
-    assert remedy.endswith("the next run names 2 more with 3.0 MiB")
+    assert remedy == Mentions("2 more", "3.0 MiB")

@@ -22,12 +22,14 @@ from nornir_etcd.plan.members.leaders import Leaders, spread
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
+from tests.mentions import Mentions
 from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import endpoint, found, host, status
 from tests.unit.commands import MAINTAIN, MOVE_LEADER, desired_by, plan_of
 from tests.unit.plan.test_apiserver_endpoints import OWN
 from tests.unit.plan.test_restarts import ALL, with_apiservers
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.desired import Desired
@@ -72,7 +74,7 @@ def test_nothing_is_due_in_a_normal_cluster() -> None:
 def test_the_leader_is_last_and_hands_over_first() -> None:
     world = cluster(1000, 300)
     assert ids(world) == IN_TURN
-    assert planned(world).steps[0].reason == "700 MiB of 1000 MiB are free (70 %) (a follower)"
+    assert planned(world).steps[0].reason == Mentions("700 MiB of 1000 MiB", "70 %", "follower")
     assert ids(world, scope=frozenset({"master-3"})) == ["master-3/defragment"]
     assert ids(world, Leaders({"master-2": "why"})) == [*IN_TURN, "master-2/make-leader"]
 
@@ -122,7 +124,7 @@ def test_a_disk_without_room_for_the_new_file_is_left_out() -> None:
     small = {"/var/lib/etcd": Volume("/var/lib/etcd", 400 * MIB, writable=True, mount="/")}
     host(world, "master-1", host_details=details._replace(volumes=small))
     assert ids(world) == IN_TURN[1:]
-    assert "needs 428 MiB in /var/lib/etcd, and only 400 MiB are free" in planned(world).notes[0]
+    assert planned(world).notes[0] == Mentions("needs 428 MiB", "/var/lib/etcd", "400 MiB")
 
 
 @pytest.mark.parametrize(
@@ -192,9 +194,7 @@ def test_a_member_that_only_the_controller_cannot_ask_is_not_called_unhealthy() 
     world = cluster(1000, 300)
     blind = Unknown("certificate refused")
     endpoint(world, "master-3", status=blind, read_seconds=blind, blind=blind)
-    assert as_lines(planned(world).refusals)[0].startswith(
-        "example: not maintained: master-3 cannot be asked from here; "
-    )
+    assert planned(world).refusals[0] == Refused("cluster.unwell", "example", "master-3", "cannot be asked")
 
 
 @pytest.mark.parametrize(
@@ -216,9 +216,8 @@ def test_a_full_database_is_saved_compacted_and_defragmented_before_the_alarm_en
     assert ids(world, OwnBackups((NOW,))) == [*COMPACTION, *IN_TURN, "master-2/disarm-nospace"]
     assert {step.revision for step in planned(world).steps if step.action in {"compact", "defragment"}} == {5000}
     assert "select all" in as_lines(planned(world, scope=frozenset({"master-1"})).refusals)[0]
-    stays = as_line(step_refusal(planned(world).steps[-1], cluster_state(world.cluster, world.seen), desired(world)))
-    problem = "the alarm NOSPACE stays, since the database is still too large"
-    assert stays.startswith(f"master-1: {problem}: expected less than 1843 MiB, found 2048 MiB")
+    stays = step_refusal(planned(world).steps[-1], cluster_state(world.cluster, world.seen), desired(world))
+    assert stays == Refused("database.full", "master-1", "NOSPACE", "1843 MiB", "found 2048 MiB")
 
 
 def test_an_interrupted_repair_continues_with_what_is_left() -> None:

@@ -10,6 +10,7 @@ import pytest
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.in_place import kept
 from nornir_etcd.model.observation import ClusterObservation, HostObservation, Listener
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig
 from nornir_etcd.plan.deployment.metrics import with_kubeadm_metrics
@@ -24,13 +25,14 @@ from tests.unit.builders import NOW, deployed, make_cluster
 from tests.unit.commands import DEPLOY, command_of, desired_by
 from tests.unit.forms.test_in_place import member
 from tests.unit.model.test_metrics_address import KUBEADM
+from tests.unit.refused import Refused
 
 SECOND = "198.51.100.7"
 EXPORTER = Listener(2381, SECOND, 4711, "exporter")
 CONFIGURATION = "apiVersion: kubeadm.k8s.io/v1beta4\netcd:\n  local:\n    dataDir: /var/lib/etcd\n"
 
 
-def refusals(value: str, *listeners: Listener, **seen: Any) -> list[str]:
+def refusals(value: str, *listeners: Listener, **seen: Any) -> list[Refusal]:
     """Why a running cluster does not get a value, if its first host has further listeners."""
     world = deployed()
     world.want(etcd_metrics_address=value)
@@ -41,7 +43,7 @@ def refusals(value: str, *listeners: Listener, **seen: Any) -> list[str]:
     desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
     plan, _ = preflighted(DEPLOY.preflight, desired, replace(observation, hosts=hosts), world.plan())
     assert bool(plan.steps) != bool(plan.refusals)
-    return list(as_lines(plan.refusals))
+    return list(plan.refusals)
 
 
 @pytest.mark.costly
@@ -49,17 +51,15 @@ def test_an_address_that_the_host_lacks_is_refused() -> None:
     assert refusals(SECOND, addresses=frozenset({"192.0.2.11", SECOND})) == []
     assert refusals(SECOND, addresses=Unknown("ip is missing")) == []
     (refusal,) = refusals(SECOND, addresses=frozenset({"192.0.2.11"}))
-    assert refusal.startswith(f"master-1: etcd_metrics_address is {SECOND}, which is not an address of this host; ")
+    assert refusal == Refused("metrics.address", "master-1", "etcd_metrics_address", SECOND, "not an address")
 
 
 @pytest.mark.parametrize(("value", "is_taken"), [("all", True), (SECOND, True), ("member", False)])
 def test_a_port_that_another_program_has_is_refused_although_the_member_is_healthy(
     value: str, *, is_taken: bool
 ) -> None:
-    taken = [
-        line.startswith(f"master-1: port 2381 at {SECOND} is taken by exporter") for line in refusals(value, EXPORTER)
-    ]
-    assert taken == [True] * is_taken
+    taken = Refused("metrics.address", "master-1", "2381", SECOND, "exporter")
+    assert refusals(value, EXPORTER) == [taken] * is_taken
     one = make_cluster(etcd_metrics_address=value).members[0]
     assert conflicts([EXPORTER, EXPORTER._replace(port=2379)], one) == [EXPORTER] * is_taken
 

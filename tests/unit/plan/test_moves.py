@@ -13,9 +13,11 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.step import Step
 from nornir_etcd.texts import unit
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.commands import UPGRADE
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.model.observation import HostObservation
@@ -78,18 +80,18 @@ def test_services_are_moved_one_at_a_time_after_a_backup_with_the_leader_last() 
     ]
     step = planned.waves[1][0]
     assert (step.disruptive, step.margin[:14]) == (True, "2 of 3 voters ")
-    assert step.reason == "moves from the service etcd.service to a static Pod, and keeps its data (a follower)"
+    assert step.reason == Mentions("etcd.service", "to a static Pod", "keeps its data", "follower")
 
 
 def test_a_dry_run_shows_what_is_stopped_and_the_whole_new_text() -> None:
     world = served_by_services(1)
     _, step = world.plan().steps
     lines = step.diff.splitlines()
-    assert lines[0] == f"# the service etcd.service is stopped and disabled; {UNIT} is kept as {UNIT_FORMER}"
+    assert lines[0] == Mentions("#", "etcd.service", "stopped", "disabled", UNIT, f"as {UNIT_FORMER}")
     assert [line[1:] for line in lines if line.startswith("+") and not line.startswith("+++")] == world.expected[
         "master-1"
     ].splitlines()
-    assert "example: to go back: set etcd_deploy_mode to systemd and run `nornir-etcd deploy`" in world.plan().notes
+    assert Mentions("example", "go back", "etcd_deploy_mode to systemd", "`nornir-etcd deploy`") in world.plan().notes
 
 
 @pytest.mark.parametrize("placed", [False, True])
@@ -107,7 +109,7 @@ def test_a_member_that_does_not_come_up_is_moved_back_and_one_that_answers_is_no
     interrupted(world, "master-3", placed=True)
     back = way_back(world, "master-3")
     assert isinstance(back, Step)
-    assert (back.action, back.reason) == ("move-back", "it did not come up: back to the service etcd.service")
+    assert (back.action, back.reason) == ("move-back", Mentions("back to", "etcd.service"))
     world.nodes["master-3"].up = True
     assert world.seen is not None
     world.seen.endpoints.update(world.observe().endpoints)
@@ -120,15 +122,15 @@ def way_back(world: World, host: str) -> Step | str:
 
 
 @pytest.mark.parametrize(
-    ("flags", "reason"),
+    ("flags", "refusal"),
     [
-        ({"wal-dir": "/wal"}, "master-1: etcd keeps its WAL in /wal, outside its data directory; stop etcd"),
-        ({"config-file": "/etc/etcd.yml"}, "etcd reads its settings from /etc/etcd.yml"),
-        ({"data-dir": "/srv/etcd"}, "etcd_data_dir is /var/lib/etcd, but etcd keeps its data in /srv/etcd"),
+        ({"wal-dir": "/wal"}, Refused("data.elsewhere", "master-1", "WAL", "/wal", "stop etcd")),
+        ({"config-file": "/etc/etcd.yml"}, Refused("move.impossible", "master-1", "settings", "/etc/etcd.yml")),
+        ({"data-dir": "/srv/etcd"}, Refused("data.elsewhere", "master-1", "/var/lib/etcd", "in /srv/etcd")),
     ],
 )
-def test_a_service_that_a_static_pod_cannot_replace_is_left_alone(flags: dict[str, str], reason: str) -> None:
-    assert reason in "\n".join(as_lines(served_by_services(**flags).plan().refusals))
+def test_a_service_that_a_static_pod_cannot_replace_is_left_alone(flags: dict[str, str], refusal: Refused) -> None:
+    assert refusal in served_by_services(**flags).plan().refusals
 
 
 def test_the_service_of_another_tool_is_left_alone_without_its_settings() -> None:
@@ -143,8 +145,9 @@ def test_the_service_of_another_tool_is_left_alone_without_its_settings() -> Non
 def test_a_cluster_is_moved_before_an_upgrade() -> None:
     world = served_by_services(1)
     planned = world.plan(command=UPGRADE)
-    expected = f"etcd_deploy_mode is manifest, but {UNIT} starts etcd; set it to systemd"
-    assert as_lines(planned.refusals) == (f"master-1: {expected}, or run `nornir-etcd deploy` first",)
+    assert planned.refusals == (
+        Refused("move.pending", "master-1", "etcd_deploy_mode", UNIT, "to systemd", "`nornir-etcd deploy`"),
+    )
 
 
 def test_a_unit_that_another_tool_has_written_again_starts_a_second_etcd() -> None:

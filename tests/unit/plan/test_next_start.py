@@ -20,6 +20,7 @@ from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.plan.start.verdict import Trial, start_fault
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import more_authorities
 from tests.unit.checks.seen import findings
 from tests.unit.plan.starts import HOST, PROGRAM, Started
@@ -187,16 +188,19 @@ def test_only_planned_restarts_wait_for_a_trial_and_no_step_starts_a_forced_memb
 @pytest.mark.parametrize(
     ("details", "cause"),
     [
-        ({"kubelets": ()}, "no kubelet runs"),
-        ({"kubelets": Unknown("denied")}, "not known whether a kubelet runs"),
-        ({"kubelets": (Kubelet(1, "other", "a flag", "/elsewhere"),)}, "no kubelet is known to run static Pods"),
-        ({"manifests": Manifests(("etcd.bak",), ("etcd.bak",))}, "another Pod or container named etcd: etcd.bak"),
+        ({"kubelets": ()}, Mentions("no kubelet runs")),
+        ({"kubelets": Unknown("denied")}, Mentions("not known whether a kubelet runs")),
+        ({"kubelets": (Kubelet(1, "other", "a flag", "/elsewhere"),)}, Mentions("no kubelet", "static Pods")),
+        (
+            {"manifests": Manifests(("etcd.bak",), ("etcd.bak",))},
+            Mentions("another Pod or container named etcd: etcd.bak"),
+        ),
     ],
 )
-def test_a_static_pod_needs_its_kubelet(details: dict[str, object], cause: str) -> None:
+def test_a_static_pod_needs_its_kubelet(details: dict[str, object], cause: Mentions) -> None:
     started = Started("manifest")
     started.set(host_details=started.seen.hosts[HOST].host_details._replace(**details))
-    assert cause in offline_fault(started)
+    assert offline_fault(started) == cause
 
 
 def test_a_static_pod_needs_its_image_without_a_registry() -> None:

@@ -16,6 +16,7 @@ from nornir_etcd.plan.objects.choice import choose
 from nornir_etcd.plan.objects.item import CLAIMS, VOLUMES, Item, Present, file_name
 from nornir_etcd.plan.objects.rejection import rejection
 from nornir_etcd.plan.objects.request import Selection, Target, selection_for, targets_in
+from tests.mentions import Mentions
 
 CATALOGUE = Catalogue(
     (
@@ -133,7 +134,7 @@ def test_an_object_follows_an_owner_that_is_left_out_or_unreadable_and_loses_one
     secrets = [stored("secrets", name, (owner,)) for name, owner in owners.items()]
     items = chosen(locked, stored("pods", "web", ("ReplicaSet/web",)), *secrets)
     assert [items[f"secrets/{name}"].state for name in owners] == ["left-out", "unreadable", "planned"]
-    assert items["secrets/orphan"].reason == "without its owner, Widget gone, which does not exist"
+    assert items["secrets/orphan"].reason == Mentions("without its owner", "Widget gone")
     assert items["secrets/orphan"].owners == {}
 
 
@@ -162,18 +163,20 @@ def volume(policy: str = "Retain", **reference: str) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("present", "keeps", "changes", "reason"),
     [
-        (volume(), True, True, "whose claimRef is changed"),
-        (volume(uid=""), True, False, "it gets its volume disk again"),
-        (volume(name="other"), False, False, "belongs to another claim now: its data does not come back"),
-        (volume("Delete"), False, False, "by its reclaim policy: its data does not come back"),
-        (None, False, False, "is gone: its data does not come back"),
+        (volume(), True, True, Mentions("whose claimRef is changed")),
+        (volume(uid=""), True, False, Mentions("it gets its volume disk again")),
+        (volume(name="other"), False, False, Mentions("another claim", "not come back")),
+        (volume("Delete"), False, False, Mentions("reclaim policy", "not come back")),
+        (None, False, False, Mentions("gone", "not come back")),
     ],
 )
-def test_a_claim_only_takes_a_volume_that_still_names_it(present: Any, keeps: bool, changes: bool, reason: str) -> None:
+def test_a_claim_only_takes_a_volume_that_still_names_it(
+    present: Any, keeps: bool, changes: bool, reason: Mentions
+) -> None:
     volumes = {ObjectId(VOLUMES, "", "disk"): present} if present else {}
     (item,) = chosen(stored(CLAIMS, spec={"volumeName": "disk"}), objects=volumes).values()
     assert ("volumeName" in item.body["spec"], bool(item.volume)) == (keeps, changes)
-    assert reason in item.reason
+    assert item.reason == reason
 
 
 def test_a_claim_keeps_a_volume_that_comes_back_with_it() -> None:

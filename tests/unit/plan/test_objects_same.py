@@ -14,6 +14,7 @@ from nornir_etcd.plan.objects.finished import has_finished
 from nornir_etcd.plan.objects.helm import releases_of, with_releases
 from nornir_etcd.plan.objects.item import BINDINGS, CLAIMS, VOLUMES, Item
 from nornir_etcd.plan.objects.managers import restored_managers
+from tests.mentions import Mentions
 from tests.unit.plan.test_objects import WIDGETS, chosen, stored, volume
 
 TIME = "2026-01-01T00:00:00Z"
@@ -92,7 +93,7 @@ def test_a_set_waits_for_the_claim_that_it_would_make_empty() -> None:
 def test_a_pod_without_its_owner_is_not_said_to_be_made_again() -> None:
     pod = stored("pods", owners=("Widget/a",))
     (item,) = chosen(pod).values()
-    assert (item.reason, item.remedy) == ("its owner, Widget a, does not come back", "")
+    assert (item.reason, item.remedy) == (Mentions("owner", "Widget a", "not come back"), "")
     (item,) = chosen(replace(pod, is_named=True)).values()
     assert f"`nornir-etcd undelete {WIDGETS}/a -n shop`" in item.remedy
 
@@ -115,7 +116,7 @@ def test_a_new_claim_warns_if_its_former_volume_is_not_retained() -> None:
     former = replace(stored(CLAIMS, spec={"volumeName": "disk"}), exists=True)
     objects = {former.id: {"metadata": {"uid": "new"}, "spec": {}}, ObjectId(VOLUMES, "", "disk"): volume("Delete")}
     (item,) = chosen(former, objects=objects).values()
-    assert "its volume disk is being deleted by its reclaim policy" in item.reason
+    assert item.reason == Mentions("volume disk", "being deleted", "reclaim policy")
     assert "Retain" in item.remedy
 
 

@@ -15,10 +15,12 @@ from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, step_r
 from nornir_etcd.plan.data.offline import tool_obstacle
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import found
 from tests.unit.plan.test_maintenance import COMPACTION, IN_TURN, QUOTA, cluster, desired, ids, planned
+from tests.unit.refused import Refused
 
 STOPS = [step.replace("defragment", "defragment-offline") for step in IN_TURN]
 POD = "pid 7\ntool etcdutl\n"
@@ -60,8 +62,8 @@ def test_one_or_two_members_need_accepted_downtime(size: int) -> None:
 
 def test_one_member_that_cannot_be_stopped_refuses_a_whole_repair_but_not_the_others_free_space() -> None:
     tools = {"master-3": Unknown("no route")}
-    (refusal,) = as_lines(planned(old(full=True), Maintenance(tools=tools)).refusals)
-    assert refusal.endswith("it is not known whether its host has etcd's tool: no route")
+    (refusal,) = planned(old(full=True), Maintenance(tools=tools)).refusals
+    assert refusal == Refused("defragment.unsafe", "master-3", "not known", "tool", "no route")
     assert ids(old(), Maintenance(accept_restart=True, tools=tools)) == ["master-1/save-backup", STOPS[0], *STOPS[2:]]
 
 
@@ -81,14 +83,14 @@ def test_each_release_has_its_tools(release: str, tools: tuple[str, ...]) -> Non
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("", "no etcd has /var/lib/etcd/member/snap/db open; correct etcd_data_dir"),
-        ("pid 7", "no etcdutl or etcdctl of 3.5.16 could be run from "),
-        (f"{POD}link /db", "/db is a link"),
+        ("", Mentions("/var/lib/etcd/member/snap/db", "open", "etcd_data_dir")),
+        ("pid 7", Mentions("etcdutl", "etcdctl", "3.5.16")),
+        (f"{POD}link /db", Mentions("/db is a link")),
     ],
 )
-def test_what_the_host_shows_keeps_a_static_pod_running(text: str, cause: str) -> None:
+def test_what_the_host_shows_keeps_a_static_pod_running(text: str, cause: Mentions) -> None:
     assert obstacle(old(), POD) == ""
-    assert cause in obstacle(old(), text)
+    assert obstacle(old(), text) == cause
 
 
 def test_a_service_gets_a_missing_tool_only_from_the_programs_that_the_inventory_names() -> None:

@@ -15,9 +15,11 @@ from nornir_etcd.plan.deployment import origin
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import Node, World, deployed, differ
 from tests.unit.commands import CERTS, DEPLOY, MEMBERS, RECOVER, RESTORE, ROTATE, UPGRADE
+from tests.unit.refused import Refused
 from tests.unit.simulation.truth import KUBEADM
 
 if TYPE_CHECKING:
@@ -54,10 +56,10 @@ def test_an_etcd_without_a_kubelet_is_refused_with_who_runs_it(cgroup: str, who:
     world = deployed()
     for node in world.nodes.values():
         bare(node)
-    refused = as_lines(seen(world, containers=(), listeners=listener(cgroup)).plan().refusals)
+    refused = seen(world, containers=(), listeners=listener(cgroup)).plan().refusals
     assert len(refused) == 3
-    assert refused[0].startswith("master-1: an etcd runs here that the kubelet did not start: pid 4711")
-    assert all(who in line for line in refused)
+    assert refused[0] == Refused("origin.process", "master-1", "kubelet", "pid 4711")
+    assert all(who in line for line in as_lines(refused))
 
 
 def test_a_member_whose_cgroup_does_not_name_its_container_is_ours() -> None:
@@ -65,9 +67,10 @@ def test_a_member_whose_cgroup_does_not_name_its_container_is_ours() -> None:
 
 
 def test_a_runtime_that_is_not_the_kubelets_is_named_once_a_host() -> None:
-    refused = as_lines(seen(deployed(), containers=(), listeners=listener(DOCKER)).plan().refusals)
-    assert len(refused) == 3
-    assert all("set container_runtime to the runtime of the kubelet" in line for line in refused)
+    refusals = seen(deployed(), containers=(), listeners=listener(DOCKER)).plan().refusals
+    assert refusals == tuple(
+        Refused("origin.runtime", f"master-{number}", "set container_runtime") for number in (1, 2, 3)
+    )
 
 
 def test_a_manifest_of_kubeadm_is_refused_with_the_command_that_adopts_it() -> None:
@@ -83,11 +86,9 @@ def test_data_of_another_volume_is_not_looked_for_at_its_former_path(command: Co
     world = deployed()
     assert world[2].manifest is not None
     world[2].manifest = re.sub(r"(\n +path: .?)/var/lib/etcd", r"\1/data/etcd", world[2].manifest)
-    expected = "etcd_data_dir is /var/lib/etcd, but etcd keeps its data in /data/etcd; correct the inventory"
-    assert as_lines(world.plan(command=command).refusals) == (f"master-2: {expected}",)
-    assert list(as_lines(data_directory.data_refusals(world.state.member("master-2"), world.state))) == [
-        f"master-2: {expected}"
-    ]
+    expected = Refused("data.elsewhere", "master-2", "/var/lib/etcd", "in /data/etcd", "inventory")
+    assert world.plan(command=command).refusals == (expected,)
+    assert list(data_directory.data_refusals(world.state.member("master-2"), world.state)) == [expected]
     assert not world.plan(command=CERTS).refusals  # they must not expire meanwhile
 
 
@@ -95,16 +96,15 @@ def test_data_that_is_lost_with_the_container_is_refused_with_a_remedy() -> None
     world = deployed()
     assert world[2].manifest is not None
     world[2].manifest = world[2].manifest.replace("hostPath:", "emptyDir:")
-    (refused,) = as_lines(world.plan().refusals)
-    assert "is not on the host, so the data is lost with the container" in refused
-    assert "run `nornir-etcd backup create` now" in refused
+    (refused,) = world.plan().refusals
+    assert refused == Refused("data.elsewhere", "master-2", "lost", "container", "`nornir-etcd backup create`")
 
 
 @pytest.mark.parametrize("text", [KUBEADM.replace("/pki/etcd/server.crt", "/x.pem"), "kind: Pod\n", "- : :"])
 def test_any_other_manifest_is_left_alone(text: str) -> None:
     world = deployed()
     world[2].manifest = text
-    assert world.refusals().rpartition("; ")[2].startswith(("correct it", "to operate this cluster as it is, run"))
+    assert world.plan().refusals[-1].remedy in (Mentions("correct it"), Mentions("`nornir-etcd adopt"))
 
 
 def test_data_without_any_file_of_ours_are_started_only_with_a_marker_on_the_host() -> None:
@@ -121,9 +121,8 @@ def test_data_without_any_file_of_ours_are_started_only_with_a_marker_on_the_hos
 def test_an_address_that_the_host_does_not_have_is_refused(command: Command) -> None:
     """Of another machine, maybe: no peer finds anything wrong with it, and etcd could not listen there."""
     planned = seen(deployed(), has_address=False, listeners=()).plan(command=command)
-    assert as_lines(planned.refusals) == tuple(
-        f"master-{number}: etcd_address is 192.0.2.1{number}, which is not an address of this host; "
-        "correct the inventory"
+    assert planned.refusals == tuple(
+        Refused("origin.address", f"master-{number}", "etcd_address", f"192.0.2.1{number}", "not an address")
         for number in (1, 2, 3)
     )
 
@@ -137,8 +136,8 @@ def test_a_port_that_is_forwarded_to_another_etcd_is_refused() -> None:
     world.seen = world.observe()
     other = world.seen.hosts["master-2"]
     world.seen.hosts["master-2"] = replace(other, listeners=(), containers=(), data=other.data._replace(node_id=5))
-    (refused,) = as_lines(world.plan().refusals)
-    assert refused.startswith("master-2: an etcd answers at 192.0.2.12 port 2379, and nothing on this host listens")
+    (refused,) = world.plan().refusals
+    assert refused == Refused("origin.forwarded", "master-2", "192.0.2.12", "2379")
 
 
 def test_hosts_that_could_not_be_read_are_left_to_other_checks() -> None:
@@ -155,9 +154,8 @@ def test_members_that_report_different_lists_stop_everything() -> None:
     assert not isinstance(told, Unknown)
     alone = told._replace(members=told.members[2:])
     world.seen.endpoints["master-3"] = world.seen.endpoints["master-3"]._replace(members=alone)
-    (refused,) = as_lines(world.plan().refusals)
-    assert "healthy members have different member lists (master-1, master-2: " in refused
-    assert " and master-3: " in refused
+    (refused,) = world.plan().refusals
+    assert refused == Refused("cluster.differing_lists", "example", "master-1, master-2:", "master-3:")
 
 
 def test_for_a_second_controller_with_an_old_folder_the_error_names_what_to_fetch() -> None:
@@ -183,8 +181,8 @@ def test_data_of_another_user_are_no_fault_unless_the_template_forbids_them() ->
     expected = {"master-1": world.expected["master-1"]}
     assert not list(as_lines(data_directory.ownership_refusals(cluster_state(world.cluster, observation), expected)))
     stricter = {"master-1": expected["master-1"].replace("        add:\n        - DAC_OVERRIDE\n", "")}
-    (refused,) = as_lines(data_directory.ownership_refusals(cluster_state(world.cluster, observation), stricter))
-    assert "user ID 999 owns files that etcd could not read as user ID 0; add DAC_OVERRIDE" in refused
+    (refused,) = data_directory.ownership_refusals(cluster_state(world.cluster, observation), stricter)
+    assert refused == Refused("data.owner", "master-1", "ID 999 owns", "ID 0", "DAC_OVERRIDE")
 
 
 def test_a_broken_manifest_of_ours_is_replaced() -> None:

@@ -11,9 +11,9 @@ from nornir_etcd.plan.apiserver.planner import KubeadmConfig
 from nornir_etcd.plan.deployment.other_tools import with_kubeadm_config
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.settings import HostVariables
-from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import command_of, desired_by
+from tests.unit.refused import Refused
 
 CONFIGURATION = """\
 etcd:
@@ -36,10 +36,14 @@ def planned(kubernetes: str, version: str) -> Plan:
 
 
 def test_a_version_that_kubeadm_cannot_start_is_refused_before_anything_changes() -> None:
-    (refused,) = as_lines(planned("v1.36.2", "3.5.36-0").refusals)
-    assert refused == (
-        "example: update_kubeadm_config: kubeadm v1.36.2 passes --watch-progress-notify-interval, which etcd 3.5.36-0 "
-        "does not know; leave it out"
+    (refused,) = planned("v1.36.2", "3.5.36-0").refusals
+    assert refused == Refused(
+        "kubeadm.config",
+        "example",
+        "update_kubeadm_config",
+        "v1.36.2",
+        "--watch-progress-notify-interval",
+        "3.5.36-0",
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest.mock import ANY
 
 import pytest
 
@@ -14,9 +15,11 @@ from nornir_etcd.observe.host import with_program
 from nornir_etcd.plan.live import leader_of
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import ABSENT, World, deployed, make_cluster
 from tests.unit.checks.seen import DEAD, OK, UNKNOWN, endpoint, findings, found, host, status
 from tests.unit.commands import MEMBERS
+from tests.unit.refused import Refused
 
 KUBEADM = {"etcd_preset": "kubeadm"}
 UNIT = "/etc/systemd/system/etcd.service"
@@ -59,16 +62,16 @@ def test_the_manifests_of_another_tool_are_to_be_put_back(stopped: int) -> None:
 
 
 def test_no_manifest_is_made_up_for_a_cluster_of_another_tool() -> None:
-    assert of_other_ids(3, **KUBEADM).refusals().count("no other member shows how etcd is started") == 3
+    assert of_other_ids(3, **KUBEADM).plan().refusals.count(Refused("file.missing", ANY, "no other member")) == 3
 
 
 def test_only_the_host_that_differs_from_a_quorum_of_disks_is_named() -> None:
     world = of_other_ids(3)
     world[3].data = DataDirectory("member", 3, 0xD, ("member",))
-    (refusal,) = world.refusals().splitlines()
-    assert refusal.startswith("master-3: /var/lib/etcd holds foreign data (member 3 of cluster d): ")
-    assert "this host should have data of cluster c, as on " in refusal
-    assert "nothing shows which data is right" in refusal
+    (refusal,) = world.plan().refusals
+    assert refusal == Refused(
+        "data.foreign", "master-3", "/var/lib/etcd", "member 3 of cluster d", "cluster c", "nothing shows"
+    )
 
 
 def test_of_two_disks_that_differ_neither_is_called_foreign() -> None:
@@ -91,19 +94,19 @@ def test_a_member_that_is_only_stopped_keeps_its_data() -> None:
     world = deployed()
     world[3].up = False
     (note,) = world.plan(command=MEMBERS).notes
-    assert "has its data, but is not healthy" in note
+    assert note == Mentions("has its data", "not healthy")
     assert "away" not in note
 
 
 @pytest.mark.parametrize(
     ("lost", "remedy"),
     [
-        (0, "enough members still have their data: start etcd on master-2, master-3"),
-        (1, "enough members still have their data: start etcd on master-2"),
-        (2, "too few members have their data; if the others have lost theirs for good, run `nornir-etcd recover`"),
+        (0, Mentions("start etcd", "master-2, master-3", without=["master-1"])),
+        (1, Mentions("start etcd", "master-2", without=["master-1", "master-3"])),
+        (2, Mentions("too few", "`nornir-etcd recover`")),
     ],
 )
-def test_a_recovery_is_only_advised_if_too_few_members_have_data(lost: int, remedy: str) -> None:
+def test_a_recovery_is_only_advised_if_too_few_members_have_data(lost: int, remedy: Mentions) -> None:
     world = deployed()
     world[2].up = world[3].up = False
     for number in range(4 - lost, 4):
@@ -126,7 +129,7 @@ def test_a_host_that_refuses_the_login_is_not_lost() -> None:
         world[number].error = DEAD
     for name in ("master-2", "master-3"):
         host(world, name, refusal=AuthenticationFailed("login"))
-    assert found(world, "cluster.quorum", "example").remedy.startswith("the data of master-2, master-3 could not be")
+    assert found(world, "cluster.quorum", "example").remedy == Mentions("data", "master-2, master-3", "could not")
 
 
 def test_an_etcd_that_is_not_the_member_is_no_reason_to_replace_it() -> None:
@@ -149,7 +152,7 @@ def test_a_masked_unit_is_named(unit: str, mask: str, command: str) -> None:
     assert mask in world.state.member("master-3").paths.observed
     world[3].files[mask] = FileState("link", 0o666, "0:0", target="/dev/null")
     finding = found(world, "container.down", "master-3")
-    assert finding.message == "etcd.service is masked, so nothing starts etcd"
+    assert finding.message == Mentions("etcd.service", "masked")
     assert finding.remedy.startswith(f"on master-3, run `{command}")
 
 

@@ -15,10 +15,12 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.recovery import Recovery, disk_lines
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import ABSENT, NOW, Node, World, deployed
 from tests.unit.checks.seen import endpoint
 from tests.unit.commands import RECOVER, desired_by, plan_of
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -72,23 +74,21 @@ def test_everything_stops_before_the_newest_disk_becomes_a_new_cluster() -> None
     assert (found.again, found.horizon) == (True, 1)
     (consent,) = found.consents
     assert (consent.kind, consent.subject) == ("restore", "example")
-    assert "writes that only master-2 and master-3 had are lost" in consent.text
+    assert consent.text == Mentions("only master-2 and master-3", "lost")
 
 
 def test_a_cluster_is_not_rebuilt_while_a_member_has_a_leader() -> None:
     world = lost(3, 1)
     endpoint(world, "master-1", status=deployed(3).observe().endpoints["master-1"].status)
-    (line,) = as_lines(planned(world, {1: disk(world, 4, 31)}).refusals)
-    assert line.startswith("master-1: it has a leader (")
-    assert line.endswith("so the cluster may have a quorum; leave it running, and see `nornir-etcd verify`")
+    (refusal,) = planned(world, {1: disk(world, 4, 31)}).refusals
+    assert refusal == Refused("recover.may_serve", "master-1", "has a leader", "`nornir-etcd verify`")
 
 
 def test_a_cluster_is_not_rebuilt_while_a_member_answers_a_read() -> None:
     world = lost(3, 1)
     endpoint(world, "master-1", read_seconds=1.0)
     refusals = planned(world, {1: disk(world, 4, 31)}).refusals
-    remedy = "leave it running, and see `nornir-etcd verify`"
-    assert as_lines(refusals) == (f"master-1: it answers a read, so the cluster has a quorum; {remedy}",)
+    assert refusals == (Refused("recover.may_serve", "master-1", "answers a read", "`nornir-etcd verify`"),)
 
 
 def test_a_cluster_is_not_rebuilt_with_an_older_release() -> None:
@@ -121,12 +121,10 @@ def test_the_report_names_the_disks_and_the_writes_that_may_be_missing() -> None
     world = lost(5, 1, 4)
     observation = seen(world, {1: disk(world, 4, 31), 4: disk(world, 4, 20)})
     lines = list(disk_lines(cluster_state(world.cluster, observation), Recovery()))
-    written = "and was last written 10 min ago"
-    assert lines[0] == (
-        f"master-1: its log ends at index 31 (term 4), is committed up to index 30, {written}; this is the newest data"
-    )
-    assert lines[1] == f"master-4: its log ends at index 20 (term 4), is committed up to index 19, {written}"
-    assert lines[2] == "not known to be committed: index 31: put /last (20 bytes)"
+    written = "10 min ago"
+    assert lines[0] == Mentions("master-1", "index 31 (term 4)", "index 30", written, "newest")
+    assert lines[1] == Mentions("master-4", "index 20 (term 4)", "index 19", written, without=["newest"])
+    assert lines[2] == Mentions("not known", "committed", "index 31", "put /last", "20 bytes")
 
 
 def test_the_report_warns_of_hosts_that_could_bring_the_lost_cluster_back() -> None:
@@ -134,15 +132,14 @@ def test_the_report_warns_of_hosts_that_could_bring_the_lost_cluster_back() -> N
     world[2].error = GONE
     observation = seen(world, {1: disk(world, 4, 31)})
     lines = list(disk_lines(cluster_state(world.cluster, observation), Recovery(frozenset({"master-2", "master-3"}))))
-    warned = [line for line in lines if "keep it switched off until its disk is cleared" in line]
+    warned = [line for line in lines if "switched off" in line]
     assert [line.partition(":")[0] for line in warned] == ["master-2"]  # the other one can be read: it is cleared
 
 
 def test_members_that_could_be_started_are_started_instead() -> None:
     world = lost(3, 1, 2)
     found = planned(world, {1: disk(world, 4, 31), 2: disk(world, 4, 30)})
-    fault = "example: a quorum still has its data (master-1, master-2)"
-    assert as_lines(found.refusals) == (f"{fault}; start it with `nornir-etcd deploy`, and nothing is lost",)
+    assert found.refusals == (Refused("recover.needless", "example", "(master-1, master-2)", "`nornir-etcd deploy`"),)
 
 
 def test_members_that_an_interrupted_run_has_stopped_are_started_again_if_they_are_a_quorum() -> None:
@@ -170,8 +167,8 @@ def test_a_host_that_cannot_be_read_is_only_lost_if_the_operator_confirms_it() -
     world = lost(3, 1)
     world[2].error = GONE
     disks: dict[int, Disk | Unknown] = {1: disk(world, 4, 31)}
-    (refusal,) = as_lines(planned(world, disks).refusals)
-    assert refusal.startswith("master-2: no route to host; start the host, or pass lost master-2")
+    (refusal,) = planned(world, disks).refusals
+    assert refusal == Refused("host.unreadable", "", "master-2", "no route to host", "lost master-2")
     assert not planned(world, disks, gone={"master-2"}).refusals
     assert as_lines(planned(world, disks, gone={"master-2", "typo"}).refusals) == ("lost: example has no member typo",)
 
@@ -179,16 +176,18 @@ def test_a_host_that_cannot_be_read_is_only_lost_if_the_operator_confirms_it() -
 def test_a_log_of_an_unknown_owner_leaves_the_option_to_restore_its_database() -> None:
     world = lost(1, 1)
     world[1].data = Unknown("not a WAL file")
-    (refusal,) = as_lines(planned(world, {}).refusals)
-    assert "copy /var/lib/etcd/member/snap/db to this machine, and run `nornir-etcd restore --file db`" in refusal
+    (refusal,) = planned(world, {}).refusals
+    assert refusal == Refused(
+        "data.unreadable", "master-1", "/var/lib/etcd/member/snap/db", "`nornir-etcd restore --file db`"
+    )
 
 
 def test_members_beyond_the_inventory_may_still_be_a_quorum() -> None:
     world = lost(3, 1)
     other = MemberInfo(99, "elsewhere", ("https://192.0.2.99:2380",), (), is_learner=False)
     one = disk(world, 4, 31)._replace(members=(*world.live_list(), other))
-    (refusal,) = as_lines(planned(world, {1: one}).refusals)
-    assert "member elsewhere (https://192.0.2.99:2380) is not in the inventory" in refusal
+    (refusal,) = planned(world, {1: one}).refusals
+    assert refusal == Refused("member.unlisted", "example", "elsewhere", "https://192.0.2.99:2380")
     assert not planned(world, {1: one}, gone={"elsewhere"}).refusals
 
 
@@ -211,10 +210,10 @@ def test_the_database_is_used_if_all_logs_are_damaged(size: int) -> None:
     assert not found.refusals
     assert ("rebuild-data", 1) in actions(found)
     (consent,) = found.consents
-    assert f"its log is damaged, so writes after index {30 + size} may be lost" in consent.text
+    assert consent.text == Mentions("damaged", f"index {30 + size}", "lost")
     lines = list(disk_lines(cluster_state(world.cluster, seen(world, {**disks})), Recovery()))
-    assert "its log is damaged (a wrong checksum), so only its database can be used, without later writes" in lines[0]
-    assert any(line.startswith("only in the damaged log: index 31: put /last") for line in lines)
+    assert lines[0] == Mentions("damaged", "a wrong checksum", "only its database")
+    assert Mentions("damaged log", "index 31", "put /last") in lines
 
 
 def rebuilt(world: World) -> Node:

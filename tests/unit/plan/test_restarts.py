@@ -21,9 +21,11 @@ from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import stopping_apiservers
 from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, differ, pair
 from tests.unit.commands import APISERVERS
@@ -144,8 +146,8 @@ def test_a_deploy_changes_no_endpoints_unasked(setting: str, *, is_suggested: bo
     plan = world.plan()
     state = state_of(world)
     assert changed(plan) == []
-    notice = "the API servers on master-1, master-2 stop when their own member does, for about 20 s in each "
-    assert stopping_apiservers(plan, state).startswith(notice) == is_suggested
+    notice = Mentions("API servers", "master-1, master-2", "20 s", without=["master-3"])
+    assert (stopping_apiservers(plan, state) == notice) == is_suggested
     findings = [(finding.subject, finding.severity) for finding in check(ClusterFacts(state, {}, NOW))]
     assert findings == [("master-1", "advice"), ("master-2", "advice"), ("master-3", "ok")] * is_suggested
     world.inputs = (EndpointOptions(all_members=True),)
@@ -164,9 +166,7 @@ def test_the_command_needs_healthy_members_and_leaves_a_load_balancer_alone() ->
     world = with_apiservers(deployed(), M1, BALANCER, ALL)
     plan = world.plan(command=APISERVERS)
     assert changed(plan) == ["master-1"]
-    assert plan.notes == (
-        f"master-2: the API server is left unchanged: it uses another etcd or a load balancer ({BALANCER})",
-    )
+    assert plan.notes == (Mentions("master-2", "unchanged", BALANCER),)
     world[3].up = False
     assert (
         "not all members are healthy: master-3;"
@@ -237,7 +237,5 @@ def test_no_host_may_stop_beside_corrupt_data_or_a_member_that_is_about_to_resta
     restarting = deployed()
     corrupt.alarms = (Alarm(1, "CORRUPT"),)
     restarting.write(restarting[2])
-    remedy = "run `nornir-etcd members apply` first, which repairs the corrupt member"
-    assert may_stop(corrupt) == (False, f"etcd has raised a CORRUPT alarm; {remedy}")
-    reason = "quorum would be lost (1 of 3 voters stay, quorum 2: below quorum): master-2 restarts or stops"
-    assert may_stop(restarting) == (False, f"{reason}; make the other members healthy first, see `nornir-etcd verify`")
+    assert may_stop(corrupt) == (False, Mentions("CORRUPT", "`nornir-etcd members apply`"))
+    assert may_stop(restarting) == (False, Mentions(Margin(1, 3), "master-2 restarts", "`nornir-etcd verify`"))

@@ -16,9 +16,11 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import interrupted_hosts, source_in_progress
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.plan.data.restore import EXCHANGE, restore_token, undo_restore
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, Node, World, deployed, empty_store
 from tests.unit.commands import RESTORE, desired_by, plan_of
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.step import Plan, Step
@@ -118,12 +120,10 @@ def test_a_restore_does_not_go_back_to_an_older_release_by_itself() -> None:
     world = running()
     for node in world.nodes.values():
         node.version = "3.5.30"
-    refusal = as_lines(
-        planned(world, BACKUP._replace(manifest=MANIFEST.model_copy(update={"etcd_version": "3.5.30"})))[1].refusals
-    )[0]
-    assert refusal.endswith(
-        "3.5.16-0, but a member already has the newer 3.5.30; set etcd_version to 3.5.30-0 in the inventory"
-    )
+    refusal = planned(world, BACKUP._replace(manifest=MANIFEST.model_copy(update={"etcd_version": "3.5.30"})))[
+        1
+    ].refusals[0]
+    assert refusal == Refused("version.older", "example", "3.5.16-0", "newer 3.5.30", "etcd_version to 3.5.30-0")
     assert planned(world)[1].steps, "the backup was made before the upgrade"
 
 
@@ -132,11 +132,11 @@ def test_hosts_that_were_replaced_must_not_start_the_former_cluster_again() -> N
         BackedUpMember(name=name, id="1", peer_urls=(url,), client_urls=())
         for name, url in (("gone", "https://192.0.2.99:2380"), ("master-1", running().cluster.members[0].peer_url))
     )
-    warning = "if gone were replaced, keep them switched off until their disks are cleared"
+    warning = Mentions("gone", "replaced", "switched off")
     for cluster, warned in (("example", True), ("another", False)):  # the hosts of another cluster may be in use
         manifest = MANIFEST.model_copy(update={"members": members, "cluster": cluster})
         _, found = planned(running(), BACKUP._replace(manifest=manifest))
-        assert any(note.startswith(warning) for note in found.notes) == warned
+        assert (warning in found.notes) == warned
 
 
 def test_all_that_happens_is_in_the_plan_and_clients_come_last() -> None:
@@ -158,7 +158,7 @@ def test_all_that_happens_is_in_the_plan_and_clients_come_last() -> None:
     assert (consent.kind, consent.subject) == ("restore", "example")
     assert "5 h old" in consent.text
     assert any("revision 100, number of keys: 50" in note for note in found.notes)
-    assert "/var/lib/etcd/member.removed-*: delete it only when nobody needs it" in found.steps[-1].reason
+    assert found.steps[-1].reason == Mentions("/var/lib/etcd/member.removed-*", "delete")
 
 
 def test_new_hosts_get_certificates_and_images_first() -> None:
@@ -243,19 +243,16 @@ def test_what_clients_have_written_since_is_not_replaced_by_former_data(later: i
 def test_the_plan_names_what_speaks_against_the_data() -> None:
     alarmed = MANIFEST.model_copy(update={"alarms": ("CORRUPT", "9")})
     _, found = planned(running(), BACKUP._replace(manifest=alarmed))
-    assert (
-        f"{BACKUP.name}: saved under the alarm CORRUPT: its data may be damaged, so prefer an older backup"
-        in found.notes
-    )
+    assert Mentions(BACKUP.name, "CORRUPT", "older backup") in found.notes
     assert f"{BACKUP.name}: saved under the alarm 9" in found.notes
     _, found = planned(running(), BACKUP._replace(manifest=None, checksum=False))
-    assert any("it has no checksum, so etcd's tool checks its pages" in note for note in found.notes)
+    assert Mentions("no checksum", "pages") in found.notes
 
 
 def test_a_database_that_leaves_no_room_for_a_write_is_refused() -> None:
     """etcd would raise the alarm NOSPACE again at the first write."""
     _, found = planned(running(), BACKUP._replace(size=2**31 - 2**20))
-    assert "etcd would refuse all writes; raise it" in as_lines(found.refusals)[0]
+    assert found.refusals[0] == Refused("restore.quota", "example", "raise")
 
 
 def test_what_does_not_fit_is_refused_before_anything_is_stopped() -> None:
@@ -264,10 +261,10 @@ def test_what_does_not_fit_is_refused_before_anything_is_stopped() -> None:
     newer = MANIFEST.model_copy(update={"etcd_version": "3.6.4"})
     _, found = planned(world, BACKUP._replace(manifest=newer, size=3 * 2**30))
     assert len(found.refusals) == 3
-    refused = "\n".join(as_lines(found.refusals))
-    assert "was written by etcd 3.6, but etcd_version is 3.5.16-0" in refused
-    assert "fill etcd_quota_backend_bytes" in refused
-    assert "master-2: an API server runs, and its manifest cannot be read" in refused
+    refused = found.refusals
+    assert Refused("restore.version", "example", "etcd 3.6", "3.5.16-0") in refused
+    assert Refused("restore.quota", "example", "etcd_quota_backend_bytes") in refused
+    assert Refused("apiserver.manifest", "master-2") in refused
 
 
 def test_a_controller_that_has_lost_the_cas_gets_those_of_the_backup_and_makes_none() -> None:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import replace
+from unittest.mock import ANY
 
 import pytest
 
@@ -12,6 +12,7 @@ from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import GUARD, SILENT, World, deployed, differ
+from tests.unit.refused import Refused
 
 
 def differing(size: int = 3, *numbers: int) -> World:
@@ -52,7 +53,7 @@ def test_a_cluster_of_five_is_rolled_one_by_one_with_the_leader_last() -> None:
 
 
 def test_a_roll_is_disruptive_and_shows_how_many_stay() -> None:
-    for size, margin in ((3, "2 of 3 voters stay, quorum 2: just enough"), (5, "survives 1 more failure")):
+    for size, margin in ((3, str(Margin(2, 3))), (5, str(Margin(4, 5)))):
         for step in differing(size).plan().steps:
             assert step.disruptive == (step.action == "replace-manifest")
             assert (margin in step.margin) == step.disruptive
@@ -82,7 +83,7 @@ def test_only_the_selected_hosts_are_touched_and_the_whole_cluster_counts() -> N
     world = differing()
     assert waves(world, "master-3") == [["master-3/replace-manifest"]]
     world[1].up = False
-    assert "quorum would be lost (1 of 3 voters stay" in world.refusals({"master-3"})
+    assert Refused("quorum.lost", "master-3", Margin(1, 3)) in world.plan({"master-3"}).refusals
 
 
 def test_an_unhealthy_member_is_repaired_first() -> None:
@@ -121,22 +122,19 @@ def test_a_roll_that_was_killed_resumes_after_the_member_that_is_still_starting(
 def test_a_member_that_is_down_for_long_stops_the_roll() -> None:
     world = differing(3, 2, 3)
     world[1].up = False
-    said = world.refusals()
-    assert said.count("quorum would be lost (1 of 3 voters stay, quorum 2: below quorum)") == 2
-    assert "make the other members healthy first" in said
+    refusals = world.plan().refusals
+    assert refusals.count(Refused("quorum.lost", ANY, Margin(1, 3), "`nornir-etcd verify`")) == 2
 
 
 def test_a_cluster_of_two_is_not_rolled() -> None:
-    said = differing(2).refusals(accept_downtime=True)
-    assert "master-1: not stopped: quorum would be lost (1 of 2 voters stay, quorum 2: below quorum)" in said
+    refusals = differing(2).plan(accept_downtime=True).refusals
+    assert Refused("quorum.lost", "master-1", Margin(1, 2)) in refusals
 
 
 def test_the_only_member_is_stopped_only_if_downtime_is_accepted() -> None:
     world = differing(1)
-    said = world.refusals()
-    assert (
-        said == "master-1: not stopped: it is the only member, so etcd would stop; pass accept_downtime=True to confirm"
-    )
+    refusals = world.plan().refusals
+    assert refusals == (Refused("quorum.lost", "master-1", "only member", "accept_downtime=True"),)
     planned = world.plan(accept_downtime=True)
     assert [step.id for step in planned.steps] == ["master-1/replace-manifest"]
     world.carry_out(planned)
@@ -152,7 +150,7 @@ def test_downtime_that_is_accepted_does_not_allow_to_go_below_quorum() -> None:
 def test_nothing_is_stopped_while_a_member_is_corrupt() -> None:
     world = differing()
     world.alarms = (Alarm(1, "CORRUPT"),)
-    assert world.refusals().count("not stopped: etcd has raised a CORRUPT alarm") == 3
+    assert world.plan().refusals.count(Refused("data.corrupt", ANY, "CORRUPT")) == 3
 
 
 def test_a_full_member_does_not_stop_a_roll() -> None:
@@ -189,11 +187,8 @@ def test_nothing_is_stopped_if_the_runtime_does_not_answer() -> None:
 def test_nothing_is_started_if_the_runtime_does_not_answer() -> None:
     world = World()
     world[2].images = Unknown("images of the runtime could not be listed: crictl: not found")
-    said = world.refusals()
-    assert said == (
-        "master-2: the runtime does not answer: images of the runtime could not be listed: crictl: not found; "
-        "make sure that crictl works there"
-    )
+    refusals = world.plan().refusals
+    assert refusals == (Refused("runtime.silent", "master-2", "crictl: not found", "crictl works"),)
 
 
 @pytest.mark.parametrize("pending", ["learner", "unnamed", "unstarted"])
@@ -207,7 +202,7 @@ def test_nothing_is_stopped_while_another_member_has_not_joined(pending: str) ->
         world.entries["master-3"] = replace(entry, name="", client_urls=())
     else:
         world.entries["master-3"] = replace(entry, client_urls=())
-    assert re.match("master-1: not stopped: .* has not joined as a voter; ", world.refusals({"master-1"}))
+    assert world.plan({"master-1"}).refusals[0] == Refused("member.joining", "master-1")
 
 
 def test_an_endpoint_of_another_cluster_is_no_healthy_voter() -> None:
@@ -220,7 +215,7 @@ def test_an_endpoint_of_another_cluster_is_no_healthy_voter() -> None:
     foreign = endpoint.status._replace(cluster_id=7, member_id=8, leader=8)
     observation.endpoints["master-3"] = endpoint._replace(status=foreign)
     world.seen = observation
-    assert "quorum would be lost (1 of 3 voters stay" in world.refusals({"master-1"})
+    assert Refused("quorum.lost", "master-1", Margin(1, 3)) in world.plan({"master-1"}).refusals
 
 
 def test_the_member_list_of_a_member_that_has_lost_its_quorum_is_not_believed() -> None:

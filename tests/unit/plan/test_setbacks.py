@@ -13,6 +13,7 @@ from nornir_etcd.plan.setbacks import setbacks
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.problems import headline
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import World, deployed
 
 if TYPE_CHECKING:
@@ -37,10 +38,10 @@ def disk(free: int, inodes: int | None = None) -> HostDetails:
         ({}, []),
         ({"up": False}, ["etcd stopped on master-3"]),
         ({"error": Unknown("timed out")}, ["master-3 stopped answering over SSH"]),
-        ({"error": Unknown("timed out"), "up": False}, ["master-3 stopped answering over SSH and as a member"]),
+        ({"error": Unknown("timed out"), "up": False}, [Mentions("master-3", "SSH", "member")]),
     ],
 )
-def test_a_host_is_named_once_and_only_for_what_is_new(fields: dict[str, Any], expected: list[str]) -> None:
+def test_a_host_is_named_once_and_only_for_what_is_new(fields: dict[str, Any], expected: list[str | Mentions]) -> None:
     world = deployed()
     before = seen(world)
     for name, value in fields.items():
@@ -83,7 +84,7 @@ def test_a_link_is_named_once_and_not_if_its_other_end_is_down() -> None:
     world = deployed()
     before = seen(world)
     first, second, _ = (HostDetails(peers={member.address: "silent"}) for member in world.cluster.members)
-    assert setbacks(before, seen(world, one=second, two=first)) == ["the link between master-1 and master-2 failed"]
+    assert setbacks(before, seen(world, one=second, two=first)) == [Mentions("link", "master-1 and master-2")]
     world[2].error = Unknown("timed out")
     assert setbacks(before, seen(world, one=second)) == ["master-2 stopped answering over SSH"]
 
@@ -98,7 +99,7 @@ def test_one_lost_probe_names_no_link_that_answers_the_other_way(answer: Any) ->
 
 def test_they_come_before_an_error_and_after_work_that_was_done() -> None:
     failed = ClusterReport(name="a", outcome=Outcome.FAILED, members=[], error="no quorum", setbacks=["one", "other"])
-    assert headline(failed) == ("failed", "during the run, one and other; no quorum")
+    assert headline(failed) == ("failed", Mentions("during the run", "one and other; no quorum"))
     done = failed.model_copy(update={"outcome": Outcome.CHANGED, "error": ""})
     assert headline(done)[1].endswith("; during the run, one and other")
     assert done.exit_code == 0

@@ -10,6 +10,7 @@ from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.outages import Outage, outage_refusal, outages
 from nornir_etcd.plan.turns import machine_refusal
+from tests.mentions import Mentions
 from tests.unit.plan.gate.situations import FOLLOWER, OTHER, cluster, observed, with_apiserver
 from tests.unit.plan.test_apiserver_endpoints import OWN
 
@@ -65,4 +66,4 @@ def test_an_api_server_counts_unless_its_readiness_is_unknown() -> None:
     failing = replace(observation, ready_apiservers=frozenset({FOLLOWER}))
     unclear = replace(failing, unclear_apiservers={OTHER: "HTTP 401"})
     down = [list(outages([(cluster_state(world.cluster, case), [FOLLOWER])])) for case in (failing, unclear)]
-    assert down == [[Outage(OTHER, f"the API server on {OTHER} is not ready")], []]
+    assert down == [[Outage(OTHER, Mentions("API server", OTHER, "not ready"))], []]

@@ -10,7 +10,7 @@ import pytest
 from nornir_etcd.plan.deployment.extra_flags import flag_refusals
 from nornir_etcd.plan.upgrade.tags import with_running_tags
 from nornir_etcd.run.preflight import preflighted
-from tests.refusal_lines import as_lines
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.commands import DEPLOY, desired_by
 
@@ -51,19 +51,19 @@ def test_a_version_stays_if_a_host_has_that_very_image() -> None:
 @pytest.mark.parametrize(
     ("flags", "fault"),
     [
-        ({"log-format": "json"}, "--log-format: expected a flag that etcd 3.5.16 knows"),
-        ({"log-level": "warning"}, "--log-level: expected a value that etcd 3.5.16 takes, found 'warning'"),
-        ({"enable-log-rotation": True}, "--enable-log-rotation: expected one file in --log-outputs"),
+        ({"log-format": "json"}, Mentions("--log-format", "a flag", "3.5.16")),
+        ({"log-level": "warning"}, Mentions("--log-level", "a value", "3.5.16", "'warning'")),
+        ({"enable-log-rotation": True}, Mentions("--enable-log-rotation: expected one file in --log-outputs")),
     ],
 )
-def test_no_member_is_restarted_with_a_flag_that_its_release_rejects(flags: dict[str, object], fault: str) -> None:
+def test_no_member_is_restarted_with_a_flag_that_its_release_rejects(flags: dict[str, object], fault: Mentions) -> None:
     world = deployed()
     world.want(etcd_extra_args=json.dumps(flags))
     desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
     plan, _ = preflighted(DEPLOY.preflight, desired, world.observe(), world.plan())
     assert not plan.steps
-    (refusal,) = as_lines(plan.refusals)
-    assert refusal.startswith(f"master-1, master-2, master-3: {fault}")
+    (refusal,) = plan.refusals
+    assert (refusal.code, refusal.host, refusal.reason) == ("flag.rejected", "master-1, master-2, master-3", fault)
 
 
 def test_a_flag_that_is_not_known_here_is_left_to_etcd() -> None:

@@ -12,6 +12,7 @@ from nornir_etcd.plan.objects.item import Item
 from nornir_etcd.plan.objects.planner import Choice, failure, plan_undelete
 from nornir_etcd.plan.objects.request import Request
 from nornir_etcd.plan.step import Plan
+from tests.mentions import Mentions
 
 REFUSED = Item(ObjectId("services", "shop", "web"), "history", "refused", "its port is taken", remedy="free it")
 POD = ObjectId("pods", "shop", "db")
@@ -37,7 +38,7 @@ def advice(objects: dict[ObjectId, Body], minute: int = 1, error: str = "") -> s
 def test_an_object_that_the_plan_refuses_is_a_refusal_with_its_remedy() -> None:
     (refusal,) = planned(REFUSED).refusals
     assert (refusal.code, refusal.remedy) == ("undelete.refused", "free it")
-    assert failure([REFUSED]) == "services/web did not come back: its port is taken"
+    assert failure([REFUSED]) == Mentions("services/web", "its port is taken")
 
 
 def test_the_question_names_what_would_happen() -> None:

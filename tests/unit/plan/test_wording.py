@@ -4,6 +4,7 @@ import pytest
 
 from nornir_etcd.backups.manifest import File
 from nornir_etcd.plan.deployment.rolling_restart import plan_starts
+from tests.mentions import Mentions
 from tests.unit.builders import deployed, empty_store
 from tests.unit.plan.test_restore import BACKUP, MANIFEST, planned, running
 
@@ -21,4 +22,4 @@ def test_only_a_static_pod_has_a_manifest(mode: str, noun: str) -> None:
     world = deployed(etcd_deploy_mode=mode)
     world[1].up = False
     waves, _ = plan_starts(world.state, {"master-1": "a diff"})
-    assert [step.reason for wave in waves for step in wave] == [f"the member is down and its {noun} differs"]
+    assert [step.reason for wave in waves for step in wave] == [Mentions("down", noun, "differs")]

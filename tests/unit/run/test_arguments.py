@@ -13,6 +13,7 @@ from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd import InventoryError, WholeInventory, member_log, verify
 from nornir_etcd.run.isolation import isolated
+from tests.mentions import Mentions
 
 
 @pytest.fixture
@@ -78,30 +79,32 @@ def test_the_log_of_a_host_that_does_not_answer_is_one_line(nr: Nornir) -> None:
     assert str(log) == log.error
     with pytest.raises(InventoryError, match=r"^member: expected one of m1, found example$"):
         member_log(nr, "example")
-    with pytest.raises(InventoryError, match=r"^last: expected a number above 0, found 0$"):
+    with pytest.raises(InventoryError) as caught:
         member_log(nr, "m1", last=0)
+    assert str(caught.value) == Mentions("last:", "above 0", "found 0", without=["--last"], lines=1)
 
 
 @pytest.mark.parametrize(
-    ("arguments", "said"),
+    ("arguments", "prefix", "problem"),
     [
-        ({"hosts": 1}, "hosts: expected a host's name, a host of Nornir, an iterable of these, or a Nornir object, "),
-        ({"hosts": [["m1"]]}, "hosts: expected a host's name, "),
-        ({"hosts": b"m1"}, "hosts: expected a host's name, "),
-        ({"hosts": iter(())}, "the selection matches no host "),
-        ({"hosts": "m9"}, "hosts: m9 is not in the group etcd; it contains m1"),
-        ({"check": "crt"}, "check: no check has the code 'crt'; "),
-        ({"skip": ["crt"]}, "skip: no check has the code 'crt'; "),
-        ({"min_severity": "bad"}, "min_severity: expected warning or critical, found 'bad'"),
-        ({"overrides": {"etcd_verison": "1"}}, "overrides: etcd_verison: no such variable; "),
+        ({"hosts": 1}, "hosts: ", Mentions("iterable", "Nornir object")),
+        ({"hosts": [["m1"]]}, "hosts: ", Mentions("iterable")),
+        ({"hosts": b"m1"}, "hosts: ", Mentions("iterable")),
+        ({"hosts": iter(())}, "", Mentions("selection", "no host")),
+        ({"hosts": "m9"}, "hosts: ", Mentions("m9", "group etcd", "m1")),
+        ({"check": "crt"}, "check: ", Mentions("no check", "'crt'")),
+        ({"skip": ["crt"]}, "skip: ", Mentions("no check", "'crt'")),
+        ({"min_severity": "bad"}, "min_severity: ", Mentions("warning", "critical", "'bad'")),
+        ({"overrides": {"etcd_verison": "1"}}, "overrides: ", Mentions("etcd_verison", "no such")),
     ],
 )
-def test_an_error_names_the_argument(nr: Nornir, arguments: dict[str, Any], said: str) -> None:
+def test_an_error_names_the_argument(nr: Nornir, arguments: dict[str, Any], prefix: str, problem: Mentions) -> None:
     with pytest.raises(InventoryError) as caught:
         verify(nr, **arguments)
-    assert str(caught.value).startswith(said)
+    assert str(caught.value).startswith(prefix)
+    assert str(caught.value) == problem
 
 
 def test_a_note_names_the_argument(nr: Nornir) -> None:
     (cluster,) = verify(nr, ssh=False).clusters
-    assert any("not checked without access to the hosts (ssh=False): " in note for note in cluster.notes)
+    assert Mentions("not checked", "ssh=False") in cluster.notes

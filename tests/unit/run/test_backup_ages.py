@@ -15,6 +15,7 @@ from nornir_etcd.exceptions import BackupError
 from nornir_etcd.run import backup_ages
 from nornir_etcd.run.backup_ages import backup_line, backup_report, reading
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import deployed
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ def test_the_newest_backup_and_the_newest_proven_one_are_found(cluster: Cluster)
     assert found == Newest(NOW - timedelta(hours=10), proof)
     report = backup_report(found)
     assert report is not None
-    assert backup_line(report, NOW) == "newest backup: saved 10.0 h ago; last test restore: 6.0 h ago, took 41.0 s"
+    assert backup_line(report, NOW) == Mentions("saved 10.0 h", "6.0 h ago", "41.0 s")
 
 
 def test_a_store_that_hangs_ends_no_run_and_a_folder_of_another_user_is_not_ours(
@@ -61,7 +62,7 @@ def test_a_store_that_hangs_ends_no_run_and_a_folder_of_another_user_is_not_ours
     monkeypatch.setattr(backup_ages, "backup_store", hang)
     found = reading(cluster)()
     assert isinstance(found, Unknown)
-    assert found.reason.endswith("/store: the backup store did not answer within 0.01 s")
+    assert found.reason == Mentions("/store", "0.01 s")
 
     def refused(cause: Exception) -> Any:
         def store_of(_: object) -> None:

@@ -6,17 +6,17 @@ import pytest
 
 from nornir_etcd.plan.step import Consent
 from nornir_etcd.run.options import Confirmations
-from tests.refusal_lines import as_line
+from tests.unit.refused import Refused
 
 NO_MARGIN = Consent("no-margin", "example", "one more failure would stop the cluster at m2: add-learner")
 REPAIR = Consent("repair", "master-3", "the data of member 3 are lost: it is removed and joins again as a learner")
 
 
 def test_what_was_not_confirmed_is_refused_with_the_option_that_confirms_it() -> None:
-    assert as_line(Confirmations().refusal(NO_MARGIN)) == (
-        "example: one more failure would stop the cluster at m2: add-learner; pass accept_no_margin=True to confirm"
+    assert Confirmations().refusal(NO_MARGIN) == Refused(
+        "confirm.no_margin", "example", NO_MARGIN.text, "accept_no_margin=True"
     )
-    assert as_line(Confirmations().refusal(REPAIR)) == (f"master-3: {REPAIR.text}; pass repair=True to confirm")
+    assert Confirmations().refusal(REPAIR) == Refused("confirm.repair", "master-3", REPAIR.text, "repair=True")
 
 
 def test_each_consent_is_for_its_own_kind_alone() -> None:

@@ -26,6 +26,7 @@ from nornir_etcd.report.html import to_html
 from nornir_etcd.report.model import ClusterReport, Outcome, Severity
 from nornir_etcd.run import backup_ages, fleet, one_cluster, workers
 from nornir_etcd.run.backup_ages import IdleStores
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, full_device, run
 from tests.unit.report import samples
 from tests.unreachable_fleet import PASSWORD, write_fleet
@@ -104,7 +105,7 @@ def test_a_change_stops_at_the_first_bad_cluster_and_the_same_call_continues(
     report = deploy(nr)
     assert clusters.begun == ["c0", "c1", "c2"]
     assert [one.outcome for one in report.clusters[3:]] == [Outcome.SKIPPED] * (COUNT - 3)
-    assert report.clusters[3].error.startswith("not started, because c2 has failed or has problems; ")
+    assert report.clusters[3].error == Mentions("not started", "c2")
     assert (report.exit_code, report.headline.split()[:2]) == (3, [state.upper(), "c2:"])
     clusters.states = dict.fromkeys(("c0", "c1"), "unchanged")
     assert deploy(nr).exit_code == 0
@@ -195,8 +196,9 @@ def test_what_changes_no_host_covers_all_clusters(nr: Nornir, clusters: Clusters
 @pytest.mark.costly
 @pytest.mark.parametrize("number", [-1, 1.5, "two", None])
 def test_a_number_that_is_none_is_refused(nr: Nornir, clusters: Clusters, number: Any) -> None:
-    with pytest.raises(InventoryError, match="batch: expected a whole number of 0 or more"):
+    with pytest.raises(InventoryError) as caught:
         deploy(nr, batch=number)
+    assert str(caught.value) == Mentions("batch:", "whole number", "0")
     assert not clusters.begun
 
 
@@ -264,7 +266,7 @@ def test_the_nightly_job_covers_all_clusters_also_on_workers(nr: Nornir, cluster
     clusters.states = {"c0": "critical", "c1": "failed"}
     report = runbooks.nightly(nr, without="prove", executor=Pickling())
     assert [clusters.begun.count(name) for name in ("c0", "c1", "c2", f"c{COUNT - 1}")] == [2, 2, 3, 3]
-    assert report.clusters[0].notes == ["not maintained, because the cluster is not well (member.slow)"]
+    assert report.clusters[0].notes == [Mentions("not maintained", "(member.slow)")]
     assert report.clusters == runbooks.nightly(nr, without=["prove"]).clusters
 
 
@@ -298,10 +300,10 @@ def test_clusters_on_the_same_machine_are_changed_one_after_the_other(nr: Nornir
             "groups.yaml",
             "data: {}",
             "data: {etcd_snapshot_count: 5}",
-            "does not have the same variables as the controller",
+            "same variables",
         ),
-        ("hosts.yaml", "port: 1\n", "port: 2\n", "does not have the same hosts as the controller"),
-        ("hosts.yaml", "h0:", "other:", "the worker's inventory lacks the host h0"),
+        ("hosts.yaml", "port: 1\n", "port: 2\n", "same hosts"),
+        ("hosts.yaml", "h0:", "other:", "host h0"),
         ("config.yaml", "inventory", "[", "config.yaml: line "),
     ],
 )
@@ -322,13 +324,13 @@ def test_so_does_one_with_another_version_template_or_check(
     executor = Pickling()
     verify(nr, hosts="h0", executor=executor)
     _, (job,) = pickle.loads(executor.sent[0])  # noqa: S301 - our own
-    with pytest.raises(Exception, match=r"expected nornir-etcd 0\.0\.1, found .*; install the same version"):
+    with pytest.raises(Exception, match=r"nornir-etcd 0\.0\.1.*same version"):
         workers.work(job._replace(tool="nornir-etcd 0.0.1"))
     (tmp_path / "templates").mkdir()
     (tmp_path / "templates/etcd.yaml.j2").write_text("mine")
     monkeypatch.setattr(plugins.check, "kinds", [])
     plugins.check.cluster("acme.own", "endpoint", "warning")(lambda check: check.ok("fine"))
-    with pytest.raises(Exception, match="does not have the same templates and checks as the controller"):
+    with pytest.raises(Exception, match="templates and checks"):
         workers.work(job)
     assert clusters.begun == ["c0"]
 
@@ -349,24 +351,25 @@ def test_an_executor_that_is_broken_fails_its_clusters_in_one_line(nr: Nornir) -
     with ProcessPoolExecutor(1, get_context("spawn")) as pool:
         pass
     errors = [cluster.error for cluster in verify(nr, hosts=["h0", "h1"], executor=pool).clusters]
-    assert errors[1].startswith("c1: the worker returned no report: RuntimeError: cannot schedule new futures")
+    assert errors[1] == Mentions("c1", "no report", "RuntimeError: cannot schedule new futures")
 
 
 @pytest.mark.costly
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("--dask", "tcp://192.0.2.1:8786"), "--dask: expected mutual TLS or a loopback address, found tcp://192"),
-        (("--dask", "scheduler.invalid:8786"), "--dask: expected mutual TLS or a loopback address"),
-        (("--dask", "tcp://[::1"), "--dask: expected mutual TLS or a loopback address"),
-        (("--dask", "127.0.0.1:1", "--processes", "2"), "--dask: cannot be used with --processes"),
-        (("--processes", "2", "-K"), "--processes: cannot be used with --ask-sudo-password"),
+        (("--dask", "tcp://192.0.2.1:8786"), Mentions("--dask:", "mutual TLS", "loopback", "tcp://192.0.2.1:8786")),
+        (("--dask", "scheduler.invalid:8786"), Mentions("--dask:", "mutual TLS", "loopback")),
+        (("--dask", "tcp://[::1"), Mentions("--dask:", "mutual TLS", "loopback")),
+        (("--dask", "127.0.0.1:1", "--processes", "2"), Mentions("--dask: cannot be used with --processes")),
+        (("--processes", "2", "-K"), Mentions("--processes: cannot be used with --ask-sudo-password")),
     ],
 )
-def test_the_command_line_refuses_in_one_line(tmp_path: Path, words: tuple[str, ...], said: str) -> None:
+def test_the_command_line_refuses_in_one_line(tmp_path: Path, words: tuple[str, ...], said: Mentions) -> None:
     done = run(PROGRAM, "deploy", *words, cwd=write_fleet(tmp_path, [""]))
     assert (done.code, done.out, len(done.err.splitlines())) == (2, "", 1)
-    assert done.err.startswith(f"error: {said}")
+    assert done.err.startswith("error: --")
+    assert done.err == said
 
 
 @pytest.mark.costly

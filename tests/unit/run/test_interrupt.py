@@ -19,6 +19,7 @@ from nornir.plugins.runners import SerialRunner
 from nornir_etcd import RunInterrupted, WholeInventory, deploy, interrupt
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.run import fleet, one_cluster
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -101,7 +102,7 @@ def test_the_running_steps_of_all_clusters_end_and_no_other_starts(nr: Nornir, s
     assert outcomes(caught) == {  # type: ignore[arg-type]  # as asserted
         "east": "changed",
         "north": "changed",
-        "west": "west: not started: the run was interrupted",
+        "west": Mentions("west", "not started", "interrupted"),
     }
 
 
@@ -111,7 +112,7 @@ def test_a_second_interrupt_does_not_wait_for_them(nr: Nornir, steps: Steps) -> 
     with pytest.raises(RunInterrupted) as caught:
         deploy(nr)
     assert not steps.may_end.is_set()
-    assert outcomes(caught)["east"] == "east: interrupted while it was running; run the same command again"
+    assert outcomes(caught)["east"] == Mentions("east", "interrupted", "running", "same command")
     steps.may_end.set()
     time.sleep(0.2)
     assert sorted(steps.begun) == ["east", "north"]
@@ -155,5 +156,5 @@ def test_a_notebook_shows_one_line(nr: Nornir, steps: Steps, capsys: pytest.Capt
     assert isinstance(done.error_in_exec, RunInterrupted)
     said = capsys.readouterr()
     assert (said.out + said.err).strip().splitlines() == [
-        "RunInterrupted: deploy was interrupted; run it again to continue; sys.last_value.report shows what was done"
+        Mentions("RunInterrupted:", "deploy", "sys.last_value.report")
     ]

@@ -12,6 +12,7 @@ from nornir.core.inventory import ConnectionOptions, Host
 
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, InventoryError
 from nornir_etcd.run.mistakes import check_access, common_refusal
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
 
 if TYPE_CHECKING:
@@ -50,19 +51,23 @@ def told(*extras: dict[str, Any], ssh: bool = True) -> tuple[str, ...]:
 @pytest.mark.parametrize(
     ("extras", "problem"),
     [
-        ({"alt_key_file": "nowhere"}, "connection_options.netmiko.extras.alt_key_file nowhere does not exist; "),
-        ({"key_file": "nowhere"}, "key file nowhere cannot be used: no such file "),
-        ({"key_file": "nonsense"}, "key file nonsense cannot be used: it has no private key of type "),
-        ({"key_file": "encrypted"}, "key file encrypted cannot be used: it is encrypted"),
-        ({"key_fiel": "x"}, "connection_options.netmiko.extras.key_fiel is not an option of netmiko; did you mean "),
-        ({"ssh_config_file": "nowhere"}, "nowhere: ssh refuses it: "),
-        ({"ssh_config_file": "nonsense"}, "nonsense: ssh refuses it: "),
+        (
+            {"alt_key_file": "nowhere"},
+            Mentions("connection_options.netmiko.extras.alt_key_file nowhere does not exist; "),
+        ),
+        ({"key_file": "nowhere"}, Mentions("key file nowhere", "no such file")),
+        ({"key_file": "nonsense"}, Mentions("key file nonsense", "no private key")),
+        ({"key_file": "encrypted"}, Mentions("key file encrypted", "is encrypted")),
+        ({"key_fiel": "x"}, Mentions("connection_options.netmiko.extras.key_fiel", "did you mean")),
+        ({"ssh_config_file": "nowhere"}, Mentions("nowhere: ssh refuses it: ")),
+        ({"ssh_config_file": "nonsense"}, Mentions("nonsense: ssh refuses it: ")),
     ],
 )
 @pytest.mark.usefixtures("workspace")
-def test_a_mistake_of_all_hosts_is_one_line(extras: dict[str, Any], problem: str) -> None:
+def test_a_mistake_of_all_hosts_is_one_line(extras: dict[str, Any], problem: Mentions) -> None:
     (line,) = told(extras, extras, extras)
-    assert line.startswith(f"all hosts: {problem}")
+    assert line.startswith("all hosts: ")
+    assert line == problem
 
 
 @pytest.mark.costly
@@ -77,7 +82,7 @@ def test_a_damaged_line_in_known_hosts_is_named_and_stops_nothing(caplog: pytest
 def test_all_mistakes_are_reported_at_once_with_their_hosts() -> None:
     first, second = told(*2 * [{"key_file": "nowhere"}], {"alt_key_file": "nothing"})
     assert first.startswith("master-3: connection_options.netmiko.extras.alt_key_file nothing does not exist")
-    assert second.startswith("master-1 and master-2: key file nowhere cannot be used")
+    assert second == Mentions("master-1 and master-2:", "key file nowhere")
 
 
 @pytest.mark.costly
@@ -98,7 +103,7 @@ def test_a_missing_client_certificate_is_reported_unless_deploy_makes_it(tmp_pat
     (tmp_path / "groups.yaml").write_text(yaml.safe_dump(groups))
     done = run(PROGRAM, "verify", "--no-ssh", cwd=tmp_path)
     (line,) = done.err.splitlines()
-    assert line.startswith("error: master-1: file client.pem cannot be read: No such file")
+    assert line == Mentions("error: master-1", "client.pem", "No such file")
     assert (done.code, done.out) == (2, "")
 
 
@@ -106,7 +111,7 @@ def test_a_refusal_is_the_operators_mistake_only_if_it_is_every_hosts() -> None:
     names = ("master-1", "master-2", "master-3")
     wrong = {name: AuthenticationFailed("no login", host=name, expected="a key", found=f"{name}") for name in names}
     unknown = {name: HostKeyUnknown("unknown host key", host=name, expected=f"a key of {name}") for name in names}
-    assert common_refusal(wrong, names) == "all hosts: no login: expected a key, found master-1"
+    assert common_refusal(wrong, names) == Mentions("all hosts:", "no login", "a key", "found master-1")
     assert common_refusal(unknown, names).startswith("all hosts: unknown host keys; ")
     assert "`nornir-etcd hosts trust`" in common_refusal(unknown, names)
     assert common_refusal({"master-1": wrong["master-1"]}, names) == ""

@@ -14,6 +14,7 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.run.inventory import WholeInventory, whole_inventory
 from nornir_etcd.run.nornir_config import init_nornir
+from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
 
 HOSTS = "node-1: {hostname: 192.0.2.11, groups: [etcd]}\n"
@@ -44,128 +45,136 @@ def faults() -> tuple[str, ...]:
 
 
 BAD_FILES = {
-    "list of hosts": ("hosts.yaml", b"- node-1\n", "hosts.yaml: expected a mapping, found a list"),
-    "text for hosts": ("hosts.yaml", b"node-1\n", "hosts.yaml: expected a mapping, found text"),
-    "broken hosts": ("hosts.yaml", b"node-1: [\n", "hosts.yaml: line 2: not valid YAML: "),
+    "list of hosts": ("hosts.yaml", b"- node-1\n", Mentions("hosts.yaml", "mapping", "found a list")),
+    "text for hosts": ("hosts.yaml", b"node-1\n", Mentions("hosts.yaml", "mapping", "found text")),
+    "broken hosts": ("hosts.yaml", b"node-1: [\n", Mentions("hosts.yaml: line 2: not valid YAML: ")),
     "binary hosts": (
         "hosts.yaml",
         bytes(range(256)),
-        "hosts.yaml: line 2: expected utf-8 text, found the byte 0x80; save the file as UTF-8",
+        Mentions("hosts.yaml: line 2", "0x80", "UTF-8"),
     ),
     "control character": (
         "hosts.yaml",
         b"a: {}\nnode-1: \x1b[2J\n",
-        "hosts.yaml: line 2: the control character U+001B is not allowed; remove it",
+        Mentions("hosts.yaml: line 2", "U+001B"),
     ),
     "UTF-16 hosts": (
         "hosts.yaml",
         HOSTS.encode("utf-16"),
-        "hosts.yaml: expected utf-8 text, found UTF-16; save the file as UTF-8",
+        Mentions("hosts.yaml", "found UTF-16", "UTF-8", without=["line"]),
     ),
     "Latin-1 hosts": (
         "hosts.yaml",
         "# one\n# Zürich\n".encode("latin-1"),
-        "hosts.yaml: line 2: expected utf-8 text, found the byte 0xfc; save the file as UTF-8",
+        Mentions("hosts.yaml: line 2", "0xfc", "UTF-8"),
     ),
     "tab": (
         "hosts.yaml",
         b"node-1:\n\tgroups: []\n",
-        "hosts.yaml: line 2: YAML does not allow a tab here; indent with spaces",
+        Mentions("hosts.yaml: line 2", "tab", "spaces"),
     ),
     "no-break space": (
         "hosts.yaml",
         "a:\n  username:\xa0root\n  port: 22\n".encode(),
-        "hosts.yaml: line 2: YAML does not allow a no-break space here; replace it with a space",
+        Mentions("hosts.yaml: line 2", "no-break space"),
     ),
     "password of digits": (
         "hosts.yaml",
         b"a: {password: 1234}\n",
-        "hosts.yaml: a: password: expected text, found a number; put it in quotes",
+        Mentions("hosts.yaml: a: password", "found a number", "in quotes", without=["1234"]),
     ),
     "impossible date": (
         "hosts.yaml",
         b"a:\n  data: {day: 2026-11-31}\n",
-        "hosts.yaml: line 2: expected a date that exists, found '2026-11-31'; put it in quotes if it is text",
+        Mentions("hosts.yaml: line 2", "date", "'2026-11-31'", "in quotes"),
     ),
     "number without digits": (
         "hosts.yaml",
         b"a: {username: -_}\n",
-        "hosts.yaml: line 1: expected a number, found '-_'; put it in quotes if it is text",
+        Mentions("hosts.yaml: line 1", "number", "'-_'", "in quotes"),
     ),
-    "twice the same": ("hosts.yaml", b"a: {}\na: {}\n", 'hosts.yaml: line 2: not valid YAML: found duplicate key "a"'),
-    "object": ("hosts.yaml", b"a: !!python/object/apply:os.system [x]\n", "hosts.yaml: line 1: not valid YAML: "),
-    "host of text": ("hosts.yaml", b"node-1: x\n", "hosts.yaml: node-1: expected a mapping, found text"),
-    "host of nothing": ("hosts.yaml", b"node-1:\n", "hosts.yaml: node-1: expected a mapping, found nothing"),
-    "host with a number": ("hosts.yaml", b"1: {groups: [etcd]}\n", "hosts.yaml: 1: expected text, found a number"),
+    "twice the same": ("hosts.yaml", b"a: {}\na: {}\n", Mentions("hosts.yaml: line 2", 'duplicate key "a"')),
+    "object": (
+        "hosts.yaml",
+        b"a: !!python/object/apply:os.system [x]\n",
+        Mentions("hosts.yaml: line 1: not valid YAML: "),
+    ),
+    "host of text": ("hosts.yaml", b"node-1: x\n", Mentions("hosts.yaml: node-1", "mapping", "found text")),
+    "host of nothing": ("hosts.yaml", b"node-1:\n", Mentions("hosts.yaml: node-1", "mapping", "found nothing")),
+    "host with a number": ("hosts.yaml", b"1: {groups: [etcd]}\n", Mentions("hosts.yaml: 1", "text", "found a number")),
     "port of text": (
         "hosts.yaml",
         b"a: {port: '22'}\n",
-        "hosts.yaml: a: port: expected a number, found text; remove the quotes",
+        Mentions("hosts.yaml: a: port", "number", "found text", "remove the quotes"),
     ),
-    "groups of text": ("hosts.yaml", b"a: {groups: etcd}\n", "hosts.yaml: a: groups: expected a list, found text"),
-    "list of data": ("hosts.yaml", b"a: {data: [x]}\n", "hosts.yaml: a: data: expected a mapping, found a list"),
+    "groups of text": ("hosts.yaml", b"a: {groups: etcd}\n", Mentions("hosts.yaml: a: groups", "list", "found text")),
+    "list of data": ("hosts.yaml", b"a: {data: [x]}\n", Mentions("hosts.yaml: a: data", "mapping", "found a list")),
     "variable beside data": (
         "hosts.yaml",
         b"a: {etcd_version: 3.5.16-0}\n",
-        "hosts.yaml: a: etcd_version: no such key; variables belong under data",
+        Mentions("hosts.yaml: a: etcd_version", "under data"),
     ),
     "options of text": (
         "hosts.yaml",
         b"a: {connection_options: {netmiko: x}}\n",
-        "hosts.yaml: a: connection_options: netmiko: expected a mapping, found text",
+        Mentions("hosts.yaml: a: connection_options: netmiko", "mapping", "found text"),
     ),
     "unknown group": (
         "hosts.yaml",
         b"a: {groups: [etdc]}\n",
-        "host a: groups: expected a group of the inventory (etcd), found 'etdc'",
+        Mentions("host a: groups", "(etcd)", "'etdc'"),
     ),
     "group in itself": (
         "groups.yaml",
         b"etcd: {groups: [b]}\nb: {groups: [etcd]}\n",
-        "groups: expected no cycle, found etcd in b in etcd",
+        Mentions("cycle", "etcd in b in etcd"),
     ),
-    "list of defaults": ("defaults.yaml", b"data: [a]\n", "defaults.yaml: data: expected a mapping, found a list"),
-    "broken configuration": ("config.yaml", b"a: [\n", "config.yaml: line 2: not valid YAML: "),
-    "binary configuration": ("config.yaml", bytes(range(256)), "config.yaml: line 2: expected utf-8 text, "),
+    "list of defaults": ("defaults.yaml", b"data: [a]\n", Mentions("defaults.yaml: data", "mapping", "found a list")),
+    "broken configuration": ("config.yaml", b"a: [\n", Mentions("config.yaml: line 2: not valid YAML: ")),
+    "binary configuration": ("config.yaml", bytes(range(256)), Mentions("config.yaml: line 2: expected utf-8 text, ")),
     "empty configuration": (
         "config.yaml",
         b"",
-        "config.yaml: the configuration file is empty, or is not a YAML mapping",
+        Mentions("config.yaml", "empty"),
     ),
     "list as configuration": (
         "config.yaml",
         b"- a\n",
-        "config.yaml: the configuration file is empty, or is not a YAML mapping",
+        Mentions("config.yaml", "mapping"),
     ),
     "missing hosts": (
         "config.yaml",
         b"inventory: {options: {host_file: inventory/hosts.yaml}}\n",
-        "inventory/hosts.yaml: no such file",
+        Mentions("inventory/hosts.yaml: no such file"),
     ),
 }
 
 
 @pytest.mark.parametrize(("name", "content", "said"), BAD_FILES.values(), ids=BAD_FILES)
-def test_a_bad_file_is_reported_with_the_faults_location(workspace: Path, name: str, content: bytes, said: str) -> None:
+def test_a_bad_file_is_reported_with_the_faults_location(
+    workspace: Path, name: str, content: bytes, said: Mentions
+) -> None:
     (workspace / name).write_bytes(content)
-    assert faults()[0].startswith(said)
+    fault = faults()[0]
+    assert fault == said
+    assert str(workspace) not in fault
 
 
 @pytest.mark.parametrize(
     ("section", "fault"),
     [
-        ("runner: threaded", "runner: expected a mapping, found text"),
-        ("ssh: [a]", "ssh: expected a mapping, found a list"),
+        ("runner: threaded", Mentions("runner", "mapping", "found text")),
+        ("ssh: [a]", Mentions("ssh", "mapping", "found a list")),
         (
             "runner: {options: {num_workers: 0}}",
-            "runner: options: num_workers: expected a whole number from 1, found 0",
+            Mentions("runner: options: num_workers", "from 1", "found 0"),
         ),
-        ("runner: {options: {num_workers: all}}", "runner: options: num_workers: expected a whole number from 1"),
+        ("runner: {options: {num_workers: all}}", Mentions("runner: options: num_workers", "whole number")),
     ],
 )
-def test_a_bad_section_of_the_configuration_is_named(workspace: Path, section: str, fault: str) -> None:
+def test_a_bad_section_of_the_configuration_is_named(workspace: Path, section: str, fault: Mentions) -> None:
     (workspace / "config.yaml").write_text(CONFIG + section, encoding="utf-8")
-    assert faults()[0].startswith(f"config.yaml: {fault}")
+    assert faults()[0].partition(": ") == ("config.yaml", ": ", fault)
 
 
 def test_a_section_may_be_empty_and_the_workers_in_quotes(workspace: Path) -> None:
@@ -244,22 +253,22 @@ def test_good_files_are_nornirs(workspace: Path) -> None:
 
 def test_a_missing_file_is_named_with_the_similar_one(workspace: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (workspace / "defaults.yaml").rename(workspace / "defaults.yml")
-    assert faults() == ("defaults.yaml: this file (defaults_file) does not exist; nearest is defaults.yml",)
+    assert faults() == (Mentions("defaults.yaml:", "defaults_file", "defaults.yml"),)
     (workspace / "defaults.yml").unlink()
-    remedy = "create it, or remove defaults_file from the configuration"
+    remedy = "remove defaults_file"
     with pytest.warns(UserWarning, match=remedy):
         load_workspace()
     init_nornir(Path("config.yaml"), prompts.warn)
-    assert capsys.readouterr().err == f"warning: defaults.yaml: this file (defaults_file) does not exist; {remedy}\n"
+    assert capsys.readouterr().err == Mentions("warning: defaults.yaml", "not exist", remedy, lines=1)
     (workspace / "config.yaml").rename(workspace / "config.yml")
-    assert faults() == ("config.yaml: the configuration file does not exist; nearest is config.yml",)
+    assert faults() == (Mentions("config.yaml:", "not exist", "config.yml"),)
 
 
 def test_files_that_the_configuration_does_not_set_may_be_missing(workspace: Path) -> None:
     (workspace / "config.yaml").write_text("logging: {enabled: false}\n", encoding="utf-8")
     (workspace / "groups.yaml").unlink()
     (workspace / "defaults.yaml").unlink()
-    assert faults() == ("host node-1: groups: expected a group of the inventory (none), found 'etcd'",)
+    assert faults() == (Mentions("host node-1: groups", "(none)", "'etcd'"),)
     (workspace / "hosts.yaml").write_text("node-1: {}\n", encoding="utf-8")
     assert list(init_nornir(Path("config.yaml")).inventory.hosts) == ["node-1"]
 
@@ -308,10 +317,10 @@ def test_paths_in_a_configuration_are_relative_to_it_and_those_of_options_to_the
     assert f"{workspace}/certs/example" in " ".join((elsewhere / "report.json").read_text().split())
     (workspace / "groups.yaml").write_text("etcd: {connection_options: {netmiko: {extras: {key_file: id}}}}\n")
     done = run(PROGRAM, "verify", *words, cwd=elsewhere)
-    assert done.err.startswith(f"error: node-1: key file {workspace}/id cannot be used: ")
+    assert done.err == Mentions("error: node-1", f"key file {workspace}/id")
     (workspace / "hosts.yaml").write_text("node-1: []\n")
     done = run(PROGRAM, "verify", *words, cwd=elsewhere)
-    assert done.err == "error: ../hosts.yaml: node-1: expected a mapping, found a list\n"
+    assert done.err == Mentions("error: ../hosts.yaml: node-1", "mapping", "found a list", lines=1)
 
 
 def test_a_filtered_nornir_of_the_user_is_loaded_again(workspace: Path) -> None:

@@ -16,6 +16,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.model import StepStatus
 from nornir_etcd.run import changes, reading
+from tests.mentions import Mentions
 from tests.unit.builders import World, deployed
 from tests.unit.run.test_upgrade import nornir
 
@@ -58,7 +59,7 @@ def test_a_run_that_leaves_a_cluster_worse_off_fails(change: Any, harm: str, mon
     world = deployed()
     cluster = run(monkeypatch, world, lambda: change(world))
     assert cluster.exit_code == (3 if harm else 0)
-    assert cluster.error == (harm and f"example: worse off than before this run: {harm}; see `nornir-etcd verify`")
+    assert cluster.error == (harm and Mentions("example", "worse off", f": {harm};", "`nornir-etcd verify`"))
 
 
 def test_a_member_that_was_down_before_is_no_harm(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -78,8 +79,12 @@ def test_a_round_without_progress_ends_the_run(cycle: int, monkeypatch: pytest.M
     monkeypatch.setattr(changes, "plan", plan)
     cluster = run(monkeypatch, deployed(), lambda: rounds.append(None))
     assert (len(rounds), cluster.exit_code) == (cycle, 3)
-    (refusal,) = cluster.refusals
-    assert refusal.startswith("master-1: no progress: await-member was carried out, and is still needed (it does not")
+    (refusal,) = cluster.refused
+    assert (refusal.code, refusal.host, refusal.problem) == (
+        "plan.no_progress",
+        "master-1",
+        Mentions("await-member", "it does not"),
+    )
 
 
 def test_a_circle_ends_although_its_details_differ_each_time(monkeypatch: pytest.MonkeyPatch) -> None:

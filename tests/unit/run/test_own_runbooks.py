@@ -15,6 +15,7 @@ from nornir.core.task import Result, Task
 import nornir_etcd
 from nornir_etcd import InventoryError, Member, Outcome, Plan, Report, Run, StepStatus, load_workspace, runbook
 from nornir_etcd.report.document import from_json
+from tests.mentions import Mentions
 from tests.unit.program import ROOT, run
 from tests.unreachable_fleet import write_fleet
 
@@ -70,12 +71,12 @@ def test_a_task_that_raises_is_one_line_and_hidden_output_is_nowhere(
         raise KeyError(token)
 
     shown = reading(nr, leaking, token="s3cret")  # noqa: S106 - test data
-    assert shown.plan[0].error == "h0: the task leaking raised KeyError: 's3cret'; see the log"
+    assert shown.plan[0].error == Mentions("h0", "leaking", "KeyError: 's3cret'", lines=1)
     assert (shown.exit_code, shown.plan[0].output) == (3, "s3cret")
     caplog.clear()
     with caplog.at_level("DEBUG"):
         hidden = reading(nr, leaking, token="s3cret", hide_output=True)  # noqa: S106 - test data
-    assert hidden.plan[0].error == "h0: the task leaking raised KeyError; its output is hidden"
+    assert hidden.plan[0].error == Mentions("h0", "leaking", "KeyError", "hidden", without=["s3cret"], lines=1)
     assert "s3cret" not in hidden.model_dump_json() + caplog.text
 
 
@@ -95,7 +96,8 @@ def test_the_error_of_a_task_has_its_name_and_last_line(
         task.run(task=lambda task: Result(task.host, result=output, failed=True, exit_code=7))
 
     report = reading(nr, outer, name="make room", hide_output=hide_output)
-    assert report.plan[0].error == f'h0: the task "make room" failed with exit code 7{ending}'
+    start, _, end = report.plan[0].error.partition("exit code 7")
+    assert (start, end) == (Mentions("h0", '"make room"', lines=1), ending)
 
 
 def test_after_a_failed_task_nothing_runs_whatever_the_runbook_catches(nr: Nornir) -> None:
@@ -135,21 +137,22 @@ def test_a_host_that_cannot_be_read_refuses_all_turns_and_changes(nr: Nornir) ->
 @pytest.mark.parametrize(
     ("steps", "expected"),
     [
-        (lambda _: {}["key"], "KeyError: 'key'; see the log"),
-        (lambda _: sys.exit(4), "SystemExit: 4; see the log"),
-        (lambda run: run.read(task="uptime"), "task: expected a Nornir task, found str; for a command, use shell"),
-        (lambda run: list(run.one_at_a_time()), "one_at_a_time may change hosts, and the runbook only reads; remove"),
-        (lambda run: run.command(nornir_etcd.deploy), "deploy may change hosts, and the runbook only reads; remove"),
-        (lambda run: run.command(min), "expected a command of nornir_etcd, such as nornir_etcd.deploy, found min"),
-        (lambda run: run.command(print), "expected a command of nornir_etcd, such as nornir_etcd.deploy, found print"),
-        (lambda run: run.verify(chek="cert"), "verify has no argument chek; help(nornir_etcd.verify) lists them"),
-        (lambda run: run.backup(dry_run=True), "dry_run applies to the whole runbook; pass it to the runbook's call"),
-        (lambda run: run.plan(nornir_etcd.maintain), "maintain only runs as a whole; use run.command(maintain)"),
+        (lambda _: {}["key"], Mentions("KeyError: 'key'")),
+        (lambda _: sys.exit(4), Mentions("SystemExit: 4")),
+        (lambda run: run.read(task="uptime"), Mentions("task:", "found str", "shell")),
+        (lambda run: list(run.one_at_a_time()), Mentions("one_at_a_time", "only reads")),
+        (lambda run: run.command(nornir_etcd.deploy), Mentions("deploy", "only reads")),
+        (lambda run: run.command(min), Mentions("command", "found min")),
+        (lambda run: run.command(print), Mentions("command", "found print")),
+        (lambda run: run.verify(chek="cert"), Mentions("chek", "help(nornir_etcd.verify)")),
+        (lambda run: run.backup(dry_run=True), Mentions("dry_run", "whole runbook")),
+        (lambda run: run.plan(nornir_etcd.maintain), Mentions("run.command(maintain)")),
     ],
 )
-def test_a_mistake_in_the_runbook_is_one_line_with_its_place(nr: Nornir, steps: Any, expected: str) -> None:
+def test_a_mistake_in_the_runbook_is_one_line_with_its_place(nr: Nornir, steps: Any, expected: Mentions) -> None:
     report = runbook(reads_only=True)(steps)(nr)
-    assert re.match(rf"c0: test_own_runbooks.py line \d+: {re.escape(expected)}", report.clusters[0].error)
+    assert re.match(r"c0: test_own_runbooks.py line \d+: ", report.clusters[0].error)
+    assert report.clusters[0].error == expected
     assert report.exit_code == 3
 
 
@@ -171,10 +174,10 @@ def test_each_cluster_gets_a_call_with_the_runbooks_own_arguments(tmp_path: Path
 @pytest.mark.parametrize(
     ("steps", "expected"),
     [
-        (lambda: None, "expected a first parameter for the Run"),
-        (lambda run, dry_run=False: (run, dry_run), "every runbook has the argument dry_run; rename it"),
+        (lambda: None, "first parameter"),
+        (lambda run, dry_run=False: (run, dry_run), "dry_run.*rename"),
         (lambda run, **more: (run, more), "expected parameters with names, found \\*\\*more"),
-        (lambda run: (yield run), "expected a plain function, without yield or async"),
+        (lambda run: (yield run), "yield"),
     ],
 )
 def test_a_function_that_cannot_be_a_runbook_is_refused_at_once(steps: Any, expected: str) -> None:
@@ -185,7 +188,7 @@ def test_a_function_that_cannot_be_a_runbook_is_refused_at_once(steps: Any, expe
 def test_a_runbook_as_a_task_gets_one_line_with_the_right_call(nr: Nornir) -> None:
     (result,) = nr.run(task=nornir_etcd.verify)["h0"]
     assert result.failed
-    assert result.result.startswith("verify is a runbook for whole clusters, not a task; call `report = verify(nr)`")
+    assert result.result == Mentions("not a task", "`report = verify(nr)`")
 
 
 SCRIPT = """

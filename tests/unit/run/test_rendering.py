@@ -16,6 +16,7 @@ from nornir_etcd.run import workers
 from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.tasks import write_manifest
 from nornir_etcd.workspace import templates
+from tests.mentions import Mentions
 from tests.unit.builders import deployed
 from tests.unit.run.test_typed_plans import _hosts  # noqa: F401 - a fixture
 from tests.unit.run.test_upgrade import nornir
@@ -116,7 +117,7 @@ def test_a_mistake_is_one_line_with_its_number_and_no_traceback_in_the_log(
     with caplog.at_level(logging.DEBUG):
         (cluster,) = deploy(whole(), dry_run=True).clusters
     assert cluster.outcome == "failed"
-    assert cluster.error.startswith(f"master-1: template {TEMPLATE} line 2: Expected an expression")
+    assert cluster.error == Mentions("master-1", f"{TEMPLATE} line 2", "Expected an expression")
     assert "\n" not in cluster.error
     assert "Traceback" not in caplog.text
 

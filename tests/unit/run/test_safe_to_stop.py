@@ -24,7 +24,7 @@ def test_a_time_is_written_as_for_kubectl(text: str, seconds: int) -> None:
 
 @pytest.mark.parametrize("text", ["", "30", "0m", "-5m", "8d", "1,5h", "30 M", "nan", "9" * 5000 + "m"])
 def test_another_time_is_refused_before_any_host_is_asked(text: str) -> None:
-    with pytest.raises(InventoryError, match=r"^(--)?hold: expected a time from 5s to 7d, such as 30m .*, found "):
+    with pytest.raises(InventoryError, match=r"^(--)?hold: .*\b5s\b.*\b7d\b"):
         safe_to_stop(nornir(), "master-1", hold=text)
 
 

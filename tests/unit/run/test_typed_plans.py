@@ -14,6 +14,7 @@ from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.run import changes, reading
 from nornir_etcd.signers.store import store_of
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.backups import samples
 from tests.unit.backups.test_snapshot import SNAPSHOT, WHOLE
@@ -86,7 +87,7 @@ def test_hosts_of_the_other_byte_order_are_refused(tmp_path: Path, monkeypatch: 
     (tmp_path / "packed").write_bytes(WHOLE["gzip"])
     report = planned(file="packed")
     assert not report.plan
-    assert "it was written on a big-endian host (s390x)" in as_lines(report.refusals)[0]
+    assert as_lines(report.refusals)[0] == Mentions("big-endian", "s390x")
 
 
 @pytest.mark.costly

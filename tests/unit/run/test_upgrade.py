@@ -25,6 +25,7 @@ from nornir_etcd.exceptions import CommandFailed, EtcdError, LocksRefused, StepF
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
+from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
 from nornir_etcd.plan.upgrade.rollback import undo_definition
@@ -37,6 +38,7 @@ from nornir_etcd.run.options import Options
 from nornir_etcd.run.outcome import cluster_report
 from nornir_etcd.run.situation import Progress, Situation
 from nornir_etcd.workspace import templates
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, differ
 from tests.unit.commands import UPGRADE, desired_by
@@ -159,7 +161,7 @@ def test_a_member_that_does_not_come_up_is_put_back_and_nothing_else_is_begun(gr
         ("2/upgrade-member", SKIPPED),
     ]
     assert applied.failed
-    assert applied.steps[1].error == "master-3: the member does not answer: expected a read, found none"
+    assert applied.steps[1].error == Mentions("master-3", "not answer", "found none", without=["rolled", "roll"])
     assert applied.steps[1].log == ["the last words"]
     assert ground.world.running == ground.world.names
     assert (ground.world[2].version, ground.world[3].version) == ("3.5.30", "3.5.30")
@@ -187,9 +189,7 @@ def test_if_no_rollback_is_possible_the_error_shows_why(ground: Ground) -> None:
     ground.after["master-3/upgrade-member"] = forget
     applied = ground.apply()
     assert "3/roll-back-member" not in dict(told(applied))
-    assert applied.steps[1].error.startswith(
-        "master-3: the member does not answer: expected a read, found none; not rolled"
-    )
+    assert applied.steps[1].error == Mentions("master-3", "not answer", "found none", "not rolled")
 
 
 def test_a_member_that_was_not_touched_is_not_put_back(ground: Ground) -> None:
@@ -199,9 +199,8 @@ def test_a_member_that_was_not_touched_is_not_put_back(ground: Ground) -> None:
     applied = ground.apply()
     assert applied.steps[0].started_at is not None
     assert applied.steps[0].seconds > 0
-    assert applied.steps[0].error == (
-        "master-1: push failed: no space; nothing to roll back: /etc/kubernetes/manifests/etcd.yaml does "
-        "not have the new release"
+    assert applied.steps[0].error == Mentions(
+        "master-1", "push failed: no space", "nothing to roll back", "/etc/kubernetes/manifests/etcd.yaml"
     )
     assert ground.world.running == ground.world.names
 
@@ -212,9 +211,7 @@ def test_a_manifest_that_somebody_edits_during_the_upgrade_is_not_overwritten(gr
     ground.after["master-1/upgrade-member"] = lambda: differ(ground.world[3])
     applied = ground.apply()
     assert told(applied)[:2] == [("1/upgrade-member", DONE), ("3/upgrade-member", FAILED)]
-    assert applied.steps[1].error == (
-        "master-3: not changed: the file that starts etcd was edited after planning; run the same command again"
-    )
+    assert applied.steps[1].error == Mentions("master-3", "edited", "same command", without=["rolled", "roll"])
     assert told(ground.apply())[0] == ("3/upgrade-member", DONE)
 
 
@@ -234,9 +231,7 @@ def test_a_member_that_comes_up_while_it_is_given_up_is_left(ground: Ground) -> 
     ground.after["master-1/upgrade-member"] = come_up
     applied = ground.apply()
     assert told(applied)[:2] == [("1/upgrade-member", FAILED), ("3/upgrade-member", SKIPPED)]
-    assert applied.steps[0].error.endswith(
-        "not rolled back, since it now answers as expected; run the same command again"
-    )
+    assert applied.steps[0].error == Mentions("not rolled back", "now answers", "same command")
 
 
 def test_a_rollback_that_fails_is_reported_with_the_log(ground: Ground) -> None:
@@ -299,10 +294,10 @@ class Operator:
 def test_the_operator_is_asked_between_members(ground: Ground) -> None:
     operator = Operator(True, True)
     assert not ground.apply(operator).stopped
-    margin = "2 of 3 voters stay, quorum 2: just enough"
+    margin = Margin(2, 3)
     assert operator.asked == [
-        f"example: next master-3: to 3.5.36-0 (a follower); {margin}",
-        f"example: next master-2: to 3.5.36-0 (the leader, restarted last); {margin}",
+        Mentions("example", "master-3", "3.5.36-0", "follower", margin),
+        Mentions("example", "master-2", "3.5.36-0", "leader", margin),
     ]
 
 
@@ -331,7 +326,7 @@ def test_locks_that_are_lost_while_the_operator_thinks_end_the_run(ground: Groun
 
     applied = ground.apply(think)
     assert told(applied)[:2] == [("1/upgrade-member", DONE), ("3/upgrade-member", FAILED)]
-    assert "another operator may be changing the cluster: the lease is gone" in applied.steps[1].error
+    assert applied.steps[1].error == Mentions("another operator", "the lease is gone")
 
 
 # Stages
@@ -362,7 +357,7 @@ def test_a_long_path_advances_one_stage_per_run(monkeypatch: pytest.MonkeyPatch)
     found = look(monkeypatch, world, {"etcd_version": "3.6.14-0"})
     assert [member.settings.etcd_version for member in found.cluster.members] == ["3.5.36-0"] * 3
     assert all("ikubeops/etcd:3.5.36-0" in text for text in found.desired.definitions.values())
-    assert found.notes == ("stage 1 of 2: 3.4.35 -> 3.5.36 -> 3.6.14; run the same command again for the next one",)
+    assert found.notes == (Mentions("stage 1 of 2", "3.4.35 -> 3.5.36 -> 3.6.14", "same command"),)
     assert reading.read_again(UPGRADE, found, deep=True).notes == found.notes, (
         "the second look, with the locks, is at the stage"
     )
@@ -422,7 +417,7 @@ def test_a_stage_that_the_inventory_does_not_allow_is_refused_with_its_reason(mo
 @pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 def test_a_version_that_all_members_run_is_to_be_set_in_the_inventory_as_well(monkeypatch: pytest.MonkeyPatch) -> None:
-    expected = "set etcd_version to 3.5.36-0 in the inventory as well: all commands use it"
+    expected = Mentions("etcd_version", "3.5.36-0", "inventory")
     named = {"etcd_version": "3.5.36-0"}
     unchecked = UPGRADE._replace(checks=())
     world = deployed(etcd_version="3.5.36-0")

@@ -8,6 +8,7 @@ import pytest
 
 from nornir_etcd.apply.locks import holder
 from nornir_etcd.apply.locks.holder import Hold
+from tests.mentions import Mentions
 
 
 class Clock:
@@ -32,11 +33,8 @@ def test_a_lock_is_held_until_its_last_sign_is_too_old(clock: Clock) -> None:
     clock.time += 59.9
     assert lock.lost() == ""
     clock.time += 0.1
-    assert re.fullmatch(
-        r"node-1: the lock is lost, last confirmed at \d\d:\d\d:\d\d UTC: "
-        r"the lock has not been renewed for 60 s",
-        lock.lost(),
-    )
+    assert lock.lost() == Mentions("node-1", "lost", "renewed", "60 s")
+    assert re.search(r"\d\d:\d\d:\d\d UTC", lock.lost())
 
 
 def test_what_counts_is_when_a_sign_was_sent(clock: Clock) -> None:

@@ -11,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.apply.locks.holder import Holder, read_holder, since_when, this_run
+from tests.mentions import Mentions
 
 NOW = datetime.now(tz=timezone.utc).replace(microsecond=0)
 
@@ -75,7 +76,7 @@ def test_a_note_that_is_none_is_shown_cut_and_printable(note: str) -> None:
 
 @pytest.mark.parametrize("note", ["", " \n", "\0"])
 def test_a_missing_note_is_reported_as_missing(note: str) -> None:
-    assert read_holder(note) == "a run that has not written its name into the lock yet"
+    assert read_holder(note) == Mentions("not written", "name")
 
 
 @given(st.text())

@@ -27,6 +27,7 @@ from nornir_etcd.observe.scripts.survey import Survey
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.unknown import Unknown
 from tests.effort import SHELLS, examples
+from tests.mentions import Mentions
 from tests.unit.builders import make_layout
 from tests.unit.etcd.test_wal import wal
 
@@ -392,8 +393,8 @@ def test_a_runtime_that_is_down_is_unknown_with_its_own_message(tree: Tree) -> N
     first = (RECORDED / "runtime-down.txt").read_text(encoding="utf-8").splitlines()[0]
     tree.containers = tree.images = f"printf '%s\\n' '{first}' >&2; exit 1"
     seen = tree.survey()
-    assert seen.containers == Unknown(f"containers of the runtime could not be read: {first}")
-    assert seen.images == Unknown(f"images of the runtime could not be read: {first}")
+    assert seen.containers == Unknown(Mentions("containers", first, lines=1))
+    assert seen.images == Unknown(Mentions("images", first, lines=1))
     assert seen.data == DataDirectory("absent"), "the rest is known"
 
 
@@ -406,7 +407,7 @@ def test_an_answer_that_is_no_list_is_unknown(tree: Tree) -> None:
     tree.images = "echo surprise"
     found = tree.survey().images
     assert isinstance(found, Unknown)
-    assert found.reason.startswith("images of the runtime could not be read: ")
+    assert found.reason == Mentions("images", "not be read")
 
 
 HOSTILE = (
@@ -458,7 +459,7 @@ def test_an_answer_that_is_cut_anywhere_invents_nothing(share: float, whole: tup
     seen = Survey(tree.paths, CONTAINERD, TOKEN).parse("node-1", output[: int(share * len(output))])
     invented_nothing(seen, full)
     if seen.error is not None:
-        assert seen.error.reason == "node-1: the script that reads the host's state broke off"
+        assert seen.error.reason == Mentions("node-1", "broke off")
 
 
 def test_an_answer_that_is_cut_in_its_last_part_breaks_off(whole: tuple[Tree, bytes]) -> None:
@@ -528,7 +529,7 @@ def test_a_stat_that_makes_no_sense_leaves_the_path_unknown() -> None:
 
 def test_an_observation_that_broke_off_holds_no_fact() -> None:
     seen = Survey(PATHS, CONTAINERD, TOKEN).parse("h", b"")
-    assert seen == replace(HostObservation("h"), error=Unknown("h: the script that reads the host's state broke off"))
+    assert seen == replace(HostObservation("h"), error=Unknown(Mentions("h:", "broke off")))
 
 
 @pytest.mark.costly

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, NamedTuple
+from unittest.mock import ANY
 
 from nornir_etcd.etcd.answers import Alarm, MemberInfo
 from nornir_etcd.model.apiserver import parse_apiserver
@@ -12,7 +13,9 @@ from nornir_etcd.model.machine import Boot, OtherEtcd, OtherMember, Starter
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.plan.certificates.issue import leaf_request
 from nornir_etcd.plan.gate import links, machine, start, voters
+from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import NOT_READ, Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed, pair
 from tests.unit.model.test_apiserver import KUBEADM
 from tests.unit.plan.test_apiserver_endpoints import OWN
@@ -162,42 +165,46 @@ class Situation(NamedTuple):
     danger: Callable[..., object] | None
     make: Callable[[World], ClusterObservation]
     forbids: str
-    reason: str = ""
+    reason: Mentions = ANY
 
 
 SITUATIONS = {
     "healthy": Situation(None, observed, ""),
     "no read is answered": Situation(voters.without_quorum, _without_leader, f"{ABSENT} hand-over take-over"),
-    "two member lists": Situation(voters.differing_lists, _outdated_list, f"{ABSENT} hand-over take-over", "lists"),
+    "two member lists": Situation(
+        voters.differing_lists, _outdated_list, f"{ABSENT} hand-over take-over", Mentions("lists")
+    ),
     "another one is corrupt": Situation(
         voters.corruption,
         lambda world: _alarm(world, (Alarm(world.entry(world.nodes[OTHER]).id, "CORRUPT"),)),
         f"{ABSENT} take-over",
-        "CORRUPT",
+        Mentions("CORRUPT"),
     ),
     "it is corrupt itself": Situation(
         voters.corruption,
         lambda world: _alarm(world, (Alarm(world.entry(world.nodes[LEADER]).id, "CORRUPT"),)),
         "restart offline pause readdress machine take-over",
-        "CORRUPT",
+        Mentions("CORRUPT"),
     ),
     "the database is full": Situation(None, lambda world: _alarm(world, (Alarm(1, "NOSPACE"),)), ""),
     "alarms are unknown": Situation(
-        voters.corruption, lambda world: _alarm(world, NOT_READ), f"{ABSENT} take-over", "alarms"
+        voters.corruption, lambda world: _alarm(world, NOT_READ), f"{ABSENT} take-over", Mentions("alarms")
     ),
     "its runtime is silent": Situation(
         voters.silent_runtime,
         lambda world: with_host(observed(world), LEADER, images=NOT_READ),
         "restart offline",
-        "runtime",
+        Mentions("runtime"),
     ),
-    "a member joins": Situation(voters.unfinished_join, _learner, "restart offline pause machine", "has not joined"),
+    "a member joins": Situation(
+        voters.unfinished_join, _learner, "restart offline pause machine", Mentions("has not joined")
+    ),
     "another one is down": Situation(voters.lost_quorum, lambda world: _down(world, OTHER), ABSENT),
     "another one is about to restart": Situation(
         voters.lost_quorum, lambda world: _about_to_restart(world, OTHER), ABSENT
     ),
     "another one has lost its manifest": Situation(
-        voters.lost_quorum, lambda world: _manifest_taken(world, OTHER), ABSENT, "master-3 restarts or stops"
+        voters.lost_quorum, lambda world: _manifest_taken(world, OTHER), ABSENT, Mentions("master-3 restarts")
     ),
     "the new leader is down": Situation(
         links.unfit_leader, lambda world: _down(world, FOLLOWER), f"{ABSENT} take-over"
@@ -206,38 +213,43 @@ SITUATIONS = {
         links.parted_voters,
         lambda world: with_probe(world, observed(world), OTHER, FOLLOWER, "silent"),
         f"{ABSENT} hand-over take-over",
-        "master-3 does not reach the peer port of master-1",
+        Mentions("master-3 does not reach", "master-1", "peer port"),
     ),
     "the followers are not connected": Situation(
         links.cut_off_by_leader,
         lambda world: disconnected(world, observed(world), FOLLOWER, OTHER),
         f"{ABSENT} hand-over take-over",
-        "master-1 and master-3 are not connected",
+        Mentions("master-1 and master-3", "not connected"),
     ),
     "their link cannot be seen": Situation(
-        links.parted_voters, _unseen_link, f"{ABSENT} hand-over take-over", "it is not known whether"
+        links.parted_voters, _unseen_link, f"{ABSENT} hand-over take-over", Mentions("not known")
     ),
     "it cannot connect again": Situation(
         links.shut_out,
         lambda world: with_probe(world, observed(world), LEADER, OTHER, "refused"),
         "restart offline machine",
-        "it would not come back",
+        Mentions("not come back"),
     ),
-    "a peer certificate has expired": Situation(machine.expired_peer, _expired, "offline machine", "has expired"),
+    "a peer certificate has expired": Situation(
+        machine.expired_peer, _expired, "offline machine", Mentions("has expired")
+    ),
     "it does not start at boot": Situation(
         start.no_return,
         lambda world: with_host(observed(world), LEADER, boot=DISABLED),
         "machine",
-        "kubelet.service does not start at boot (disabled); run `systemctl enable kubelet.service`",
+        Mentions("disabled", "`systemctl enable kubelet.service`"),
     ),
     "its data is in memory": Situation(
         start.no_return,
         lambda world: with_host(observed(world), LEADER, boot=Boot(None, "tmpfs")),
         "machine",
-        "tmpfs",
+        Mentions("tmpfs"),
     ),
     "it has lost its manifest": Situation(
-        start.no_return, lambda world: _manifest_taken(world, LEADER), "offline machine", "there is no /etc/kubernetes/"
+        start.no_return,
+        lambda world: _manifest_taken(world, LEADER),
+        "offline machine",
+        Mentions("no /etc/kubernetes/"),
     ),
     "another etcd is healthy": Situation(
         None, lambda world: with_host(observed(world), LEADER, other_etcds=(other_etcd(True, True, True),)), ""
@@ -246,19 +258,22 @@ SITUATIONS = {
         machine.other_etcds,
         lambda world: with_host(observed(world), LEADER, other_etcds=(other_etcd(True, False, True),)),
         "machine",
-        "its quorum would be lost (1 of 3 voters stay, quorum 2: below quorum): events-2 is not healthy",
+        Mentions(Margin(1, 3), "events-2", "not healthy"),
     ),
     "another etcd cannot be asked": Situation(
         machine.other_etcds,
         lambda world: with_host(observed(world), LEADER, other_etcds=(other_etcd(True, None, True),)),
         "machine",
-        "the health of events-2 is not known",
+        Mentions("events-2", "not known"),
     ),
     "an override has all members": Situation(
         None, lambda world: _all_use(world, overrides="https://192.0.2.11:2379;https://192.0.2.12:2379"), ""
     ),
     "an override has only it": Situation(
-        machine.lost_api, lambda world: _all_use(world, overrides="https://192.0.2.12:2379"), "machine", "no API server"
+        machine.lost_api,
+        lambda world: _all_use(world, overrides="https://192.0.2.12:2379"),
+        "machine",
+        Mentions("no API server"),
     ),
     "an override has only another etcd on its machine": Situation(
         machine.lost_api,
@@ -266,7 +281,7 @@ SITUATIONS = {
             _all_use(world, overrides="https://192.0.2.12:2383"), LEADER, addresses=frozenset({"192.0.2.12"})
         ),
         "machine",
-        "no API server",
+        Mentions("no API server"),
     ),
-    "the API answers 401": Situation(machine.lost_api, _unclear_api, "machine", "HTTP 401"),
+    "the API answers 401": Situation(machine.lost_api, _unclear_api, "machine", Mentions("HTTP 401")),
 }

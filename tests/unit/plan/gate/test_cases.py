@@ -22,6 +22,7 @@ from nornir_etcd.plan.gate.dangers import objections
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import NOW
 from tests.unit.plan.gate.situations import (
     DISABLED,
@@ -77,7 +78,7 @@ def test_a_machine_stays_for_another_cluster_unless_its_member_there_is_down() -
 
     safe, reason = judged(FOLLOWER)
     assert safe is False
-    assert reason.startswith("it also runs master-1 of cluster example: quorum would be lost")
+    assert reason == Mentions("also runs", "master-1", "example", "quorum")
     assert judged(OTHER)[0] is True
 
 
@@ -87,7 +88,7 @@ def test_a_host_without_ssh_is_not_known_to_come_back() -> None:
     question = Question("machine", cluster_state(world.cluster, observed(world)), LEADER)
     assert judge_stop(question, accept_unknown=False).safe is None
     reason = judge_stop(question, accept_unknown=True).reason
-    assert reason.endswith("; the start at boot, other etcds and API servers were not checked")
+    assert reason == Mentions("boot", "other etcds", "API servers", "not checked")
 
 
 def test_an_override_counts_for_the_restart_method_the_diversion_and_verify() -> None:

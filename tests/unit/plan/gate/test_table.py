@@ -102,7 +102,7 @@ def test_a_step_begins_exactly_if_the_danger_does_not_concern_it(action: Action,
     assert bool(line) == (action.disturbance in situation.forbids.split()), line
     if line:
         assert line.startswith(f"{step.host}: ")
-        assert situation.reason in line
+        assert line == situation.reason
         assert "\n" not in line
 
 
@@ -123,7 +123,7 @@ def test_a_machine_may_stop_exactly_if_the_danger_does_not_concern_it(name: str)
     question = Question("machine", cluster_state(world.cluster, seen), LEADER)
     safe, reason = judge_stop(question, accept_unknown=False)
     assert bool(safe) == ("machine" not in situation.forbids.split()), reason
-    assert safe or situation.reason in reason
+    assert safe or reason == situation.reason
     accepted = judge_stop(question, accept_unknown=True)
     if reason.endswith(" to accept that"):
         assert (safe, accepted.safe) == (None, True)

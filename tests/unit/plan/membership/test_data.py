@@ -8,10 +8,12 @@ import pytest
 
 from nornir_etcd.etcd.answers import HashKv, MemberInfo
 from nornir_etcd.plan.members.order import ACTIONS
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import ABSENT, EMPTY, World, deployed, differ
 from tests.unit.checks.seen import found as finding
 from tests.unit.commands import CERTS, MEMBERS, command_of
+from tests.unit.refused import Refused
 
 STRANGER = MemberInfo(0x77, "old-4", ("https://192.0.2.99:2380",), ("https://192.0.2.99:2379",), is_learner=False)
 
@@ -20,10 +22,9 @@ def test_a_host_that_is_not_in_the_live_list_is_refused_with_the_runbook() -> No
     world = deployed(5)
     world.unlisted = frozenset({"master-5"})
     world[5].up = False
-    said = world.refusals()
+    refusals = world.plan().refusals
     assert (
-        "master-5: https://192.0.2.15:2380 is not in the live member list of example; run `nornir-etcd members apply`"
-        in said
+        Refused("member.not_listed", "master-5", "https://192.0.2.15:2380", "`nornir-etcd members apply`") in refusals
     )
 
 
@@ -36,24 +37,25 @@ def test_deploy_does_not_add_again_what_others_have_removed_from_their_cluster(m
     node.up = False
     world.unlisted = frozenset({"master-3"})
     monkeypatch.setattr(type(world.cluster), "managed", property(lambda _: False))
-    assert "master-3: https://192.0.2.13:2380 is not in the live member list of example; if others" in world.refusals()
+    assert Refused("member.not_listed", "master-3", "https://192.0.2.13:2380", "if others") in world.plan().refusals
 
 
 def test_a_host_with_the_data_of_a_removed_member_may_be_gone_for_good_or_join_again() -> None:
     world = deployed()
     world.unlisted = frozenset({"master-3"})
     world[3].up = False
-    said = world.refusals()
-    assert (
-        "was removed from the cluster; remove this host from the inventory, or run `nornir-etcd members apply" in said
-    )
+    refusals = world.plan().refusals
+    assert Refused("data.obsolete", "master-3", "removed", "inventory", "`nornir-etcd members apply") in refusals
 
 
 def test_a_live_member_that_is_not_in_the_inventory_is_to_be_adopted() -> None:
     world = deployed()
     world.more = (STRANGER,)
-    said = world.refusals()
-    assert "member old-4 (https://192.0.2.99:2380) is live and not in the inventory; to keep it, run `nornir" in said
+    refusals = world.plan().refusals
+    assert (
+        Refused("member.unlisted", "example", "old-4", "https://192.0.2.99:2380", "to keep it", "`nornir-etcd adopt")
+        in refusals
+    )
 
 
 def test_a_live_member_without_a_name_is_identified_by_its_id() -> None:
@@ -65,12 +67,12 @@ def test_a_live_member_without_a_name_is_identified_by_its_id() -> None:
 def test_members_are_matched_by_exact_peer_url_and_never_by_name() -> None:
     world = deployed()
     world.entries["master-3"] = replace(world.entry(world[3]), peer_urls=("https://192.0.2.130:2380",))
-    moved = "master-3: etcd_address is 192.0.2.13, but the member list has it at https://192.0.2.130:2380"
-    assert world.refusals().startswith(f"{moved}; run `nornir-etcd members apply`")
+    moved = Refused("member.moved", "master-3", "192.0.2.13", "https://192.0.2.130:2380", "`nornir-etcd members apply`")
+    assert world.plan().refusals[0] == moved
     world[3].data = EMPTY
-    said = world.refusals()
-    assert "https://192.0.2.13:2380 is not in the live member list" in said
-    assert "master-3 (https://192.0.2.130:2380) is live and not in the inventory" in said
+    refusals = world.plan().refusals
+    assert Refused("member.not_listed", "master-3", "https://192.0.2.13:2380") in refusals
+    assert Refused("member.unlisted", "example", "master-3", "https://192.0.2.130:2380") in refusals
 
 
 def test_another_name_in_the_live_list_is_no_difference_of_membership() -> None:
@@ -82,7 +84,7 @@ def test_another_name_in_the_live_list_is_no_difference_of_membership() -> None:
 def test_a_learner_that_the_inventory_does_not_have_is_waited_for() -> None:
     world = deployed()
     world.more = (replace(STRANGER, is_learner=True),)
-    assert "is live and not in the inventory; wait until it has joined, and run `nornir-etcd adopt`" in world.refusals()
+    assert Refused("member.unlisted", "example", "wait", "`nornir-etcd adopt`") in world.plan().refusals
 
 
 def test_a_learner_of_ours_is_taken_up_and_no_other_difference_before_it() -> None:
@@ -146,30 +148,27 @@ def test_a_member_that_is_down_without_a_manifest_is_started_before_hosts_join()
 def test_no_host_joins_if_anything_else_of_the_membership_differs() -> None:
     world = joining()
     world.more = (STRANGER,)
-    said = world.refusals()
-    assert "master-4: https://192.0.2.14:2380 is not in the live member list" in said
-    assert "member old-4 (https://192.0.2.99:2380) is live and not in the inventory" in said
+    refusals = world.plan().refusals
+    assert Refused("member.not_listed", "master-4", "https://192.0.2.14:2380") in refusals
+    assert Refused("member.unlisted", "example", "old-4", "https://192.0.2.99:2380") in refusals
 
 
 def test_hosts_that_are_not_selected_do_not_join() -> None:
     world = joining()
     planned = world.plan({"master-1", "master-4"})
     assert {step.host for step in planned.steps} == {"master-4"}
-    assert planned.notes == ("example: left out by the selection: master-5",)
+    assert planned.notes == (Mentions("example", "selection", "master-5", without=["master-4"]),)
     planned = world.plan({"master-1"})
     assert not planned.steps
-    assert planned.notes == ("example: left out by the selection: master-4, master-5",)
+    assert planned.notes == (Mentions("example", "selection", "master-4, master-5", without=["master-3"]),)
 
 
 def test_no_host_joins_beside_a_learner_that_is_not_selected() -> None:
     world = joining()
     world.unlisted = frozenset({"master-5"})
     world.entries["master-4"] = replace(world.entry(world[4]), name="", client_urls=(), is_learner=True)
-    said = world.refusals({"master-5"})
-    assert said == (
-        "master-5: not added while master-4, which is not selected, is a learner: "
-        "etcd allows only one learner at a time; select both"
-    )
+    refusals = world.plan({"master-5"}).refusals
+    assert refusals == (Refused("selection.partial", "master-5", "master-4", "not selected", "learner"),)
 
 
 def test_a_member_of_another_version_is_joined_by_nobody() -> None:
@@ -180,12 +179,10 @@ def test_a_member_of_another_version_is_joined_by_nobody() -> None:
     world.unlisted = frozenset({"master-4"})
     for number in (1, 2, 3):
         world[number].version = "3.5.16"
-    said = world.refusals()
-    assert (
-        "master-1: etcd_version is 3.5.30-0, but the member has 3.5.16; run `nornir-etcd upgrade --to 3.5.30-0`" in said
-    )
-    assert "master-4" not in said
-    assert as_lines(world.plan(command=MEMBERS).refusals) == tuple(said.splitlines())
+    refusals = world.plan().refusals
+    assert Refused("version.differs", "master-1", "has 3.5.16", "`nornir-etcd upgrade --to 3.5.30-0`") in refusals
+    assert not any("master-4" in line for line in as_lines(refusals))
+    assert world.plan(command=MEMBERS).refusals == refusals
 
 
 def test_certificates_are_still_renewed_if_membership_differs() -> None:
@@ -207,10 +204,8 @@ def behind() -> World:
 
 
 def test_another_version_is_refused_with_the_runbook() -> None:
-    said = behind().refusals()
-    assert (
-        said == "master-2: etcd_version is 3.5.30-0, but the member has 3.5.16; run `nornir-etcd upgrade --to 3.5.30-0`"
-    )
+    refusals = behind().plan().refusals
+    assert refusals == (Refused("version.differs", "master-2", "has 3.5.16", "`nornir-etcd upgrade --to 3.5.30-0`"),)
 
 
 def test_a_member_that_is_down_with_an_older_release_starts_with_that_of_the_others() -> None:
@@ -236,13 +231,12 @@ def test_no_member_starts_with_an_older_release_than_the_others_run(found: str) 
     world = deployed(etcd_version="3.5.30-0")
     for node in world.nodes.values():
         node.version = found
-    remedy = f"set etcd_version to {found}-0 in the inventory"
-    said = f"example: etcd_version is 3.5.30-0, but a member already has the newer {found}; {remedy}"
-    assert world.refusals() == said
-    assert finding(world, "member.version").remedy == f"{remedy}, and run `nornir-etcd upgrade`"
+    older = Refused("version.older", "example", "3.5.30-0", f"newer {found}", f"etcd_version to {found}-0")
+    assert world.plan().refusals == (older,)
+    assert finding(world, "member.version").remedy == Mentions(f"etcd_version to {found}-0", "`nornir-etcd upgrade`")
     world[3].data = ABSENT
     world[3].up = False
-    assert said in as_lines(world.plan(command=MEMBERS).refusals)[0]
+    assert world.plan(command=MEMBERS).refusals[0] == older
 
 
 def test_an_upgrade_that_a_power_failure_has_interrupted_is_continued_by_the_start() -> None:
@@ -257,9 +251,8 @@ def test_a_cluster_that_is_down_starts_with_its_release_before_it_is_upgraded() 
     world.want(etcd_version="3.5.30-0")
     for node in world.nodes.values():
         node.up = False
-    remedy = "set etcd_version to 3.5.16-0 in the inventory, and run `nornir-etcd upgrade` when the members run"
-    assert (
-        world.refusals().splitlines()[0] == f"master-1: etcd_version is 3.5.30-0, but the member has 3.5.16-0; {remedy}"
+    assert world.plan().refusals[0] == Refused(
+        "version.differs", "master-1", "3.5.30-0", "etcd_version to 3.5.16-0", "`nornir-etcd upgrade`"
     )
 
 
@@ -271,7 +264,7 @@ def test_a_version_that_cannot_be_determined_is_refused() -> None:
         node.up = False
         assert node.manifest is not None
         node.manifest = node.manifest.replace(node.member.settings.etcd_image, image)
-        assert f"master-2: etcd_version is 3.5.16-0, but the member has the image {image}" in world.refusals()
+        assert Refused("version.differs", "master-2", "3.5.16-0", image) in world.plan().refusals
 
 
 def test_another_build_of_the_same_release_is_no_other_version() -> None:

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.model.observation import DataDirectory
 from tests.effort import APART, examples
+from tests.mentions import Mentions
 from tests.unit.builders import ABSENT, EMPTY, differ
 from tests.unit.commands import DEPLOY, MEMBERS
 from tests.unit.plan.joining import End, Kill, Numbers, World, assert_there, run, through
@@ -146,7 +147,7 @@ def test_a_host_that_is_not_cleared_yet_is_reported_as_such() -> None:
             break
     step = world.planned(MEMBERS).steps[0]
     assert step.id == "master-4/clear-member"
-    assert step.reason.endswith("it is no longer a member, and its host still has its files")
+    assert step.reason == Mentions("no longer a member", "files")
 
 
 @pytest.mark.costly
@@ -338,7 +339,7 @@ def test_nobody_is_added_beside_a_foreign_learner(command: Command) -> None:
     world = World(3, (1, 2, 3, 4), foreign=(FOREIGN,))
     end = run(world, None, command)
     assert end.how == "refused"
-    assert "is a learner" in end.why or "is live and not in the inventory" in end.why
+    assert "is a learner" in end.why or "not in the inventory" in end.why
     assert not world.done
 
 

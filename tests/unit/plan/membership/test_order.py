@@ -16,13 +16,16 @@ from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.paths import layout
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.live import LiveMember
 from nornir_etcd.plan.members import differences as compared
 from nornir_etcd.plan.members.order import Stage, in_safe_order, stages
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.effort import examples
+from tests.mentions import Mentions
 from tests.unit.builders import deployed
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -154,7 +157,7 @@ def test_one_grows_to_three_one_learner_after_the_other() -> None:
     assert told(hosts, [entry(1)]) == [*join("m2", "add", 1), *join("m3", "add", 2)]
     _, steps = sequence(hosts, [entry(1)])
     assert [step.needs_acknowledgement for step in steps] == [True, False, True, True, False, False]
-    assert str(steps[2].least) == "2 of 2 voters stay, quorum 2: just enough"
+    assert steps[2].least == Margin(2, 2)
 
 
 def test_three_grow_to_five_without_a_state_that_survives_nothing() -> None:
@@ -216,10 +219,10 @@ def test_a_dead_member_goes_before_another_ones_data_are_set_aside() -> None:
 
 
 def test_a_member_with_corrupt_data_stays_if_the_others_are_no_quorum() -> None:
-    said = refused([host(1), host(2, damage="alarm CORRUPT")], [entry(1), entry(2)])
-    assert said.startswith("m2: set-data-aside would take the cluster below quorum (1 of 2 voters stay, quorum 2")
-    said = refused([host(1, damage="alarm CORRUPT")], [entry(1)])
-    assert "below quorum (0 of 1 voters stay" in said
+    refusals = refused([host(1), host(2, damage="alarm CORRUPT")], [entry(1), entry(2)])
+    assert refusals == Refused("quorum.lost", "m2", "set-data-aside", Margin(1, 2))
+    refusals = refused([host(1, damage="alarm CORRUPT")], [entry(1)])
+    assert refusals == Refused("quorum.lost", "m1", Margin(0, 1))
 
 
 def test_a_host_with_its_data_at_another_address_is_re_addressed() -> None:
@@ -229,7 +232,7 @@ def test_a_host_with_its_data_at_another_address_is_re_addressed() -> None:
         ("re-address", "readdress-member", "m3", 3, 3),
     ]
     update, readdress = sequence(hosts, [entry(1), entry(2), entry(3)])[1]
-    assert str(update.least) == "2 of 3 voters stay, quorum 2: just enough"
+    assert update.least == Margin(2, 3)
     assert update.stops
     assert update.needs_acknowledgement
     assert readdress.after == Margin(3, 3)
@@ -291,7 +294,7 @@ def test_a_member_that_others_have_added_is_never_removed(added: LiveMember, oth
 )
 def test_nobody_is_added_beside_a_member_of_others_that_is_down_or_joins(added: LiveMember) -> None:
     (said,) = map(str, differences([host(1), host(2), host(4, EMPTY)], [entry(1), entry(2), added], CLUSTER).refusals)
-    assert "is live and not in the inventory" in said
+    assert "not in the inventory" in said
 
 
 def test_members_that_exchange_their_addresses_cannot_be_ordered() -> None:
@@ -377,7 +380,7 @@ def test_a_host_that_has_left_and_is_clear_needs_nothing() -> None:
 def test_a_host_that_leaves_and_cannot_be_read_is_removed_and_not_cleared() -> None:
     found, steps = sequence([host(1), host(2)], [entry(1), entry(2), entry(3)], [host(3, UNREAD)])
     assert [step.action for step in steps] == ["remove-member"]
-    assert found.notes == ["m3: its host could not be read, and is not cleared: no route to host"]
+    assert found.notes == [Mentions("m3", "not cleared", "no route to host")]
 
 
 @pytest.mark.parametrize(
@@ -388,9 +391,9 @@ def test_a_host_that_leaves_and_cannot_be_read_is_removed_and_not_cleared() -> N
     ],
 )
 def test_data_of_another_kind_on_a_host_that_leaves_are_not_moved(holds: DataDirectory, said: str) -> None:
-    (refusal,) = map(str, differences([host(1)], [entry(1)], CLUSTER, [host(3, holds, holds=True)]).refusals)
-    assert refusal.startswith("m3: its data directory holds data that is not this cluster's")
-    assert said in refusal
+    (refusal,) = differences([host(1)], [entry(1)], CLUSTER, [host(3, holds, holds=True)]).refusals
+    assert refusal == Refused("data.foreign", "m3", "not this cluster's")
+    assert said in str(refusal)
 
 
 def test_a_learner_on_a_host_that_leaves_is_removed_before_anybody_is_added() -> None:
@@ -403,26 +406,25 @@ def test_a_foreign_learner_is_left_alone_and_blocks_additions_only() -> None:
     foreign = entry(9, is_learner=True)
     found = differences([host(1), host(2)], [entry(1), entry(2), entry(3), foreign], CLUSTER, gone(3))
     assert [change.name for change in found.changes] == ["m3"]
-    assert "member m9 (https://192.0.2.9:2380) is live and not in the inventory; it is left" in found.notes[-1]
+    assert found.notes[-1] == Mentions("m9", "https://192.0.2.9:2380", "left")
     assert not found.refusals
     found = differences([host(1), host(2, EMPTY)], [entry(1), foreign], CLUSTER)
-    assert "etcd allows only one learner at a time" in str(found.refusals[0])
+    assert found.refusals[0] == Refused("member.unlisted", "", "one learner")
 
 
 @pytest.mark.parametrize(
-    ("holds", "said"),
+    ("holds", "code", "detail"),
     [
-        (UNREAD, "could not be read: no route to host"),
-        (DataDirectory("member", 1, 0xBAD), "is not empty: member 1 of cluster bad"),
-        (DataDirectory("other", content=("lost+found",)), "is not empty: lost+found"),
+        (UNREAD, "data.unreadable", "no route to host"),
+        (DataDirectory("member", 1, 0xBAD), "data.foreign", "member 1 of cluster bad"),
+        (DataDirectory("other", content=("lost+found",)), "data.foreign", "lost+found"),
     ],
 )
 def test_nobody_is_added_if_the_data_directory_is_not_known_to_be_free(
-    holds: DataDirectory | Unknown, said: str
+    holds: DataDirectory | Unknown, code: str, detail: str
 ) -> None:
-    (refused,) = map(str, differences([host(1), host(4, holds)], [entry(1)], CLUSTER).refusals)
-    assert refused.startswith("m4: ")
-    assert said in refused
+    (refusal,) = differences([host(1), host(4, holds)], [entry(1)], CLUSTER).refusals
+    assert refusal == Refused(code, "m4", detail)
 
 
 def test_a_former_member_joins_again_after_its_data_was_set_aside() -> None:
@@ -432,19 +434,14 @@ def test_a_former_member_joins_again_after_its_data_was_set_aside() -> None:
 
 def test_data_on_two_hosts_are_refused() -> None:
     found = differences([host(1), host(2, data(1))], [entry(1), entry(2)], CLUSTER)
-    assert "m2: holds the data of member 1, as m1 does" in str(found.refusals[0])
+    assert found.refusals[0] == Refused("data.copy", "m2", "member 1", "m1")
 
 
 def test_a_copy_of_a_members_data_on_a_host_at_another_address_is_not_started() -> None:
     """It would vote twice, and without what was acknowledged since."""
     copy = host(3, peer_url=url(33), idle=True)
-    (said,) = map(
-        str, differences([host(1), host(2), copy], [entry(1), entry(2), entry(3, runs=True)], CLUSTER).refusals
-    )
-    assert said == (
-        "m3: holds the data of member 3, which runs at https://192.0.2.3:2380, and no etcd runs here: it is a copy; "
-        "move it away"
-    )
+    (refusal,) = differences([host(1), host(2), copy], [entry(1), entry(2), entry(3, runs=True)], CLUSTER).refusals
+    assert refusal == Refused("data.copy", "m3", "member 3", "https://192.0.2.3:2380", "move")
     for other, member in ((replace(copy, idle=False), entry(3, runs=True)), (copy, entry(3, healthy=False))):
         found = differences([host(1), host(2), other], [entry(1), entry(2), member], CLUSTER)
         assert [change.kind for change in found.changes] == ["update"]
@@ -469,8 +466,8 @@ def test_a_dead_member_that_the_inventory_has_counts_as_lost_and_stays(holds: Da
     assert not found.changes
 
 
-def refused(hosts: Sequence[Host], entries: Sequence[LiveMember], leaving: Sequence[Host] = ()) -> str:
-    return next(str(step.refusal) for step in sequence(hosts, entries, leaving)[1] if step.refusal)
+def refused(hosts: Sequence[Host], entries: Sequence[LiveMember], leaving: Sequence[Host] = ()) -> Refusal:
+    return next(step.refusal for step in sequence(hosts, entries, leaving)[1] if step.refusal)
 
 
 def test_a_member_of_which_nothing_is_known_goes_before_one_that_is_healthy() -> None:
@@ -482,17 +479,17 @@ def test_a_member_of_which_nothing_is_known_goes_before_one_that_is_healthy() ->
 
 
 def test_the_last_member_is_not_removed() -> None:
-    assert refused([], [entry(1)], gone(1)) == "m1: is the last member and is not removed; add another one first"
+    assert refused([], [entry(1)], gone(1)) == Refused("member.last", "m1")
 
 
 def test_a_removal_that_would_break_quorum_is_refused() -> None:
-    said = refused([host(1), host(2)], [entry(1), entry(2, healthy=False), entry(3)], gone(3))
-    assert said.startswith("m3: remove-member would take the cluster below quorum (1 of 2 voters stay, quorum 2")
+    refusals = refused([host(1), host(2)], [entry(1), entry(2, healthy=False), entry(3)], gone(3))
+    assert refusals == Refused("quorum.lost", "m3", "remove-member", Margin(1, 2))
 
 
 def test_nothing_is_begun_if_no_quorum_is_known_to_be_healthy() -> None:
     entries = [entry(1), entry(2, healthy=None), entry(3, healthy=False)]
-    assert "none is known to be healthy (1 of 3 voters" in refused([host(1), host(2)], entries, gone(3))
+    assert refused([host(1), host(2)], entries, gone(3)) == Refused("quorum.none", "m3", "known", Margin(1, 3))
 
 
 # Arbitrary clusters: what is there, and what is expected of it.
@@ -752,9 +749,7 @@ def test_a_learner_at_another_address_whose_data_are_aside_is_reported_and_left(
     steps = live.planned()
     assert steps
     live.take(steps[0])
-    assert "m4 (https://192.0.2.4:2380) is live and not in the inventory, and is a learner" in str(
-        live.sequence()[0].refusals[0]
-    )
+    assert live.sequence()[0].refusals[0] == Refused("member.unlisted", "", "m4", "https://192.0.2.4:2380", "learner")
 
 
 def orders(changes: Sequence[Change]) -> list[tuple[Change, ...]]:

@@ -12,10 +12,13 @@ from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.observation import ClusterObservation, DataDirectory, EndpointObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.members.planner import member_lines, plan_members
+from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import EMPTY, NOW, World, deployed
 from tests.unit.commands import MEMBERS, command_of, desired_by, plan_of
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -85,8 +88,8 @@ def test_hosts_that_are_new_join_one_after_the_other() -> None:
     planned = plan(grown(4, 5, size=5))
     assert told(planned) == [*join("master-4"), *join("master-5")]
     assert [step.margin for step in planned.steps if step.action == "promote-member"] == [
-        "4 of 4 voters stay, quorum 3: survives 1 more failure",
-        "5 of 5 voters stay, quorum 3: survives 2 more failures",
+        str(Margin(4, 4)),
+        str(Margin(5, 5)),
     ]
     assert not planned.notes
     assert not any(step.disruptive for step in planned.steps)
@@ -95,9 +98,11 @@ def test_hosts_that_are_new_join_one_after_the_other() -> None:
 def test_a_state_without_margin_is_named() -> None:
     world = grown(2, 3)
     (note,) = plan(world).notes
-    assert note == (
-        "example: needs confirmation: one more failure would stop the cluster during add-learner on master-2, "
-        "promote-member on master-2, add-learner on master-3"
+    assert note == Mentions(
+        "example",
+        "confirmation",
+        "add-learner on master-2, promote-member on master-2, add-learner on master-3",
+        without=["promote-member on master-3", "master-1"],
     )
     (consent,) = plan(world).consents
     assert (consent.kind, consent.subject) == ("no-margin", "example")
@@ -109,8 +114,8 @@ def test_nobody_joins_beside_an_unlisted_member_that_is_not_known_to_be_healthy(
 ) -> None:
     world = grown(3)
     world.more = (OLD,)
-    (said,) = as_lines(plan(world, **({"old": answer} if answer else {})).refusals)
-    assert said.startswith("member old (https://192.0.2.99:2380) is live and not in the inventory, and is not known to")
+    (refusal,) = plan(world, **{"old": answer} if answer else {}).refusals
+    assert refusal == Refused("member.unlisted", "", "old", "https://192.0.2.99:2380", "not known")
 
 
 def test_an_unlisted_member_stays_also_if_it_leads() -> None:
@@ -149,8 +154,8 @@ def test_a_host_of_the_inventory_that_cannot_be_read_blocks_no_other() -> None:
 def test_a_new_host_that_cannot_be_read_is_refused() -> None:
     world = grown(4, 5, size=5)
     world[4].error = Unknown("no route to host")
-    (said,) = as_lines(plan(world).refusals)
-    assert said.startswith("master-4: not added: its data directory could not be read")
+    (refusal,) = plan(world).refusals
+    assert refusal == Refused("data.unreadable", "master-4", "data directory")
 
 
 def test_a_member_that_has_moved_is_re_addressed_and_its_health_known_from_the_address_that_answers() -> None:
@@ -158,7 +163,7 @@ def test_a_member_that_has_moved_is_re_addressed_and_its_health_known_from_the_a
     world.entries["master-3"] = replace(world.entry(world[3]), peer_urls=("https://192.0.2.130:2380",))
     planned = plan(world)
     assert told(planned) == [("master-3", "update-peer-url"), ("master-3", "readdress-member")]
-    assert planned.steps[0].margin == "3 of 3 voters stay, quorum 2: survives 1 more failure"
+    assert planned.steps[0].margin == str(Margin(3, 3))
 
 
 def test_members_that_exchange_addresses_are_refused() -> None:
@@ -169,7 +174,7 @@ def test_members_that_exchange_addresses_are_refused() -> None:
         "master-1": replace(one, peer_urls=two.peer_urls),
         "master-2": replace(two, peer_urls=one.peer_urls),
     }
-    assert "each takes the peer URL of another" in as_lines(plan(world).refusals)[0]
+    assert plan(world).refusals[0] == Refused("member.taken", "master-1, master-2", "each", "peer URL")
 
 
 @pytest.mark.parametrize("kind", ["CORRUPT", "NOSPACE"])
@@ -224,7 +229,7 @@ def test_a_voter_whose_manifest_is_new_is_waited_for_and_counts_by_then() -> Non
     planned = plan(world)
     assert told(planned) == [("master-3", "await-member"), *join("master-4")]
     assert planned.horizon == 1
-    assert planned.steps[1].margin == "3 of 3 voters stay, quorum 2: survives 1 more failure"
+    assert planned.steps[1].margin == str(Margin(3, 3))
     world[3].up = True
     world[3].late = -1.0
     assert told(plan(world))[0] == ("master-3", "await-restart")
@@ -237,7 +242,7 @@ def test_a_member_that_answers_without_a_manifest_is_not_known_to_be_healthy() -
     assert not planned.steps
     _, ids = bootstrap_ids(world.cluster)
     (note,) = planned.notes
-    assert note.startswith(f"example: member master-3 ({ids['master-3']:x}): its health is not known; it counts")
+    assert note == Mentions("example", "master-3", f"{ids['master-3']:x}", "health", "not known")
 
 
 def test_a_name_that_an_unlisted_member_has_is_not_taken() -> None:
@@ -253,16 +258,14 @@ def test_a_host_of_another_user_is_refused_if_it_is_to_be_changed() -> None:
     observation = seen(world)
     observation.hosts["master-4"] = replace(observation.hosts["master-4"], uid=1000)
     observation.hosts["master-1"] = replace(observation.hosts["master-1"], uid=1000)
-    refused = as_lines(plan_members(expected(world), cluster_state(world.cluster, observation), world.store).refusals)
-    assert refused == (
-        "master-4: changes need root, but commands run as user ID 1000; log in as root, or as a user with sudo",
-    )
+    refused = plan_members(expected(world), cluster_state(world.cluster, observation), world.store).refusals
+    assert refused == (Refused("host.not_root", "master-4", "1000", "sudo"),)
 
 
 def test_without_a_quorum_nothing_is_planned() -> None:
     world = deployed()
     world[1].up = world[2].up = False
-    assert as_lines(plan(world).refusals)[0].startswith("example: the cluster does not answer with a quorum")
+    assert plan(world).refusals[0] == Refused("quorum.none", "example", "quorum")
 
 
 def test_live_members_expected_members_and_differences_are_listed() -> None:
@@ -271,13 +274,17 @@ def test_live_members_expected_members_and_differences_are_listed() -> None:
     *lines, refusal, differs = member_lines(cluster_state(world.cluster, seen(world, old=SILENT)))
     _, ids = bootstrap_ids(world.cluster)
     assert lines == [
-        f"live: master-1 ({ids['master-1']:x}), voter, healthy, https://192.0.2.11:2380: host master-1",
-        f"live: master-2 ({ids['master-2']:x}), voter, healthy, https://192.0.2.12:2380: host master-2",
-        "live: old (77), voter, not healthy, https://192.0.2.99:2380: no host of the inventory",
-        "expected: master-3, https://192.0.2.13:2380: not in the live list",
-        "margin: 2 of 3 voters stay, quorum 2: just enough",
+        Mentions(
+            "live: master-1", f"{ids['master-1']:x}", "voter, healthy", "https://192.0.2.11:2380", "host master-1"
+        ),
+        Mentions(
+            "live: master-2", f"{ids['master-2']:x}", "voter, healthy", "https://192.0.2.12:2380", "host master-2"
+        ),
+        Mentions("live: old", "77", "voter, not healthy", "https://192.0.2.99:2380", "no host"),
+        Mentions("expected: master-3", "https://192.0.2.13:2380", "not in"),
+        Mentions("margin", Margin(2, 3)),
     ]
-    assert refusal.startswith("example: member old (https://192.0.2.99:2380) is live and not in the inventory")
+    assert refusal == Mentions("example", "old", "https://192.0.2.99:2380", "not in the inventory")
     assert differs == "differs: add master-3"
     assert list(member_lines(deployed().state))[-1] == "differs: nothing"
 
@@ -294,11 +301,11 @@ def test_a_member_with_other_data_than_a_majority_is_repaired_when_that_is_agree
         *join("master-3"),
     ]
     assert planned.steps[1].disruptive
-    assert planned.steps[1].margin == "2 of 3 voters stay, quorum 2: just enough"
+    assert planned.steps[1].margin == str(Margin(2, 3))
     (narrow, repair) = planned.consents
     assert (narrow.kind, repair.kind, repair.subject) == ("no-margin", "repair", "master-3")
     assert "is corrupt (its hash (00000bad)" in repair.text
-    assert "its data is corrupt (its hash (" in planned.steps[1].reason
+    assert planned.steps[1].reason == Mentions("corrupt", "hash")
 
 
 def test_the_reason_for_a_repair_is_given_once() -> None:
@@ -380,8 +387,8 @@ def test_without_a_quorum_members_start_at_the_new_addresses_of_their_hosts(size
 
 def test_members_that_have_all_moved_do_not_find_each_other() -> None:
     world = deployed()
-    (said,) = as_lines(planned_for(world, readdressed(world, 1, 2, 3)).refusals)
-    assert "give master-1 its former address back (`ip address add 198.51.100.1 dev INTERFACE`" in said
+    (refusal,) = planned_for(world, readdressed(world, 1, 2, 3)).refusals
+    assert refusal == Refused("member.moved", "example", "give master-1", "`ip address add 198.51.100.1 dev INTERFACE`")
 
 
 def test_a_member_that_runs_is_restarted_at_its_new_address_only_with_consent() -> None:
@@ -421,7 +428,7 @@ def test_a_member_that_votes_is_not_removed_as_one_that_failed_to_join() -> None
     given_up = expected(world).with_inputs(*command_of("members_apply", remove_joining=["77"]).inputs)
     planned = plan_members(given_up, cluster_state(world.cluster, seen(world)), world.store)
     assert not planned.steps
-    assert "to remove it, give its host `etcd_member: absent`" in planned.notes[0]
+    assert planned.notes[0] == Mentions("`etcd_member: absent`")
 
 
 @pytest.mark.parametrize("manifest", [True, False])

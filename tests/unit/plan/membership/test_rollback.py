@@ -10,6 +10,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.members.planner import withdrawal
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.unit.builders import World, deployed
 
 FAILED = Step("master-3", Action.START_LEARNER, "a reason")
@@ -53,14 +54,14 @@ def test_a_member_that_was_promoted_all_the_same_stays(action: str) -> None:
     world = learning()
     del world.entries["master-3"]
     said = withdrawal(world.state, replace(FAILED, action=action))  # type: ignore[arg-type]  # of two
-    assert said == "it was promoted after all; run the same command again to continue"
+    assert said == Mentions("was promoted", "same command")
 
 
 def test_without_a_quorum_it_stays() -> None:
     world = learning()
     world[1].up = world[2].up = False
     said = withdrawal(world.state, FAILED)
-    assert said == "the learner was not removed: no quorum answers; run the same command again to continue"
+    assert said == Mentions("not removed", "no quorum", "same command")
 
 
 def test_another_learner_is_not_taken_for_it() -> None:

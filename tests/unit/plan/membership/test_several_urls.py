@@ -28,6 +28,7 @@ from nornir_etcd.plan.members.differences import member_differences
 from nornir_etcd.plan.ports import is_blocked
 from nornir_etcd.settings import HostVariables
 from tests.unit.builders import deployed
+from tests.unit.refused import Refused
 from tests.unit.rendered import expected_text
 
 if TYPE_CHECKING:
@@ -179,7 +180,7 @@ def test_an_ipv6_address_is_not_found_in_a_longer_one() -> None:
 def test_a_repair_is_refused_if_the_host_lacks_the_second_address() -> None:
     member = host(DUAL, 12, has="manifest", addresses=frozenset({"192.0.2.12"}))
     (refusal,) = differences(member, entry(DUAL, 12, healthy=False)).refusals
-    assert "is to listen at 2001:db8::12, which its host does not have" in refusal.reason
+    assert refusal == Refused("member.unbindable", "node12", "2001:db8::12")
 
 
 def test_a_learner_that_was_added_with_one_of_its_urls_is_added_again() -> None:

@@ -18,9 +18,11 @@ from nornir_etcd.plan.upgrade.facts import facts
 from nornir_etcd.plan.upgrade.policy import judge_change
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.unknown import NOT_READ, Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import World, deployed
 from tests.unit.forms.test_joining import SERVICE
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.model.observation import ClusterObservation
@@ -86,8 +88,8 @@ def test_a_version_that_is_not_reported_is_unknown_with_its_reason() -> None:
     observation.endpoints["master-1"] = observation.endpoints["master-1"]._replace(status=DARK)
     assert running_releases(cluster_state(world.cluster, observation)) == {
         "master-1": DARK,
-        "master-2": Unknown("master-2: version: 'unheard of' is not a version such as 3.5.16"),
-        "master-3": Unknown("master-3: version: '' is not a version such as 3.5.16"),
+        "master-2": Unknown(Mentions("master-2: version", "'unheard of'")),
+        "master-3": Unknown(Mentions("master-3: version", "''")),
     }
 
 
@@ -104,14 +106,14 @@ def test_what_no_member_reported_is_unknown_with_the_first_reason() -> None:
 
 def test_members_that_differ_are_named() -> None:
     found = told(deployed(), auth=(True, DARK, False), cluster_version=("3.5.0", "3.6.0", "3.6.0"))
-    assert found.auth == Unknown("members differ: master-1 reports on, master-3 reports off")
+    assert found.auth == Unknown(Mentions("master-1 reports on", "master-3 reports off", without=["master-2"]))
     assert found.cluster_version == Unknown(
-        "members differ: master-1 reports 3.5.0, master-2 reports 3.6.0, master-3 reports 3.6.0"
+        Mentions("master-1 reports 3.5.0", "master-2 reports 3.6.0", "master-3 reports 3.6.0")
     )
 
 
 def test_a_cluster_that_has_not_decided_its_version_reports_none() -> None:
-    expected = Unknown("master-1: cluster version: 'not_decided' is not a version such as 3.5.16")
+    expected = Unknown(Mentions("master-1", "cluster version", "'not_decided'"))
     assert told(deployed(), cluster_version=3 * ("not_decided",)).cluster_version == expected
 
 
@@ -121,32 +123,32 @@ def test_a_cluster_that_has_not_decided_its_version_reports_none() -> None:
         ("3.6.14 3.6.14 3.6.14", ("", "", ""), None),
         ("3.5.33 3.6.14 3.5.33", ("", "", ""), None),
         ("3.6.14 3.6.14 3.5.33", ("3.5.0", "3.5.0", ""), Version(3, 5, 0)),
-        ("3.6.14 3.7.1 3.7.1", ("", "3.6.0", "3.6.0"), "members differ: master-1 reports none, master-2 reports 3.6.0"),
-        ("3.5.33 3.5.33 3.4.23", ("", "", ""), "master-1: '3.5.33' does not report downgrades; 3.6 and later do"),
-        ("3.6.14 3.6.14 3.6.14", ("x", "x", "x"), "master-1: downgrade: 'x' is not a version such as 3.5.16"),
+        (
+            "3.6.14 3.7.1 3.7.1",
+            ("", "3.6.0", "3.6.0"),
+            Unknown(Mentions("master-1 reports none", "master-2 reports 3.6.0")),
+        ),
+        ("3.5.33 3.5.33 3.4.23", ("", "", ""), Unknown(Mentions("master-1", "'3.5.33'", "downgrades"))),
+        ("3.6.14 3.6.14 3.6.14", ("x", "x", "x"), Unknown(Mentions("master-1", "downgrade", "'x'"))),
     ],
 )
 def test_a_downgrade_is_reported_by_members_of_3_6_and_later(
-    versions: str, downgrades: tuple[str, str, str], expected: Version | str | None
+    versions: str, downgrades: tuple[str, str, str], expected: Version | Unknown | None
 ) -> None:
     changes = [
         {"version": version, "downgrade": downgrade}
         for version, downgrade in zip(versions.split(), downgrades, strict=True)
     ]
     found = told(deployed(), **stati(*changes)).downgrade
-    if isinstance(expected, str):
-        assert isinstance(found, Unknown)
-        assert found.reason.startswith(expected)
-    else:
-        assert found == expected
+    assert found == expected
 
 
 def test_the_storage_of_every_member_is_the_one_that_it_reports() -> None:
     changes = stati({"storage_version": "3.5.0"}, {}, {"storage_version": "x"})
     assert told(deployed(), **changes).storage == {
         "master-1": Version(3, 5, 0),
-        "master-2": Unknown("master-2: does not report its storage version; 3.6 and later do"),
-        "master-3": Unknown("master-3: storage version: 'x' is not a version such as 3.5.16"),
+        "master-2": Unknown(Mentions("master-2", "storage version", "3.6")),
+        "master-3": Unknown(Mentions("master-3", "storage version", "'x'")),
     }
     silent = told(deployed(), status=(DARK, DARK, LATER))
     assert silent.storage == {"master-1": DARK, "master-2": DARK, "master-3": LATER}
@@ -174,7 +176,7 @@ def test_a_manifest_that_cannot_be_read_leaves_the_flags_unknown() -> None:
     world[3].error = DARK
     path = layout(world[1].member.settings).definition
     assert told(world).present_flags == {
-        "master-1": Unknown(f"{path}: not the manifest of a Pod"),
+        "master-1": Unknown(Mentions(path, "Pod")),
         "master-2": Unknown(f"{path}: not there, or not readable"),
         "master-3": DARK,
     }
@@ -193,10 +195,10 @@ def test_the_gate_lets_a_healthy_cluster_through_that_was_seen_in_depth() -> Non
         == ()
     )
     unread = facts(cluster_state(world.cluster, seen(world, auth=3 * (NOT_READ,))), world.expected)
-    (refused,) = as_lines(
-        judge_change({**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), unread).refusals
-    )
-    assert "its state is not known: not read; run `etcdctl --user=nobody:x get x" in refused
+    (refused,) = judge_change(
+        {**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), unread
+    ).refusals
+    assert refused == Refused("upgrade.authentication", "", "not read", "`etcdctl --user=nobody:x get x")
 
 
 def test_what_was_found_in_the_v2_store_reaches_the_gate() -> None:

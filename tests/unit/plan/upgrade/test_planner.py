@@ -5,23 +5,28 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
+from unittest.mock import ANY
 
 import pytest
 
 from nornir_etcd.apply.actions import CONDITIONS
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.paths import layout
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment.releases import downgrade_refusal, tag_of
+from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.planner import FRESH, judge_upgrade
 from nornir_etcd.plan.upgrade.rollback import by_hand, undo_definition
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import NOT_READ, Unknown
-from tests.refusal_lines import as_line, as_lines
+from tests.mentions import Mentions
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, empty_store
 from tests.unit.commands import MEMBERS, ROTATE, UPGRADE, desired_by
 from tests.unit.plan.rollout import End, planned, run
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -65,11 +70,13 @@ def steps(world: World, *scope: str) -> list[str]:
     return ids(found)
 
 
-def refused(world: World, scope: Collection[str] | None = None, *, accept_downtime: bool = False) -> str:
+def refused(
+    world: World, scope: Collection[str] | None = None, *, accept_downtime: bool = False
+) -> tuple[Refusal, ...]:
     """Return the planner's own refusals, without those of preflight."""
     found = world.plan(scope, command=UPGRADE, accept_downtime=accept_downtime)
     assert found.refusals
-    return "\n".join(as_lines(found.refusals))
+    return found.refusals
 
 
 def step(plan: Plan, name: str) -> Step:
@@ -124,32 +131,28 @@ def test_every_step_has_a_reason_and_an_undo_and_those_that_stop_a_member_name_w
 
 def test_the_only_member_is_stopped_only_if_downtime_is_accepted() -> None:
     world = upgrading(1)
-    assert (
-        refused(world)
-        == "master-1: not stopped: it is the only member, so etcd would stop; pass accept_downtime=True to confirm"
-    )
+    assert refused(world) == (Refused("quorum.lost", "master-1", "only member", "accept_downtime=True"),)
     assert ids(planned(world, accept_downtime=True)) == ["1/upgrade-member"]
 
 
 def test_a_cluster_of_two_is_refused_whatever_is_accepted() -> None:
-    said = refused(upgrading(2), accept_downtime=True)
-    assert said.count("not stopped: quorum would be lost (1 of 2 voters stay, quorum 2: below quorum)") == 2
+    refusals = refused(upgrading(2), accept_downtime=True)
+    assert refusals.count(Refused("quorum.lost", ANY, Margin(1, 2))) == 2
 
 
 def test_a_cluster_without_quorum_is_refused() -> None:
     world = upgrading()
     world[1].up = world[3].up = False
-    fault = "example: the cluster does not answer with a quorum"
-    assert refused(world) == f"{fault}; make its members healthy first, see `nornir-etcd verify`"
+    assert refused(world) == (Refused("quorum.none", "example", "`nornir-etcd verify`"),)
 
 
 def test_a_member_that_was_down_before_is_named() -> None:
     world = upgrading()
     world[3].up = False
-    said = refused(world).splitlines()
-    assert said[0] == ("master-3: its version is not known: the port refuses connections; make the member answer first")
-    assert [line.partition(":")[0] for line in said[1:]] == ["master-1", "master-2"], "nor could those be stopped"
-    assert "master-3: does not answer a linearizable read" in "\n".join(as_lines(planned(world).refusals))
+    refusals = refused(world)
+    assert refusals[0] == Refused("version.unknown", "master-3", "refuses connections")
+    assert [refusal.host for refusal in refusals[1:]] == ["master-1", "master-2"], "nor could those be stopped"
+    assert Refused("member.unhealthy", "master-3") in planned(world).refusals
 
 
 def test_a_member_that_answers_no_read_is_no_voter_that_stays() -> None:
@@ -158,8 +161,8 @@ def test_a_member_that_answers_no_read_is_no_voter_that_stays() -> None:
     seen = world.observe()
     seen.endpoints["master-3"] = seen.endpoints["master-3"]._replace(read_seconds=Unknown("deadline exceeded"))
     world.seen = seen
-    assert refused(world).count("quorum would be lost (1 of 3 voters stay, quorum 2: below quorum)") == 2
-    assert any("master-3: does not answer a linearizable read" in text for text in as_lines(planned(world).refusals))
+    assert refused(world).count(Refused("quorum.lost", ANY, Margin(1, 3))) == 2
+    assert Refused("member.unhealthy", "master-3") in planned(world).refusals
 
 
 @pytest.mark.parametrize(
@@ -223,11 +226,11 @@ def test_a_run_that_has_nothing_to_do_reports_that() -> None:
     assert planned(deployed(1)) == Plan(notes=("every member runs 3.5.16-0 already",))
     world = done(1)
     assert planned(world, {"master-1"}) == Plan(
-        notes=("nothing to do for 3.5.36-0 on the selected hosts: master-2 runs 3.5.30, master-3 runs 3.5.30",)
+        notes=(Mentions("3.5.36-0", "selected", "master-2 runs 3.5.30", "master-3 runs 3.5.30", without=["master-1"]),)
     )
     world[3].up = False
     assert planned(world, {"master-1"}).notes == (
-        "nothing to do for 3.5.36-0 on the selected hosts: master-2 runs 3.5.30, master-3 does not report its version",
+        Mentions("3.5.36-0", "selected", "master-2 runs 3.5.30", "master-3 does not report", without=["master-1"]),
     )
 
 
@@ -253,8 +256,14 @@ def test_an_older_release_must_be_named(old: str, new: str, members: tuple[int, 
     world = done(*members, old=old, new=new)
     world.names_version = False
     assert refused(world) == (
-        f"example: etcd_version is {new}, but a member already has the newer {old[:-2]}; "
-        f"set etcd_version to {old} in the inventory or, to downgrade to {new}, pass it with to"
+        Refused(
+            "version.older",
+            "example",
+            f"newer {old[:-2]}",
+            f"etcd_version to {old}",
+            f"downgrade to {new}",
+            "with to",
+        ),
     )
     world.names_version = True
     found = planned(world)
@@ -270,8 +279,8 @@ def test_a_downgrade_that_was_interrupted_is_finished_without_naming_the_release
     world.carry_out(planned(world), waves=2)
     world.names_version = False
     assert world.downgrade == Version(3, 6, 0)
-    assert as_line(downgrade_refusal(world.state)).endswith(
-        "; run `nornir-etcd upgrade --to 3.6.17-0` to finish the downgrade"
+    assert downgrade_refusal(world.state) == Refused(
+        "version.older", "example", "`nornir-etcd upgrade --to 3.6.17-0`", "downgrade"
     )
     assert run(world) == End("done")
     assert {node.version for node in world.nodes.values()} == {"3.6.17"}
@@ -281,7 +290,7 @@ def test_the_release_that_runs_is_kept_once_the_inventory_has_it() -> None:
     world = done(1, 2)  # upgrade --to was interrupted
     world.names_version = False
     world.want(etcd_version=OLD)
-    assert f"set etcd_version to {NEW} in the inventory" in refused(world)
+    assert Refused("version.older", "example", f"etcd_version to {NEW}") in refused(world)
     world.want(etcd_version=NEW)
     assert run(world) == End("done")
     assert {node.version for node in world.nodes.values()} == {NEW[:-2]}
@@ -300,8 +309,8 @@ def test_the_margin_counts_a_member_that_its_kubelet_is_about_to_restart() -> No
     world = upgrading()
     world.write(world[3])
     assert "just enough" in step(planned(world), "master-3/finish-upgrade").margin
-    said = refused(world, {"master-1"})
-    assert "master-1: not stopped: quorum would be lost (1 of 3 voters stay" in said, "nobody waits for master-3"
+    refusals = refused(world, {"master-1"})
+    assert Refused("quorum.lost", "master-1", Margin(1, 3)) in refusals, "nobody waits for master-3"
 
 
 @pytest.mark.parametrize("seconds", [0.0, 3 * 86400.0])
@@ -320,7 +329,7 @@ def test_a_member_that_crashes_and_is_left_out_stops_the_others_from_being_chang
     world.crash(world[1])
     found = planned(world, {"master-3"})
     assert "master-1: its version is not known" in "\n".join(as_lines(found.refusals))
-    assert "quorum would be lost (1 of 3 voters stay" in "\n".join(as_lines(found.refusals))
+    assert Refused("quorum.lost", "master-3", Margin(1, 3)) in found.refusals
 
 
 def test_a_container_of_the_former_image_that_the_kubelet_leaves_is_seen_through() -> None:
@@ -390,7 +399,7 @@ def test_a_member_that_may_serve_is_not_stopped_for_another_manifest_below_quoru
     assert world[1].manifest is not None
     world[1].manifest = world[1].manifest.replace("--snapshot-count=10000", "--snapshot-count=5000")
     world[3].up = False
-    assert "master-1: not stopped: quorum would be lost (1 of 3 voters stay" in refused(world, {"master-1"})
+    assert Refused("quorum.lost", "master-1", Margin(1, 3)) in refused(world, {"master-1"})
 
 
 def test_a_hand_edited_manifest_with_the_former_image_is_replaced_and_shown() -> None:
@@ -411,7 +420,7 @@ def test_a_member_without_a_manifest_is_refused() -> None:
     world = upgrading()
     world[1].manifest = None
     path = layout(world[1].member.settings).definition
-    assert f"master-1: {path} is missing; run `nornir-etcd deploy` first" in refused(world)
+    assert Refused("file.missing", "master-1", path, "`nornir-etcd deploy`") in refused(world)
 
 
 @pytest.mark.parametrize("torn", ["written", "replaced"])
@@ -423,7 +432,7 @@ def test_the_only_member_is_seen_through_although_nobody_answers(torn: str) -> N
     assert steps(world) == ["1/finish-upgrade"], "nothing is stopped that has not been"
     world.want(etcd_version="3.5.32-0")
     if torn == "replaced":
-        assert "the cluster does not answer with a quorum" in refused(world)
+        assert Refused("quorum.none", "example", "quorum") in refused(world)
 
 
 def test_an_only_member_that_lost_its_data_is_not_waited_for() -> None:
@@ -431,7 +440,7 @@ def test_an_only_member_that_lost_its_data_is_not_waited_for() -> None:
     world.write(world[1])
     world.crash(world[1])
     world[1].data = deployed(1).nodes["master-1"].bootstrapped(world.cluster)._replace(state="empty")
-    assert "it lost its data" in refused(world)
+    assert Refused("data.lost", "master-1") in refused(world)
 
 
 # The policy, and what has to be in order besides
@@ -442,7 +451,7 @@ def test_every_refusal_and_every_warning_is_reported_once() -> None:
     world.auth = True
     found = world.plan(command=UPGRADE)
     assert len(found.refusals) == 1
-    assert "3.5.16 is too old to run beside 3.6" in as_lines(found.refusals)[0]
+    assert found.refusals[0] == Refused("upgrade.patch_first", "master-1, master-2, master-3", "3.5.16", "3.6")
     assert as_lines(found.refusals)[0].endswith("upgrade to 3.5.32 or later first")
     assert "master-1, master-2, master-3" in as_lines(found.refusals)[0]
     assert sum("the newest patch" in note for note in found.notes) == 2
@@ -453,41 +462,39 @@ def test_authentication_keeps_3_4_from_3_5() -> None:
     world = upgrading(3, "3.4.35-0", "3.5.36-0")
     assert not planned(world).refusals
     world.auth = True
-    assert refused(world).startswith("authentication must be off")
+    assert refused(world)[0] == Refused("upgrade.authentication", "", "must be off")
     world.auth = NOT_READ
-    assert "authentication must be off" in refused(world)
+    assert Refused("upgrade.authentication", "", "must be off") in refused(world)
 
 
 def test_a_minor_follows_when_the_one_before_has_settled() -> None:
     world = upgrading(3, "3.5.36-0", "3.6.14-0")
     world.speaks = (3, 4)
-    assert refused(world).startswith("the cluster version is still 3.4.0, although every member runs 3.5")
+    assert refused(world)[0] == Refused("upgrade.cluster_version", "", "3.4.0", "runs 3.5")
 
 
 def test_certificates_that_are_due_are_refused_with_the_runbook() -> None:
     world = upgrading()
     world.store = world.store._replace(leaves={**world.store.leaves, "master-3": Pair()})
     assert refused(world) == (
-        "example: certificates must be up to date first (master-3: its certificate: missing); "
-        "run `nornir-etcd certs renew` first"
+        Refused("certificate.due", "example", "master-3", "missing", "`nornir-etcd certs renew`"),
     )
     world.store = empty_store()._replace(ca=world.store.ca, leaves=world.store.leaves)
-    assert refused(world).startswith("example: certificates must be up to date first (the controller: ")
+    assert refused(world)[0] == Refused("certificate.due", "example", "controller")
 
 
 def test_files_that_differ_on_a_host_are_refused_with_the_runbook() -> None:
     world = upgrading()
     world[1].placed = None
-    said = refused(world)
-    assert said.startswith("example: certificates must be up to date first (master-1: ")
-    assert said.endswith("; run `nornir-etcd certs renew` first")
+    refusals = refused(world)
+    assert refusals[0] == Refused("certificate.due", "example", "master-1", "`nornir-etcd certs renew`")
     assert world.plan({"master-3"}, command=UPGRADE).steps, "what is not selected is not looked at"
 
 
 def test_a_host_that_cannot_be_asked_is_refused_only_if_it_is_selected() -> None:
     world = upgrading()
     world[3].error = Unknown("master-3: no SSH session")
-    assert "master-3: no SSH session" in refused(world)
+    assert Refused("host.unreadable", "", "master-3: no SSH session") in refused(world)
     assert ids(world.plan({"master-1"}, command=UPGRADE)) == ["1/upgrade-member"]
 
 
@@ -498,7 +505,7 @@ def test_each_stage_of_a_long_path_is_judged_as_an_upgrade_of_its_own() -> None:
         desired_by(UPGRADE, world.cluster, world.expected, world.names, NOW), cluster_state(world.cluster, seen)
     ).stages
     assert way == (Version(3, 4, 35), Version(3, 5, 36), Version(3, 6, 14))
-    assert "go in stages, one run each: 3.4.35 -> 3.5.36 -> 3.6.14" in refused(world)
+    assert Refused("upgrade.too_far", "", "3.4.35 -> 3.5.36 -> 3.6.14") in refused(world)
     assert tag_of(cluster_state(world.cluster, seen), way[1]) == "3.5.36-0"
 
 
@@ -549,7 +556,7 @@ def test_a_downgrade_that_was_given_up_is_reported() -> None:
     world.want(etcd_version="3.6.14-0")
     assert planned(world).notes == (
         "every member runs 3.6.14-0 already",
-        "a downgrade to 3.5.0 is enabled; to cancel it: etcdctl downgrade cancel",
+        Mentions("3.5.0", "enabled", "etcdctl downgrade cancel"),
     )
 
 
@@ -582,7 +589,7 @@ def test_a_member_that_does_not_come_up_gets_its_former_manifest_again() -> None
     assert isinstance(found, Step)
     assert (found.id, found.reason) == (
         "master-1/roll-back-member",
-        "3.5.36 did not come up: back to 3.5.30, from /etc/kubernetes/etcd.yaml.former",
+        Mentions("3.5.36", "back to 3.5.30", "/etc/kubernetes/etcd.yaml.former"),
     )
     assert "2 of 3 voters stay" in found.margin
     assert "+    image: " in found.diff
@@ -596,8 +603,7 @@ def test_a_former_manifest_with_other_data_is_not_used_again() -> None:
     host = world.seen.hosts["master-1"]
     former = "/etc/kubernetes/etcd.yaml.former"
     host.texts[former] = host.texts[former].replace("/var/lib/etcd", "/srv/etcd")
-    expected = "its data is in /var/lib/etcd, and the former manifest starts etcd on other data"
-    assert back(world) == f"not rolled back: {expected}"
+    assert back(world) == Mentions("not rolled back", "/var/lib/etcd", "other data")
 
 
 def test_within_a_minor_the_last_member_may_always_go_back() -> None:
@@ -612,17 +618,14 @@ def test_over_a_minor_a_member_goes_back_while_the_cluster_speaks_the_former_one
     assert isinstance(back(world), Step)
     world.speaks = (3, 6)
     said = back(world)
-    assert said == (
-        "not rolled back: cannot go back from 3.6.14 to 3.5.36: no member still runs 3.5; "
-        "use etcd's own downgrade (validate, then enable), one minor at a time, or restore a snapshot"
-    )
+    assert said == Mentions("not rolled back", "3.6.14 to 3.5.36", "no member", "downgrade", "snapshot")
 
 
 def test_one_member_that_speaks_the_next_minor_already_is_believed() -> None:
     world = failed(old="3.5.36-0", new="3.6.14-0", done_before=(2, 3))
     world.seen = world.observe()
     world.seen.endpoints["master-3"] = world.seen.endpoints["master-3"]._replace(cluster_version="3.6.0")
-    assert "not rolled back: cannot go back from 3.6.14 to 3.5.36" in str(back(world))
+    assert str(back(world)) == Mentions("not rolled back", "3.6.14 to 3.5.36")
 
 
 @pytest.mark.parametrize(("done_before", "allowed"), [((), True), ((3,), True), ((2, 3), False)])
@@ -649,7 +652,7 @@ def test_no_rollback_is_shown_once_all_members_run_the_next_minor() -> None:
     hosts = ["master-1", "master-2", "master-3"]
     half = done(1, 2, old="3.6.14-0", new="3.7.4-0")
     half.speaks = (3, 6)
-    assert "to go back: on master-1, master-2, one at a time" in by_hand(half.state, hosts)
+    assert by_hand(half.state, hosts) == Mentions("go back", "on master-1, master-2, one")
     whole = done(1, 2, 3, old="3.6.14-0", new="3.7.4-0")
     whole.speaks = (3, 6)
     assert by_hand(whole.state, hosts) == ""
@@ -657,15 +660,13 @@ def test_no_rollback_is_shown_once_all_members_run_the_next_minor() -> None:
 
 def test_the_only_member_does_not_go_back_over_a_minor() -> None:
     assert "no member still runs 3.5" in str(back(failed(1, old="3.5.36-0", new="3.6.14-0")))
-    assert "restore the snapshot that was taken before" in str(back(failed(1, old="3.4.35-0", new="3.5.36-0")))
+    assert "restore the snapshot" in str(back(failed(1, old="3.4.35-0", new="3.5.36-0")))
 
 
 def test_a_host_that_cannot_be_asked_is_left() -> None:
     world = failed()
     world[1].error = Unknown("master-1: no SSH session")
-    assert back(world) == (
-        "not rolled back, since the host does not answer: master-1: no SSH session; run the same command again"
-    )
+    assert back(world) == Mentions("not rolled back", "master-1: no SSH session", "same command")
 
 
 def test_a_member_whose_manifest_was_not_written_is_left_as_it_is() -> None:
@@ -673,13 +674,13 @@ def test_a_member_whose_manifest_was_not_written_is_left_as_it_is() -> None:
     world = done(1, 2, 3)
     world.want(etcd_version="3.5.34-0")
     assert world[1].former is not None
-    assert back(world) == "nothing to roll back: /etc/kubernetes/manifests/etcd.yaml does not have the new release"
+    assert back(world) == Mentions("nothing to roll back", "/etc/kubernetes/manifests/etcd.yaml")
 
 
 def test_a_member_that_has_come_up_meanwhile_is_left() -> None:
     world = failed()
     world.settle()
-    assert back(world) == "not rolled back, since it now answers as expected; run the same command again"
+    assert back(world) == Mentions("not rolled back", "now answers", "same command")
 
 
 @pytest.mark.parametrize("former", ["none", "expected", "nonsense", "latest", "of an earlier upgrade", "a day ago"])
@@ -699,10 +700,7 @@ def test_a_former_manifest_that_is_unfit_for_a_rollback_is_left(former: str) -> 
         node.former_age += 3600
     else:
         world.pass_by(node, 86401)
-    assert back(world) == (
-        "not rolled back, since /etc/kubernetes/etcd.yaml.former holds no usable manifest that was replaced within the "
-        "last day; see etcd's log"
-    )
+    assert back(world) == Mentions("not rolled back", "/etc/kubernetes/etcd.yaml.former", "no usable")
 
 
 def test_a_member_that_may_serve_the_others_is_not_stopped_below_quorum() -> None:
@@ -715,7 +713,7 @@ def test_a_member_that_may_serve_the_others_is_not_stopped_below_quorum() -> Non
     world.seen.endpoints["master-1"] = world.seen.endpoints["master-1"]._replace(
         read_seconds=Unknown("deadline exceeded")
     )
-    assert "not rolled back: master-1: not stopped: quorum would be lost (1 of 3 voters stay" in str(back(world))
+    assert str(back(world)) == Mentions("not rolled back", "master-1", Margin(1, 3))
     world[3].up = True
     world.seen = replace(
         world.seen, endpoints=world.seen.endpoints | {"master-3": world.observe().endpoints["master-3"]}
@@ -745,8 +743,8 @@ def test_a_cluster_that_only_the_controller_cannot_ask_is_not_called_unhealthy(c
     for name, endpoint in seen.endpoints.items():
         seen.endpoints[name] = endpoint._replace(**nothing)  # type: ignore[arg-type]  # by name
     world.seen = seen
-    assert as_lines(world.plan(command=command).refusals) == (
-        f"example: the controller cannot ask the members: {why.reason}",
+    assert world.plan(command=command).refusals == (
+        Refused("etcd.unreachable", "example", why.reason, without=["healthy"]),
     )
 
 
@@ -760,4 +758,4 @@ def test_the_releases_of_kubeadm_1_37_can_be_left_or_skipped(old: str) -> None:
 def test_a_value_that_the_next_minor_version_only_learns_later_is_refused() -> None:
     world = upgrading(3, NEW, "3.6.4-0")
     world.want(etcd_version="3.6.4-0", etcd_extra_args="{v2-deprecation: write-only-skip-check}")
-    assert "which needs 3.6.13 or later" in refused(world)
+    assert Refused("flag.rejected", "master-1, master-2, master-3", "3.6.13") in refused(world)

@@ -17,7 +17,9 @@ from nornir_etcd.etcd.versions import Version, parse_version
 from nornir_etcd.plan.upgrade.facts import Facts, path_text, upgrade_path
 from nornir_etcd.plan.upgrade.policy import judge_change, may_go_back
 from nornir_etcd.unknown import Unknown
+from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -147,9 +149,8 @@ def test_members_that_nobody_has_moved_have_not_begun() -> None:
 def test_members_too_far_apart_for_one_cluster_are_refused() -> None:
     verdict = judge("3.4.23 3.5.36 3.6.17", "3.6.17")
     assert (verdict.kind, verdict.stages) == ("unclear", ())
-    assert (
-        "more than one minor version apart: 3.4.23 on node-1; 3.5.36 on node-2; 3.6.17 on node-3"
-        in as_lines(verdict.refusals)[0]
+    assert verdict.refusals[0] == Refused(
+        "upgrade.apart", "", "3.4.23 on node-1", "3.5.36 on node-2", "3.6.17 on node-3"
     )
 
 
@@ -160,10 +161,9 @@ def test_a_mix_may_not_continue_to_the_minor_after_next() -> None:
 
 
 def test_the_member_below_the_floor_is_named_and_the_others_are_not() -> None:
-    refused = as_lines(judge("3.5.36 3.5.31 3.5.31", "3.6.17").refusals)
+    refused = judge("3.5.36 3.5.31 3.5.31", "3.6.17").refusals
     assert len(refused) == 1
-    assert refused[0].startswith("node-2, node-3: 3.5.31 is too old to run beside 3.6: ")
-    assert refused[0].endswith("upgrade to 3.5.32 or later first")
+    assert refused[0] == Refused("upgrade.patch_first", "node-2, node-3", "3.5.31", "3.6", "to 3.5.32")
 
 
 def test_a_floor_lists_every_reason_that_counts() -> None:
@@ -240,7 +240,7 @@ def test_no_step_between_3_4_and_3_5_with_authentication(auth: bool | Unknown, r
 def test_a_step_to_3_5_is_taken_back_though_authentication_cannot_be_read() -> None:
     verdict = judge("3.5.36 3.4.23 3.4.23", "3.4.23", auth=DARK)
     assert not verdict.refusals
-    assert any(text.startswith("it is not known whether authentication is off: ") for text in verdict.warnings)
+    assert Mentions("not known", "authentication") in verdict.warnings
     assert judge("3.5.36 3.4.23 3.4.23", "3.4.23", auth=True).refusals
 
 
@@ -301,7 +301,7 @@ def test_whether_a_downgrade_is_enabled_must_be_known_for_an_upgrade_and_is_warn
     for running, expected in (("3.6.11", "3.6.17"), ("3.6.17", "3.5.36"), ("3.6.17 3.5.36 3.5.36", "3.5.36")):
         verdict = judge(running, expected, downgrade=DARK)
         assert not verdict.refusals
-        assert any(text.startswith("it is not known whether a downgrade is enabled: ") for text in verdict.warnings)
+        assert Mentions("not known", "downgrade") in verdict.warnings
     assert not judge("3.5.16", "3.5.36", downgrade=DARK).warnings
     assert not judge("3.5.36", "3.6.17", downgrade=DARK).refusals  # 3.5 tells nothing of it
 
@@ -330,11 +330,8 @@ def test_the_next_step_waits_for_the_last_one() -> None:
 def test_an_older_patch_than_the_newest_known_is_a_warning() -> None:
     settled: dict[str, Any] = {"cluster_version": parse_version("3.5.0")}
     leaving, expected = (judge("3.5.32", "3.6.11", **settled).warnings[index] for index in (1, 0))
-    assert leaving.startswith(
-        "node-1, node-2, node-3: 3.5.32 is not the newest patch release, which etcd recommends before a minor upgrade; "
-        "upgrade to 3.5.36"
-    )
-    assert expected.startswith("3.6.11 is not the newest patch release, and is open to a denial of service")
+    assert leaving == Mentions("node-1, node-2, node-3", "3.5.32", "minor upgrade", "to 3.5.36")
+    assert expected == Mentions("3.6.11", "denial of service")
     assert all("does not check online" in text for text in (leaving, expected))
     assert judge("3.5.36", "3.6.17", **settled).warnings == ()
 
@@ -363,10 +360,14 @@ def test_an_upgrade_away_from_a_release_that_loses_data_advises_comparing_the_me
 def test_flags_that_the_target_release_does_not_know_are_refused_once_for_all_members() -> None:
     flags = {"experimental-corrupt-check-time": "1h"}
     assert not judge("3.5.36", "3.6.17", expected_flags=dict.fromkeys(NAMES, flags)).refusals
-    (refused,) = as_lines(judge("3.6.17", "3.7.4", expected_flags=dict.fromkeys(NAMES, flags)).refusals)
-    assert refused == (
-        "node-1, node-2, node-3: --experimental-corrupt-check-time: expected a flag that etcd 3.7.4 knows, "
-        "found one that was removed in 3.7.0; write corrupt-check-time in its place"
+    (refused,) = judge("3.6.17", "3.7.4", expected_flags=dict.fromkeys(NAMES, flags)).refusals
+    assert refused == Refused(
+        "flag.rejected",
+        "node-1, node-2, node-3",
+        "--experimental-corrupt-check-time",
+        "3.7.4",
+        "removed in 3.7.0",
+        "write corrupt-check-time",
     )
 
 
@@ -376,7 +377,7 @@ def test_flags_of_which_nothing_is_known_are_a_warning() -> None:
     )
     assert not verdict.refusals
     (warned,) = verdict.warnings
-    assert warned.startswith("node-1: nornir-etcd does not know the flag --max-txn-opps; ")
+    assert warned == Mentions("node-1", "not know", "--max-txn-opps", without=["node-2"])
 
 
 def test_the_gate_shows_the_stages_of_what_it_refuses() -> None:
@@ -406,7 +407,7 @@ def test_old_binaries_start_again_only_beside_a_member_of_the_old_minor(
     refused = may_go_back(parse_version(from_), parse_version(to), still_on_old=still_on_old)
     assert (refused is None) == may
     assert refused is None or LINE.fullmatch(str(refused))
-    assert refused is None or refused.problem.startswith(f"cannot go back from {from_} to {to}: ")
+    assert refused is None or refused.problem == Mentions("back", f"{from_} to {to}")
 
 
 def test_the_rollback_that_etcd_offers_is_named_if_there_is_one() -> None:

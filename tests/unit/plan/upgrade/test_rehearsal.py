@@ -9,12 +9,12 @@ from nornir_etcd.model.definition import command_flags
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.upgrade.rehearsal import Rehearsal, flags_for_copy
 from nornir_etcd.texts.unit import joined
-from tests.refusal_lines import as_lines
 from tests.unit.builders import deployed, manifests
 from tests.unit.commands import UPGRADE, command_of
 from tests.unit.plan.rollout import planned
 from tests.unit.plan.test_restarts import OWN, with_apiservers
 from tests.unit.plan.upgrade.test_planner import done, upgrading
+from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.run.command import Command
@@ -50,7 +50,7 @@ def test_no_api_server_is_changed_before_the_rehearsal() -> None:
 def test_an_older_minor_is_rehearsed_on_converted_data_only() -> None:
     world = upgrading(3, "3.6.14-0", "3.5.36-0")
     assert waves(world)[:3] == ["2/enable-downgrade", "13/enable-downgrade", "123/rehearse-upgrade"]
-    assert "only starts on data that etcd has converted" in as_lines(planned(world, command=REHEARSE).refusals)[0]
+    assert planned(world, command=REHEARSE).refusals[0] == Refused("upgrade.not_rehearsed", "example", "converted")
 
 
 def test_a_rehearsal_alone_stops_nothing_and_needs_no_new_release() -> None:
