@@ -1,4 +1,4 @@
-"""Decides which plans are not carried out while etcd refuses the controller, or lacks TLS."""
+"""Refuses plans that cannot work because etcd denies the controller access, or the cluster lacks mutual TLS."""
 
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal
@@ -11,12 +11,12 @@ WORKING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs sta
 
 
 def tls_refusal(cluster: Cluster, command: str, remedy: str) -> Refusal | None:
-    """Return why a command does not change a cluster that lacks mutual TLS; None if it may.
+    """Return the refusal of a command that needs mutual TLS, if the inventory lacks it; otherwise None.
 
     Args:
         cluster: the cluster as defined in the inventory.
-        command: its name.
-        remedy: what to do instead.
+        command: the name of the command.
+        remedy: what the operator can do instead.
     """
     if not cluster.declared or cluster.has_mutual_tls:
         return None
@@ -27,17 +27,18 @@ def tls_refusal(cluster: Cluster, command: str, remedy: str) -> Refusal | None:
 
 
 def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = False) -> Refusal | None:
-    """Return why a run changes nothing: the members refuse the controller. None if that does not matter to it.
+    """Return a refusal if etcd denies the controller access that the plan needs; otherwise None.
 
     Args:
         state: the cluster's state.
-        planned: its plan. If members hide a quorum, this is a plan for a cluster that is down.
+        planned: the plan. If the denial hides a quorum, the planner has assumed that the cluster is down.
         replaces_data: whether the plan may replace the data of all members.
     """
     if refusal := hiding_refusal(state):
-        # Members with expired certificates refuse everybody. What renews them has guards of its own (`in_doubt`).
+        # Members with expired certificates deny every client. Their renewal has its own guard, `may_serve_refusals`.
         begins_to_replace = replaces_data and not interrupted_hosts(state)
-        # In our own clusters, a port without TLS is another tool's etcd or an edited file. The plan has that cause.
+        # In a cluster that nornir-etcd built, a port without TLS means another tool's etcd or an edited file. The plan
+        # already deals with that cause.
         is_planned_for = refusal.is_about_tls if state.cluster.managed else refusal.cause == "tls"
         return refusal.fault.refusal("etcd.denied", state.name) if not is_planned_for or begins_to_replace else None
     refusal = state.user_refusal
@@ -47,5 +48,8 @@ def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = 
 
 
 def _needs_root(action: Action) -> bool:
-    """Whether etcd only lets root do it. A repair would find that out after it has set the member's data aside."""
+    """Whether etcd requires the role root for an action.
+
+    Without this check, a repair would be denied only after it had set the member's data aside.
+    """
     return action.touches == "membership" or action in {Action.SAVE_BACKUP, Action.DEFRAGMENT, Action.ENABLE_DOWNGRADE}

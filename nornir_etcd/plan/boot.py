@@ -1,4 +1,4 @@
-"""Decides whether a member runs again after its machine has started."""
+"""Decides whether a member would run again after a reboot of its machine."""
 
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.machine import Starter
@@ -15,7 +15,7 @@ def has_systemd(member: MemberState) -> bool:
 
 
 def boot_fault(member: MemberState) -> Maybe[Fault | None]:
-    """Return why a member would not run after a boot; None if nothing stands in its way."""
+    """Return why a member would not run after a reboot; None if it would, and Unknown if that is unclear."""
     boot = member.host.error or member.host.boot
     if isinstance(boot, Unknown):
         return boot
@@ -30,7 +30,7 @@ def boot_fault(member: MemberState) -> Maybe[Fault | None]:
 
 
 def starter_fault(starter: Starter) -> Maybe[Fault | None]:
-    """Return that a service does not start at boot; None if it does."""
+    """Return why a systemd service would not start at boot; None if it would."""
     if starter.starts:
         return None
     if starter.state in {"", "not-found"}:
@@ -38,6 +38,6 @@ def starter_fault(starter: Starter) -> Maybe[Fault | None]:
     remedy = f"run `systemctl enable {starter.unit}` on the host"
     if starter.state.startswith("masked"):
         remedy = f"run `systemctl unmask {starter.unit}` and `systemctl enable {starter.unit}` on the host"
-    elif starter.state in {"static", "transient"}:  # it has no section [Install]
+    elif starter.state in {"static", "transient"}:  # The unit has no [Install] section.
         remedy = f"give {starter.unit} a unit file with WantedBy=multi-user.target, and {remedy}"
     return Fault(f"{starter.unit} does not start at boot ({starter.state})", remedy)

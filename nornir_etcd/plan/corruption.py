@@ -1,4 +1,4 @@
-"""Decides whose data is certainly corrupt, and what only looks like it.
+"""Decides which members certainly have corrupt data, and which signs of corruption are inconclusive.
 
 There are three signs: an alarm, a hash that differs from the majority, and the log of a member that refuses to start.
 """
@@ -17,8 +17,10 @@ from nornir_etcd.plan.hashes import hash_disagreement
 from nornir_etcd.unknown import Unknown
 
 NAMING = (3, 6)
-"""The first minor version whose compact hash check names the members that differ from a majority of all members
-(checkPeerHashes in server/etcdserver/corrupt.go)."""
+"""The first release series whose compact hash check blames the members that differ from a majority of all members.
+
+See checkPeerHashes in server/etcdserver/corrupt.go.
+"""
 PERIODIC_CHECKS = ("corrupt-check-time", "experimental-corrupt-check-time")
 
 
@@ -54,12 +56,12 @@ def doubts(state: ClusterState) -> list[str]:
 
 
 def _signs(state: ClusterState) -> Iterator[CorruptionSign]:
-    yield from _alarms(state)
-    yield from _hashes(state)
+    yield from _signs_from_alarms(state)
+    yield from _signs_from_hashes(state)
     for member in state.members:
-        # It has no running container, and nothing answers on its client port.
+        # The member has no running container, and nothing answers on its client port.
         if member.host.error is None and member.host.is_idle and member.endpoint.client_port is False:
-            yield from _log(member, state)
+            yield from _signs_from_log(member, state)
 
 
 def corrupt_alarms(endpoints: Iterable[EndpointObservation]) -> set[int]:
@@ -68,8 +70,8 @@ def corrupt_alarms(endpoints: Iterable[EndpointObservation]) -> set[int]:
     return {alarm.member_id for alarms in answers for alarm in alarms if alarm.kind == "CORRUPT"}
 
 
-def _alarms(state: ClusterState) -> Iterator[CorruptionSign]:
-    """Evaluate the members in CORRUPT alarms, as members of the quorum report them.
+def _signs_from_alarms(state: ClusterState) -> Iterator[CorruptionSign]:
+    """Yield a sign of corruption for each CORRUPT alarm that the healthy members report.
 
     An alarm does not show which check has raised it (server/etcdserver/corrupt.go):
 
@@ -81,30 +83,30 @@ def _alarms(state: ClusterState) -> Iterator[CorruptionSign]:
     - The periodic check (off unless --corrupt-check-time is set) names the first member that differs from the leader.
       3.4.23 and later, and 3.5.7 and later, name 0. Some earlier releases named 0 by mistake (etcd#14272).
     """
-    raised = sorted(corrupt_alarms(member.endpoint for member in state.on(state.healthy)))
+    alarmed_ids = sorted(corrupt_alarms(member.endpoint for member in state.on(state.healthy)))
     listed = {info.id for info in state.listed}
-    why = _why_alarms_may_mislead(state, raised)
-    for number in raised:
-        alarm = f"a CORRUPT alarm names member {hexadecimal(number)}"
-        if not number:
+    why = _why_alarms_may_mislead(state, alarmed_ids)
+    for member_id in alarmed_ids:
+        alarm = f"a CORRUPT alarm names member {hexadecimal(member_id)}"
+        if not member_id:
             yield CorruptionSign("", "a CORRUPT alarm names no member: etcd did not know whose data is corrupt")
-        elif number not in listed:
+        elif member_id not in listed:
             yield CorruptionSign(
                 "", f"{alarm}, which is no longer in the live list; check the other members, and disarm it"
             )
-        elif number not in state.by_id:
+        elif member_id not in state.by_id:
             yield CorruptionSign("", f"{alarm}, which is on no host of the inventory")
         elif why:
-            yield CorruptionSign(state.by_id[number].name, f"{alarm}, and may be wrong: {why}")
+            yield CorruptionSign(state.by_id[member_id].name, f"{alarm}, and may be wrong: {why}")
         else:
             text = "etcd has raised a CORRUPT alarm for it: a majority of all members has other data"
-            yield CorruptionSign(state.by_id[number].name, text, certain=True)
+            yield CorruptionSign(state.by_id[member_id].name, text, certain=True)
 
 
 def _why_alarms_may_mislead(state: ClusterState, named: Collection[int]) -> str:
     """Return why alarms may name the wrong members; empty if they cannot."""
     statuses = (member.status for member in state.on(state.healthy))
-    # The storage has the cluster's version, which is the lowest minor version of its members.
+    # The storage version is the cluster version, which is the lowest release series among the members.
     storage = [version.line for status in statuses if status and (version := version_or_none(status.storage_version))]
     if not storage or min(storage) < NAMING:
         return "releases before 3.6 compare only with the leader"
@@ -113,12 +115,12 @@ def _why_alarms_may_mislead(state: ClusterState, named: Collection[int]) -> str:
     for info in state.listed:
         if info.id not in state.by_id:
             return f"the flags of member {info.name or hexadecimal(info.id)} are not known"
-        if why := _checks_periodically(state.by_id[info.id]):
+        if why := _periodic_check_doubt(state.by_id[info.id]):
             return why
     return ""
 
 
-def _checks_periodically(member: MemberState) -> str:
+def _periodic_check_doubt(member: MemberState) -> str:
     """Return why an alarm may come from the member's periodic check; empty if that check is off."""
     if isinstance(member.flags, Unknown):
         return f"the flags of {member.name} are not known"
@@ -126,7 +128,7 @@ def _checks_periodically(member: MemberState) -> str:
     return f"--{flags[0]} of {member.name} compares only with the leader" if flags else ""
 
 
-def _hashes(state: ClusterState) -> Iterator[CorruptionSign]:
+def _signs_from_hashes(state: ClusterState) -> Iterator[CorruptionSign]:
     differing = hash_disagreement(state)
     if differing is None:
         return
@@ -142,8 +144,8 @@ def _hashes(state: ClusterState) -> Iterator[CorruptionSign]:
         yield CorruptionSign("", f"{names} have different hashes at one revision, and no majority shows which is right")
 
 
-def _log(member: MemberState, state: ClusterState) -> Iterator[CorruptionSign]:
-    """Evaluate the log of a member that does not run."""
+def _signs_from_log(member: MemberState, state: ClusterState) -> Iterator[CorruptionSign]:
+    """Yield the sign of corruption in the crash log of a member that does not run, if there is any."""
     lines = state.observation.crash_logs.get(member.name)
     if lines is None:
         return
@@ -152,15 +154,15 @@ def _log(member: MemberState, state: ClusterState) -> Iterator[CorruptionSign]:
     elif reason := damage(lines):
         yield CorruptionSign(member.name, f"it refuses to start: {reason}", certain=True)
     elif (peers_by_hash := initial_check(lines)) is not None:
-        yield _differs_from_majority(member, peers_by_hash, state)
+        yield _initial_check_sign(member, peers_by_hash, state)
     elif messages := fatal_messages(lines):
         yield CorruptionSign(member.name, f'it does not run; its log ends with "{quoted_message(messages[0])}"')
 
 
-def _differs_from_majority(
+def _initial_check_sign(
     member: MemberState, peers_by_hash: Mapping[int, frozenset[str]], state: ClusterState
 ) -> CorruptionSign:
-    """Return whether a majority of all voters has another hash than a member that therefore refuses to start."""
+    """Return the sign for a failed initial corruption check. It is certain if a majority of the voters agree."""
     other_voters = [info for info in state.voters if member.peer_url not in info.peer_urls]
     for urls in peers_by_hash.values():
         agreeing = [info for info in other_voters if urls & set(info.peer_urls)]

@@ -27,15 +27,15 @@ from nornir_etcd.plan.upgrade.policy import release_refusals
 
 
 def plan_deploy(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
-    """Plan the differences on the members. If there are none, plan the next step for hosts that join."""
+    """Plan to bring the existing members in line with the inventory. Once they are, plan for hosts that join."""
     lost = frozenset(member.name for member in state.members if member.replaced_cluster)
-    if lost and state.live is None:  # start the cluster that has replaced theirs
-        return _plan_present(desired, state, store, lost)
-    # In a cluster that others built, they may have removed a host that the inventory still has.
+    if lost and state.live is None:  # First start the new cluster that has replaced the cluster of these hosts.
+        return _plan_existing_members(desired, state, store, lost)
+    # If another tool built the cluster, that tool may have removed a host that is still in the inventory.
     new = joins(state) if state.cluster.managed else joins(state) & lost
     has_learner = len(state.voters) < len(state.listed)
-    if not new & desired.scope or not has_learner:  # otherwise restart no member until the learner votes
-        planned = _plan_present(desired, state, store, new)
+    if not new & desired.scope or not has_learner:  # Otherwise no member is restarted until the learner votes.
+        planned = _plan_existing_members(desired, state, store, new)
         if not new or planned.refusals:
             return planned
         if planned.steps:
@@ -44,8 +44,8 @@ def plan_deploy(desired: Desired, state: ClusterState, store: StoreContent) -> P
     return plan_members(desired, state, store)
 
 
-def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, new: frozenset[str]) -> Plan:
-    """Plan the differences on hosts that are members or bootstrap their cluster. `new` hosts join later."""
+def _plan_existing_members(desired: Desired, state: ClusterState, store: StoreContent, new: frozenset[str]) -> Plan:
+    """Plan the changes on hosts that are members or that bootstrap the cluster. The hosts in `new` join later."""
     if moved := data_directory.moved_members(state):
         return Plan(refusals=tuple(moved), final=True)
     scope = desired.scope - new
@@ -57,20 +57,20 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
         *ansible_role.role_refusals(state),
         *moves.move_refusals(state, scope),
     ]
-    if left_out := first_start - scope:
-        fault = f"a new cluster starts on all its hosts, the selection leaves out {', '.join(sorted(left_out))}"
+    if unselected := first_start - scope:
+        fault = f"a new cluster starts on all its hosts, the selection leaves out {', '.join(sorted(unselected))}"
         refusals.append(Refusal("selection.partial", state.name, fault, remedy="select all its hosts"))
     # Prepare the first start on all hosts before it begins on any of them.
     unprepared = frozenset(member.name for member in state.on(first_start) if not member.is_prepared)
     certificates = plan_certificates(desired._replace(scope=scope), state, store, bootstrap=unprepared)
     diffs = definition_diffs(state, desired.definitions, scope)
-    settling = state.restarting & state.healthy  # its manifest may only have been touched
+    settling = state.restarting & state.healthy  # The manifests of these members may only have been touched.
     awaits = tuple(rolling_restart.awaits(state, scope - (diffs.keys() - settling)))
-    # When the first member is stopped, members that the plan waits for are healthy: their step has proved it.
+    # The steps that wait come first, so the awaited members are healthy before any member is stopped.
     awaited = frozenset(step.host for step in awaits)
-    by_then = replace(state, healthy=state.healthy | awaited, restarting=state.restarting - awaited)
+    state_after_waits = replace(state, healthy=state.healthy | awaited, restarting=state.restarting - awaited)
     (together, *alone), doubtful = rolling_restart.plan_starts(state, diffs)
-    rolling, unsafe = rolling_restart.rolling(desired, by_then, diffs)
+    rolling, unsafe = rolling_restart.rolling(desired, state_after_waits, diffs)
     unprovable = rolling_restart.unprovable(state, awaited | diffs.keys())
     refusals += [*certificates.refusals, *doubtful, *unsafe, *unprovable]
     if rolling:
@@ -82,14 +82,14 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
         return _certificates_first(certificates, doubts, notes)
     waves = [images.pulls(state, scope), *certificates.placing(state), together + awaits, *alone]
     clients = before_restarts(desired, state) if desired.find(Rotation) is None else ()
-    # API servers only get members that are known to run.
+    # API servers only get the endpoints of members that are known to run.
     again = state.live is None and any(waves) and bool(followers(desired, state))
     return Plan(ordered_waves(certificates.issue, [*waves, *clients, *rolling]), notes=notes, again=again)
 
 
 def _certificates_first(certificates: CertificatePlan, doubts: list[Refusal], notes: tuple[str, ...]) -> Plan:
     """Plan only the certificates, because etcd may answer after that. Refuse if they are already correct."""
-    waves = ordered_waves(certificates.issue, [certificates.place, certificates.clients])  # no quorum to lose
+    waves = ordered_waves(certificates.issue, [certificates.place, certificates.clients])  # There is no quorum to lose.
     if not waves:
         again = f"run the same command again, or pass {argument('accept_downtime', '=True')} to restart it anyway"
         unclear = f"not restarted, since the cluster may serve clients: {again}"

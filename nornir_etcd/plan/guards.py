@@ -1,6 +1,6 @@
-"""What a command checks before it plans, and adds after it. Each command names those that it needs.
+"""Checks that run before a command's planner, and additions to its plan. Each command lists those that it needs.
 
-A guard returns why a cluster must not be changed, if all other unknown values would follow from that.
+A guard refuses a cluster for a basic problem, so that the operator sees the cause and not its many consequences.
 """
 
 from nornir_etcd.model.in_place import reasons
@@ -38,7 +38,7 @@ def only_endpoints(_desired: Desired, state: ClusterState) -> list[Refusal]:
 
 
 def differing_lists(_desired: Desired, state: ClusterState) -> list[Refusal]:
-    """Refuse members that do not agree on their cluster."""
+    """Refuse a cluster whose members report different member lists."""
     unclear = list_disagreement(state)
     return [unclear.refusal("cluster.differing_lists", state.name)] if unclear else []
 
@@ -61,32 +61,32 @@ def newer_data(_desired: Desired, state: ClusterState) -> list[Refusal]:
 
 
 def other_etcd(_desired: Desired, state: ClusterState) -> list[Refusal]:
-    """Refuse hosts on which another etcd answers than the inventory describes. Enough if no file is written."""
+    """Refuse hosts whose etcd is not the member in the inventory. This suffices for commands that write no files."""
     return origin_refusals(state, data=False, files=False)
 
 
 def other_files(_desired: Desired, state: ClusterState) -> list[Refusal]:
-    """Refuse those, and hosts whose files belong to another etcd."""
+    """Refuse hosts whose etcd process or files do not match the inventory."""
     return origin_refusals(state, data=False)
 
 
 def other_data(_desired: Desired, state: ClusterState) -> list[Refusal]:
-    """Refuse those, and hosts whose data is not where the inventory expects it."""
+    """Refuse hosts whose etcd process, files or data directory do not match the inventory."""
     return origin_refusals(state)
 
 
 def unknown_start(desired: Desired, state: ClusterState) -> list[Refusal]:
-    """Refuse those, and members that this program cannot stop and start."""
+    """Refuse hosts that do not match the inventory, and members that nornir-etcd cannot stop and start."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "new hosts"))
 
 
 def uneditable_settings(desired: Desired, state: ClusterState) -> list[Refusal]:
-    """Refuse those, and members whose settings differ in a file that cannot be edited."""
+    """Refuse what `unknown_start` refuses, and members whose settings differ in a file that cannot be edited."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "settings"))
 
 
 def uneditable_release(desired: Desired, state: ClusterState) -> list[Refusal]:
-    """Refuse those, and members that cannot get another release."""
+    """Refuse what `uneditable_settings` refuses, and members whose release cannot be changed."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "release"))
 
 
@@ -95,7 +95,10 @@ UNCLEAR_CLUSTER = (only_endpoints, differing_lists, unfinished_replacement)
 
 
 def beside_other_tools(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
-    """Return the plan with what the tool that built the cluster will do to these changes, if it was another one."""
+    """Return the plan with notes on how the tool that built an adopted cluster will treat the changes.
+
+    The plan is refused if it replaces a binary with which another etcd on the host could not start.
+    """
     if state.cluster.managed:
         return planned
     diffs = {step.host for step in planned.steps if step.diff}

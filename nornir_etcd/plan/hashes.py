@@ -17,7 +17,7 @@ from nornir_etcd.model.state import ClusterState, is_itself
 class Disagreement(NamedTuple):
     """Members with different hashes for data that should be equal."""
 
-    hashes: Mapping[str, int]  # by host
+    hashes: Mapping[str, int]  # each member's hash, by host
     majority: frozenset[str]  # hosts with the hash that more than half of all voters have; empty if there is none
 
     @property
@@ -54,12 +54,12 @@ def hash_disagreement(state: ClusterState) -> Disagreement | None:
     """
     for hashes in comparable(state):
         if len(set(hashes.values())) > 1:
-            votes = Counter(hashes[member.name] for member in state.on(hashes) if _votes(member, state))
+            votes = Counter(hashes[member.name] for member in state.on(hashes) if _is_voter(member, state))
             voters = len(state.voters) or len(state.members)
-            most = {number for number, count in votes.items() if 2 * count > voters}
-            return Disagreement(hashes, frozenset(name for name in hashes if hashes[name] in most))
+            majority_hashes = {number for number, count in votes.items() if 2 * count > voters}
+            return Disagreement(hashes, frozenset(name for name in hashes if hashes[name] in majority_hashes))
     return None
 
 
-def _votes(member: MemberState, state: ClusterState) -> bool:
+def _is_voter(member: MemberState, state: ClusterState) -> bool:
     return state.live is None or (is_itself(member, state.live) and member.entry in state.voters)

@@ -19,17 +19,17 @@ from nornir_etcd.unknown import Unknown
 class LiveMember(MemberInfo):
     """An entry in the live member list, with its member's known state."""
 
-    healthy: bool | None  # None: unknown
-    runs: bool = False  # it answers and knows a leader
+    healthy: bool | None  # None if the member's health is unknown
+    runs: bool = False  # whether the member answers and knows a leader
 
     @property
     def label(self) -> str:
-        """Its name, or its ID if it has none."""
+        """The member's name, or its ID if it has no name."""
         return self.name or hexadecimal(self.id)
 
 
 def entries_of(state: ClusterState) -> list[LiveMember]:
-    """Return the entries in the live list, with each member's known state."""
+    """Return the entries of the member list, each with its member's health."""
     entries = []
     for info in state.listed:
         answers = {name: endpoint for name, endpoint in endpoints_of(state).items() if _answers(endpoint, info, state)}
@@ -44,7 +44,7 @@ def endpoints_of(state: ClusterState) -> dict[object, EndpointObservation]:
 
 
 def _answers(endpoint: EndpointObservation, info: MemberInfo, state: ClusterState) -> bool:
-    """Whether a live member answers at an endpoint."""
+    """Whether the etcd that answers at `endpoint` is the member `info` of this cluster."""
     status = known_status(endpoint)
     return status is not None and (status.cluster_id, status.member_id) == (state.cluster_id, info.id)
 
@@ -57,7 +57,7 @@ def _health(info: MemberInfo, answers: Mapping[object, EndpointObservation], sta
     if healthy := [name for name, endpoint in answers.items() if is_healthy(endpoint)]:
         stopping = {host.name for host in state.hosts if host.lacks_definition or host.is_restarting}
         return None if healthy[0] in stopping else True
-    # After it has moved, its peers do not reach it.
+    # A member whose host has changed its address is unhealthy, because its peers cannot reach it.
     if never_started(info) or any(state.owner_of_data(host) == info and is_cut_off(host) for host in state.hosts):
         return False
     host = next((host for host in state.hosts if host.peer_url in info.peer_urls), None)
@@ -66,7 +66,7 @@ def _health(info: MemberInfo, answers: Mapping[object, EndpointObservation], sta
         return None
     listens = host is not None and host.host.listens_on(CLIENT_PORT, PEER_PORT)
     if host is not None and listens and host.status is None and not host.is_surely_down:
-        return None  # it may serve others, just not the controller
+        return None  # The member may be serving clients other than the controller.
     # If the controller reaches members without SSH, no answer means that nothing runs there.
     endpoints = state.observation.endpoints.values()
     is_direct = any((other.client_port, other.via) == (True, "direct") for other in endpoints)
@@ -80,7 +80,7 @@ def margin(entries: Sequence[LiveMember], awaited: Collection[int] = ()) -> Marg
 
 
 def unasked(entries: Sequence[LiveMember], state: ClusterState) -> Iterator[str]:
-    """Yield members that count as failed only because their health is unknown, one line each."""
+    """Yield a note for each voter that counts as down only because its health is unknown."""
     for entry in entries:
         if entry.healthy is None and not entry.is_learner:
             endpoint = state.observation.unlisted.get(entry.id)

@@ -1,8 +1,8 @@
-"""Decides whether the file systems with a member's files are mounted now, and again after a boot.
+"""Decides whether the file systems with a member's files are mounted now, and would be mounted after a reboot.
 
-A mount returns if fstab or a unit asks for it (systemd.mount(5)), or if something other than systemd has made it early
-in the last boot: an initrd, ostree, or the manager of a host that is a container. systemd has the time of each mount,
-so no list of such programs is needed.
+A mount comes back if fstab or a unit asks for it (systemd.mount(5)). It also comes back if something other than systemd
+made it early in the last boot: an initrd, ostree, or the manager of a host that is a container. systemd records the
+time of each mount, so no list of such programs is needed.
 """
 
 import posixpath
@@ -19,18 +19,18 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 IN_MEMORY = ("tmpfs", "ramfs")
 _BIND = frozenset({"bind", "rbind"})
-_OPTIONAL = frozenset({"noauto", "nofail", "_netdev", "x-systemd.automount"})
-"""With one of these options, local-fs.target does not need the device."""
-_ON_SEVERAL_DEVICES = ("btrfs", "bcachefs")
+_OPTIONAL_MOUNT_OPTIONS = frozenset({"noauto", "nofail", "_netdev", "x-systemd.automount"})
+"""The fstab options with which local-fs.target does not require the device."""
+_MULTI_DEVICE_TYPES = ("btrfs", "bcachefs")
 _LINKS_OF_UDEV = "/dev/disk"
-_NOT_LISTED = r"^/((proc|sys|dev|snap)/|run/[^m])|/(pods|plugins|overlay2|containers)/"
-"""The places whose mounts observe/scripts/boot.sh skips, because a host may have thousands there."""
+_SKIPPED_PATHS = r"^/((proc|sys|dev|snap)/|run/[^m])|/(pods|plugins|overlay2|containers)/"
+"""The pattern of paths whose mounts observe/scripts/boot.sh skips, because a host may have thousands of them."""
 
 
 def mount_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None]]:
-    """Yield what the mounts after a boot would do to each file that a member needs."""
+    """Yield faults for mounts that would be missing after a reboot, would hide a member's files, or block the boot."""
     disks = boot.disks
-    for path, noun in _with_sources(_needed(member, boot), disks).items():
+    for path, noun in _with_sources(_needed_paths(member, boot), disks).items():
         above = _mounts_above(path, disks)
         if noun == "its WAL" and above and above[-1].type in IN_MEMORY:
             yield Fault(f"its WAL in {path} is on {above[-1].type}, and is lost at boot", "put the WAL on a disk")
@@ -40,16 +40,16 @@ def mount_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None
                 and not _is_bound_to_itself(mount, disks)
                 and not _is_mounted_by_service(mount, member)
             ):
-                yield _return_fault(mount, boot, f"{noun} is on the mount {mount.path}")
+                yield _remount_fault(mount, boot, f"{noun} is on the mount {mount.path}")
         for entry in _unmounted_above(path, disks) if member.has_data else ():
             if _is_mounted_at_boot(entry, boot) and entry.source not in disks.missing and entry.source != entry.path:
                 problem = f"{entry.origin} mounts {entry.source} on {entry.path} at boot, which would hide {noun}"
-                yield Fault(problem, f"{_removal(entry)}, or move the files to that disk while etcd is stopped")
-    yield from _blocked_boot(boot)
+                yield Fault(problem, f"{_removal_advice(entry)}, or move the files to that disk while etcd is stopped")
+    yield from _emergency_mode_faults(boot)
 
 
-def _needed(member: MemberState, boot: Boot) -> dict[str, str]:
-    """Return what the member has at each path. A link and its target are both needed."""
+def _needed_paths(member: MemberState, boot: Boot) -> dict[str, str]:
+    """Return the paths that a member needs, each with a description. A symlink and its target are both needed."""
     paths = member.paths
     disks = boot.disks
     nouns = {
@@ -70,7 +70,7 @@ def _needed(member: MemberState, boot: Boot) -> dict[str, str]:
 
 
 def _wal_of_container(member: MemberState) -> str:
-    """Return where the kernel shows the --wal-dir of a container on the host, after all links."""
+    """Return the host path of a container's --wal-dir, with all symlinks resolved; empty if there is none."""
     process = member.host.process
     if process is None or isinstance(process.flags, Unknown) or not process.flags.get("wal-dir"):
         return ""
@@ -78,9 +78,9 @@ def _wal_of_container(member: MemberState) -> str:
 
 
 def _with_sources(needed: dict[str, str], disks: Disks) -> dict[str, str]:
-    """Return these paths with the folders and image files that fstab mounts above them."""
+    """Return the needed paths, plus the source folders and image files of the fstab entries that provide them."""
     needed = dict(needed)
-    for entry in reversed(disks.fstab):  # A line comes after the one that provides its source.
+    for entry in reversed(disks.fstab):  # An fstab line comes after the line that provides its source.
         noun = next((noun for path, noun in needed.items() if _is_below(path, entry.path)), "")
         if noun and entry.source in disks.real and not entry.source.startswith("/dev/"):
             needed.setdefault(disks.real[entry.source], noun)
@@ -92,13 +92,13 @@ def _is_below(path: str, folder: str) -> bool:
 
 
 def _mounts_above(path: str, disks: Disks) -> list[Mounted]:
-    """Return the mounts on the way to a path, the outermost first. Of two at one place, the later one counts."""
+    """Return the mounts that contain a path, outermost first. If two share a mount point, the later mount counts."""
     by_path = {mount.path: mount for mount in disks.mounted if _is_below(path, mount.path) and mount.type != "autofs"}
     return [by_path[place] for place in sorted(by_path)]
 
 
 def _is_bound_to_itself(mount: Mounted, disks: Disks) -> bool:
-    """Whether a mount shows the very folder that it covers, so that nothing is lost without it.
+    """Whether a folder is bind-mounted onto itself, so that nothing is lost without the mount.
 
     The kubelet and Docker make such a mount of their own folders, to change the propagation of mounts below them.
     """
@@ -108,18 +108,22 @@ def _is_bound_to_itself(mount: Mounted, disks: Disks) -> bool:
     return False
 
 
-def _entries(disks: Disks) -> list[MountEntry]:
-    """Return the mounts that are written down, whether or not a boot makes them."""
+def _configured_mounts(disks: Disks) -> list[MountEntry]:
+    """Return the mounts that fstab or mount units configure, whether or not they are mounted at boot."""
     units = [unit.entry for unit in disks.units.values() if unit.name.endswith(".mount") and _has_own_file(unit)]
     return [*units, *(entry for entry in disks.fstab if entry.type != "swap")]
 
 
 def _unmounted_above(path: str, disks: Disks) -> list[MountEntry]:
-    """Return the entries that would put another file system at a path."""
+    """Return the configured mounts that would cover a path, but are not mounted now."""
     above = _mounts_above(path, disks)
-    if not above or disks.real.get(path, path) != path or re.search(_NOT_LISTED, path):
+    if not above or disks.real.get(path, path) != path or re.search(_SKIPPED_PATHS, path):
         return []
-    return [entry for entry in _entries(disks) if _is_below(path, entry.path) and len(entry.path) > len(above[-1].path)]
+    return [
+        entry
+        for entry in _configured_mounts(disks)
+        if _is_below(path, entry.path) and len(entry.path) > len(above[-1].path)
+    ]
 
 
 def unit_name(path: str, kind: str) -> str:
@@ -130,7 +134,7 @@ def unit_name(path: str, kind: str) -> str:
 
 
 def is_masked(name: str, disks: Disks) -> bool:
-    """Whether a unit is masked, also after a boot."""
+    """Whether a systemd unit is masked permanently, and not just until the next boot."""
     return name in disks.units and disks.units[name].state == "masked"
 
 
@@ -139,7 +143,7 @@ def _has_own_file(unit: DiskUnit) -> bool:
 
 
 def starts_at_boot(unit: DiskUnit | None, boot: Boot) -> bool:
-    """Whether a boot starts a unit that does not come from fstab."""
+    """Whether a unit with its own unit file starts at boot. Units generated from fstab do not count."""
     if unit is None or not _has_own_file(unit):
         return False
     # systemd also lists links that were removed, so a target only counts for a unit that cannot be enabled.
@@ -148,7 +152,7 @@ def starts_at_boot(unit: DiskUnit | None, boot: Boot) -> bool:
 
 
 def _is_wanted_by_service(unit: DiskUnit, boot: Boot) -> bool:
-    """Whether one of the member's services pulls a unit in, or another one has done so in the last boot."""
+    """Whether one of the member's services pulls a unit in, or another service did so during the last boot."""
     services = {name for name in unit.wanted_by if name.endswith(".service")}
     if services and unit.was_started and _came_before(unit, "multi-user.target", boot.disks):
         return True
@@ -156,7 +160,7 @@ def _is_wanted_by_service(unit: DiskUnit, boot: Boot) -> bool:
 
 
 def _came_before(unit: DiskUnit, target: str, disks: Disks) -> bool:
-    """Whether a unit became active before the boot reached a target, which it may not have yet."""
+    """Whether a unit became active before a systemd target. This is also true if the target is not reached yet."""
     reached = disks.units[target].active_since if target in disks.units else 0
     return not reached or unit.active_since <= reached
 
@@ -176,17 +180,17 @@ def _is_mounted_at_boot(entry: MountEntry, boot: Boot) -> bool:
 
 
 def _is_mounted_by_service(mount: Mounted, member: MemberState) -> bool:
-    """Whether the member's unit runs mount(8) for it before etcd starts."""
+    """Whether the member's unit mounts this file system itself, with mount(8) in ExecStartPre."""
     lines = re.findall(r"(?m)^ExecStartPre=.*\bmount (.*)", member.definition or "")
     return any(mount.path in re.split(r"[\s\"';]", line) for line in lines)
 
 
-def _return_fault(mount: Mounted, boot: Boot, subject: str) -> Maybe[Fault | None]:
-    """Return that a boot would not make a mount again. `subject` begins the message."""
+def _remount_fault(mount: Mounted, boot: Boot, subject: str) -> Maybe[Fault | None]:
+    """Return a fault if a current mount would be missing after a reboot. `subject` begins the message."""
     disks = boot.disks
     name = unit_name(mount.path, "mount")
     unit = disks.units.get(name)
-    entries = [entry for entry in _entries(disks) if entry.path == mount.path]
+    entries = [entry for entry in _configured_mounts(disks) if entry.path == mount.path]
     is_by_others = unit is not None and not unit.was_started
     is_early = unit is not None and is_by_others and _came_before(unit, "basic.target", disks)
     if entry := next((entry for entry in entries if _is_mounted_at_boot(entry, boot)), None):
@@ -218,58 +222,63 @@ def _why_not_mounted(unit: DiskUnit, entries: list[MountEntry]) -> Fault:
 
 
 def _source_fault(entry: MountEntry, mount: Mounted, disks: Disks, subject: str) -> Maybe[Fault | None]:
-    """Return that a line of fstab names something other than what is mounted."""
+    """Return a fault if an fstab line names a different source than the source that is mounted."""
     problem = f"{subject}, for which {FSTAB} names {entry.source}"
     remedy = f"correct that line; `findmnt -o +UUID {shlex.quote(mount.path)}` on the host shows what is mounted"
     if entry.source.startswith(_LINKS_OF_UDEV) and _LINKS_OF_UDEV in disks.missing:
         return Unknown(f"{problem}, and the host has no {_LINKS_OF_UDEV} to look it up")
     if _is_missing(entry, disks):
         return Fault(f"{problem}, which does not exist", remedy)
-    return Fault(f"{problem}, which is not what is mounted now", remedy) if _differs(entry, mount, disks) else None
+    return (
+        Fault(f"{problem}, which is not what is mounted now", remedy) if _is_other_source(entry, mount, disks) else None
+    )
 
 
 def _is_missing(entry: MountEntry, disks: Disks) -> bool:
-    """Whether a source is known not to exist. udev spells a label with other characters differently."""
+    """Whether a mount's source certainly does not exist. Labels that udev would escape cannot be checked."""
     is_plain = re.fullmatch(r"/dev/disk/[\w-]+/[\w#+.:=@-]+|(?!/dev/disk/)[^:]*", entry.source)
     return entry.source in disks.missing and bool(is_plain)
 
 
-def _differs(entry: MountEntry, mount: Mounted, disks: Disks) -> bool:
+def _is_other_source(entry: MountEntry, mount: Mounted, disks: Disks) -> bool:
     source = disks.real.get(entry.source, "")
     if entry.type in IN_MEMORY:
         return mount.type not in IN_MEMORY
     if entry.options & _BIND:
         above = _mounts_above(source, disks)
-        if not source or not above or _is_below(source, mount.path) or re.search(_NOT_LISTED, source):
+        if not source or not above or _is_below(source, mount.path) or re.search(_SKIPPED_PATHS, source):
             return False
         root = posixpath.normpath(posixpath.join(above[-1].root, source[len(above[-1].path) :].lstrip("/")))
         return (above[-1].device, root) != (mount.device, mount.root)
-    if mount.type in _ON_SEVERAL_DEVICES:
+    if mount.type in _MULTI_DEVICE_TYPES:
         subvolumes = [option.removeprefix("subvol=") for option in entry.options if option.startswith("subvol=")]
         return any(subvolume.strip("/") != mount.root.strip("/") for subvolume in subvolumes)
     is_comparable = source.startswith("/dev/") and disks.missing.isdisjoint((entry.source, mount.source))
     return is_comparable and (source != disks.real.get(mount.source, source) or mount.root != "/")
 
 
-def _blocked_boot(boot: Boot) -> Iterator[Fault]:
-    """Yield the devices without which systemd ends in emergency mode. In a container, it skips such lines."""
+def _emergency_mode_faults(boot: Boot) -> Iterator[Fault]:
+    """Yield a fault for each missing fstab device that would send the boot into emergency mode.
+
+    In a container, systemd skips such lines.
+    """
     disks = boot.disks
     if not disks.units or _LINKS_OF_UDEV in disks.missing:
         return
     for entry in disks.fstab:
-        is_required = entry.type != "swap" and entry.path != "/" and not entry.options & _OPTIONAL
+        is_required = entry.type != "swap" and entry.path != "/" and not entry.options & _OPTIONAL_MOUNT_OPTIONS
         is_gone = entry.source.startswith("/dev/") and _is_missing(entry, disks)
         if is_required and is_gone and _is_mounted_at_boot(entry, boot):
             problem = f"{FSTAB} names {entry.source} for {entry.path}, which does not exist"
             yield Fault(f"the boot would end in emergency mode: {problem}", "correct that line, or add nofail to it")
 
 
-def _removal(entry: MountEntry) -> str:
+def _removal_advice(entry: MountEntry) -> str:
     return f"remove its line from {FSTAB}" if entry.origin == FSTAB else f"remove {entry.origin}"
 
 
 def unmounted_data(member: MemberState) -> Fault | None:
-    """Return that a member lacks its data while the disk for it is not mounted; None if nothing shows that."""
+    """Return a fault if a member has no data and its data disk is evidently not mounted; otherwise None."""
     boot = member.host.boot
     if isinstance(boot, Unknown) or member.has_data or member.status is not None:
         return None
@@ -280,7 +289,7 @@ def unmounted_data(member: MemberState) -> Fault | None:
         problem = (
             f"{data} has no data, and {entry.path} is not mounted, although {entry.origin} names {entry.source} for it"
         )
-        otherwise = f"only if that disk is gone for good, replace it or {_removal(entry)}"
+        otherwise = f"only if that disk is gone for good, replace it or {_removal_advice(entry)}"
         return Fault(problem, f"run `{shlex.join(command)}` on the host, then `nornir-etcd deploy`; {otherwise}")
     if data in boot.disks.missing and member.host.has(data):
         remedy = "if that is on a disk that is not mounted, mount it; otherwise create the folder"
@@ -298,7 +307,7 @@ def may_be_unmounted(member: MemberState) -> bool:
 
 
 def mount_first(member: MemberState, remedy: str) -> str:
-    """Return a remedy that gives up a member's data, after the question about its disk."""
+    """Return a remedy that gives up a member's data, preceded by the advice to look for an unmounted disk if needed."""
     if not may_be_unmounted(member):
         return remedy
     return f"if the data is on a disk that is not mounted, mount it and start etcd; otherwise {remedy}"

@@ -1,7 +1,8 @@
 """Keeps a user's runbook from breaking one host after the other.
 
 The gate only protects the quorum, so it lets a second of five members stop. But if a runbook's tasks have broken the
-first, they will break the second too. There is no journal: a later run knows of that only by what does not serve.
+first member, they will break the second too. Runs keep no journal, so a later run can only detect the damage from
+members and API servers that do not serve.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -22,9 +23,9 @@ class Outage(NamedTuple):
     """A member or an API server that does not serve.
 
     Attributes:
-        host: its machine, by the name that it has in the runbook's cluster, if it has one there.
-        problem: what does not serve.
-        is_certain: false if only the controller's connection has failed.
+        host: the affected machine, by its name in the runbook's cluster if it belongs to that cluster.
+        problem: a description of what does not serve.
+        is_certain: False if the controller merely cannot reach the member.
     """
 
     host: str
@@ -33,12 +34,14 @@ class Outage(NamedTuple):
 
 
 def outages(clusters: Sequence[tuple[ClusterState, Collection[str]]]) -> Iterator[Outage]:
-    """Yield what is down on other machines, and still serves on this one. So a turn that repairs stays possible.
+    """Yield the members and API servers that are down on other machines than the machine whose turn is next.
+
+    An outage only counts if the same service still works on the next machine, so a turn that repairs it stays possible.
 
     Args:
-        clusters: each cluster on the machine whose turn is next, with its hosts there; the runbook's own first.
+        clusters: each cluster on the next machine, with its hosts there. The runbook's cluster comes first.
     """
-    own = clusters[0][0]
+    runbook_cluster = clusters[0][0]
     for state, hosts in clusters:
         if state.healthy.isdisjoint(hosts):
             continue
@@ -46,8 +49,10 @@ def outages(clusters: Sequence[tuple[ClusterState, Collection[str]]]) -> Iterato
         for member in state.members:
             if member.name in hosts or member.entry is None:
                 continue
-            host = member.name if state is own else _name_in(own, member)
-            subject = f"the member on {host}" if state is own else f"the member of cluster {state.name} on {host}"
+            host = member.name if state is runbook_cluster else _machine_name(runbook_cluster, member)
+            subject = (
+                f"the member on {host}" if state is runbook_cluster else f"the member of cluster {state.name} on {host}"
+            )
             if member.name in state.healthy:
                 if has_ready_apiserver and _has_failing_apiserver(member, state):
                     yield Outage(host, f"the API server on {host} is not ready")
@@ -57,9 +62,9 @@ def outages(clusters: Sequence[tuple[ClusterState, Collection[str]]]) -> Iterato
                 yield Outage(host, f"{subject} is not healthy")
 
 
-def _name_in(own: ClusterState, neighbour: MemberState) -> str:
-    """Return the host of a cluster on whose machine a member of another cluster runs; without one, that member's."""
-    for member in own.members:
+def _machine_name(runbook_cluster: ClusterState, neighbour: MemberState) -> str:
+    """Return the name that the machine of `neighbour` has in the runbook's cluster, or else the neighbour's name."""
+    for member in runbook_cluster.members:
         addresses = () if isinstance(member.host.addresses, Unknown) else member.host.addresses
         if neighbour.address in {member.address, *addresses} and not is_loopback(neighbour.address):
             return member.name
@@ -72,7 +77,7 @@ def _has_failing_apiserver(member: MemberState, state: ClusterState) -> bool:
 
 
 def outage_refusal(down: Sequence[Outage], done: Collection[str], *, accept_unknown: bool) -> Refusal | None:
-    """Return why no other host gets a turn; None if one may.
+    """Return a refusal if outages on other machines forbid the next host's turn; otherwise None.
 
     Args:
         down: what does not serve on the other machines.
@@ -91,9 +96,9 @@ def outage_refusal(down: Sequence[Outage], done: Collection[str], *, accept_unkn
 
 
 def broken_start_refusal(question: Question) -> Refusal | None:
-    """Return that a machine which counts as done has a member that still serves, but would not start again.
+    """Return a refusal if a machine that counts as done has a member that serves, but would not start again.
 
-    That is what a run leaves if the gate has refused the reboot after a bad update.
+    A run leaves this state behind if the gate refuses the reboot after a bad update.
     """
     objection = main_objection(map(no_return, (question, *question.neighbours)))
     if objection is None or objection.certainty != "certain":

@@ -1,4 +1,4 @@
-"""Compares a run with its beginning: has it made progress, and has it done harm?"""
+"""Detects runs that make no progress, and runs that leave their cluster worse off."""
 
 from collections.abc import Hashable, Sequence
 
@@ -10,17 +10,17 @@ from nornir_etcd.unknown import Unknown
 
 
 def situation(planned: Plan, store: StoreContent) -> Hashable:
-    """Return what is the same for two plans of a run only if nothing was gained in between.
+    """Return a key that is equal for two plans of a run only if the run made no progress between them.
 
-    The phases of a CA rotation may have equal steps, but they trust other CAs.
+    The key includes the trusted CAs, because different phases of a CA rotation may have equal steps.
     """
     return planned.waves, store.trust
 
 
 def is_repeated(planned: Plan, store: StoreContent, earlier: Sequence[tuple[Plan, StoreContent]]) -> bool:
-    """Whether a run goes in a circle: it has carried out this very plan, or twice one with the same steps.
+    """Whether a run is looping: it has already carried out this exact plan, or two plans with the same step IDs.
 
-    In a circle, details may differ each time: a learner that is added again has another ID.
+    Details may differ in each iteration. For example, a learner that is added again gets a new member ID.
     """
     if situation(planned, store) in [situation(*before) for before in earlier]:
         return True
@@ -32,7 +32,7 @@ def _outline(planned: Plan, store: StoreContent) -> Hashable:
 
 
 def no_progress_reason(planned: Plan, cluster: str) -> Refusal:
-    """Return why a run ends whose steps were carried out, and are needed again."""
+    """Return the refusal that ends a run because a step that was carried out is needed again."""
     step = planned.steps[0]
     fault = f"{step.action} was carried out, and is still needed ({step.reason})"
     return Refusal(
@@ -44,7 +44,7 @@ def no_progress_reason(planned: Plan, cluster: str) -> Refusal:
 
 
 def harm(before: ClusterState, after: ClusterState) -> str:
-    """Return in what a cluster is worse off than before; empty if it is not."""
+    """Return how a cluster is worse off than before: a lost quorum, unhealthy members or new alarms; otherwise ""."""
     if before.live is not None and after.live is None:
         return "no quorum answers"
     expected = {member.name for member in after.members}

@@ -19,7 +19,7 @@ def pod_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None]]
         yield Fault(boot.runtime.problem, CORRECT_IT)
     yield _kubelet_fault(member, boot)
     yield _swap_fault(boot)
-    if boot.kubelet and boot.kubelet.has_failed:  # its containers keep running without it
+    if boot.kubelet and boot.kubelet.has_failed:  # The containers keep running after the kubelet has failed.
         yield Fault("the kubelet has failed", f"read `{member.form.start_log}` on the host, and correct what it shows")
     if boot.runtime and boot.runtime.sandbox_image:
         yield _image_fault(member, boot.runtime, [boot.runtime.sandbox_image])
@@ -31,7 +31,8 @@ def _kubelet_fault(member: MemberState, boot: Boot) -> Fault | None:
     if boot.kubelet.problem:
         return Fault(boot.kubelet.problem, CORRECT_IT)
     config = boot.kubelet.config
-    kubelets = member.host_details.kubelets  # Their folders were read from the files, as a new kubelet would.
+    # The kubelets' static Pod folders were read from their configuration files, as a restarted kubelet would read them.
+    kubelets = member.host_details.kubelets
     if isinstance(kubelets, Unknown) or len(kubelets) != 1 or kubelets[0].source != config:
         return None
     if kubelets[0].verdict in {"same", "unreadable"} or kubelets[0].path == member.paths.definition:
@@ -41,13 +42,13 @@ def _kubelet_fault(member: MemberState, boot: Boot) -> Fault | None:
 
 
 def _swap_fault(boot: Boot) -> Maybe[Fault | None]:
-    """Return that swap is on after a boot. Unless failSwapOn is false, the kubelet then exits at its start."""
+    """Return a fault if swap would be on after a reboot. The kubelet then exits, unless failSwapOn is false."""
     kubelet = boot.kubelet
     if kubelet is None or kubelet.accepts_swap:
         return None
     swap = next(_swap_at_boot(boot), None)
     if swap is None:
-        if boot.disks.swaps:  # It was switched on by hand, or by a service that does so at every boot.
+        if boot.disks.swaps:  # Swap was switched on by hand, or by a service that does so at every boot.
             return Unknown(f"swap is on ({boot.disks.swaps[0]}), and the kubelet does not start if it returns at boot")
         return None
     if kubelet.accepts_swap is None:
@@ -71,7 +72,7 @@ def _swap_at_boot(boot: Boot) -> Iterator[Fault]:
 
 
 def sandbox_fault(member: MemberState) -> Maybe[Fault | None]:
-    """Return that the running containerd lacks its sandbox image, which a new Pod needs; None for other runtimes."""
+    """Return a fault if the running containerd lacks the sandbox image for new Pods; None for other runtimes."""
     if not member.form.is_watched:
         return None
     boot = member.host.error or member.host.boot
@@ -86,7 +87,7 @@ def sandbox_fault(member: MemberState) -> Maybe[Fault | None]:
 
 
 def _image_fault(member: MemberState, runtime: RuntimeStart, images: Sequence[str]) -> Maybe[Fault | None]:
-    """Return that a host has none of these sandbox images. Only a pull shows whether a registry would provide one."""
+    """Return a fault if a host has none of these sandbox images. Only a pull would show whether a registry has them."""
     tags = member.host.images
     if isinstance(tags, Unknown):
         return tags
@@ -113,7 +114,7 @@ def kubelet_error(member: MemberState) -> str:
 
 
 def stopped_runtime(member: MemberState) -> Fault | None:
-    """Return that the runtime of a member's Pod neither answers nor has a process."""
+    """Return a fault if the container runtime of a member's Pod neither answers nor has a process."""
     boot = member.host.boot
     if isinstance(boot, Unknown) or boot.runtime is None:
         return None
@@ -127,7 +128,7 @@ def stopped_runtime(member: MemberState) -> Fault | None:
 
 
 def unstarted_pod(member: MemberState) -> Fault | None:
-    """Return that a member is down because of its kubelet or runtime, which no command of ours repairs."""
+    """Return a fault if a member is down because of its kubelet or runtime, which nornir-etcd does not repair."""
     host = member.host
     boot = host.boot
     if isinstance(boot, Unknown) or boot.kubelet is None or not host.is_idle or not member.has_definition:

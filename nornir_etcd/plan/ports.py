@@ -1,4 +1,4 @@
-"""Decides who listens on a member's ports, and whether a host's probe shows a blocked one."""
+"""Finds the listeners on a member's ports, and decides from a host's probes whether a peer port is blocked."""
 
 from collections.abc import Iterable
 from ipaddress import ip_address
@@ -19,7 +19,7 @@ def conflicts(listeners: Iterable[Listener], member: Member) -> list[Listener]:
 
 
 def _conflicts(listener: Listener, member: Member) -> bool:
-    """Whether it would conflict with etcd: it listens on all addresses, on loopback or on one of the member's."""
+    """Whether a listener would conflict with etcd: it binds all addresses, loopback, or an address of the member."""
     address = ip_address(listener.address)
     address = getattr(address, "ipv4_mapped", None) or address
     if address.is_unspecified or address.is_loopback:
@@ -28,23 +28,28 @@ def _conflicts(listener: Listener, member: Member) -> bool:
         return True
     try:
         return address == ip_address(member.address)
-    except ValueError:  # a member with a DNS name listens on all addresses
+    except ValueError:  # A member with a DNS name listens on all addresses.
         return True
 
 
 def reaches(source: MemberState, target: MemberState) -> bool:
-    """Whether a host has connected to a member's peer port, at one of its addresses."""
+    """Whether the host of `source` could connect to the peer port of `target`, at any of its addresses."""
     addresses = (target.address, *further_peer_addresses(target))
     return any(source.host_details.peers.get(address) == "open" for address in addresses)
 
 
 def is_blocked(source: MemberState, target: MemberState, state: ClusterState) -> bool:
-    """Whether a host cannot connect to a peer port. A refusal only counts if a healthy member listens there."""
+    """Whether `source` cannot connect to the peer port of `target`.
+
+    A refused connection only counts if a healthy member listens there.
+    """
     if reaches(source, target):
         return False
     probe = source.host_details.peers.get(target.address)
     if probe != "refused":
         return probe == "silent"
     listeners = target.host.listeners
-    listens = isinstance(listeners, Unknown) or PEER_PORT in {each.port for each in conflicts(listeners, target)}
+    listens = isinstance(listeners, Unknown) or PEER_PORT in {
+        listener.port for listener in conflicts(listeners, target)
+    }
     return listens and target.name in state.healthy

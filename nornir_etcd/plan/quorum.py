@@ -1,4 +1,4 @@
-"""Counts the voters that stay while a member is stopped, and says what a change needs of a host.
+"""Computes the quorum margin while a member is stopped, and checks that a host's runtime and login allow changes.
 
 The rule is etcd's own (https://etcd.io/docs/v3.5/faq/): the remaining healthy voters must be a quorum.
 """
@@ -16,14 +16,14 @@ HEALTHY_FIRST = "make its members healthy first, see `nornir-etcd verify`"
 
 
 class Margin(NamedTuple):
-    """The number of remaining voters while a member is stopped."""
+    """The quorum margin: how many healthy voters remain (`staying`), out of all `voters`."""
 
     staying: int
     voters: int
 
     @property
     def spare(self) -> int:
-        """How many more voters may fail. Below 0, there is no quorum."""
+        """The number of further voters that may fail. A negative number means that there is no quorum."""
         return self.staying - quorum(self.voters)
 
     def __str__(self) -> str:
@@ -44,9 +44,9 @@ def margin_without(member: MemberState, state: ClusterState) -> Margin:
 
 
 def runtime_fault(member: MemberState) -> Fault | None:
-    """Return that a member's runtime does not answer; None if it does.
+    """Return a fault if a member's runtime does not answer; otherwise None.
 
-    The new container could not be distinguished from the old one, so nothing would prove a restart.
+    A restart could then not be verified, because the new container could not be distinguished from the old one.
     """
     remedy = f"make sure that {member.form.runtime.client} works there"
     for answer in (member.host.containers, member.host.images):
@@ -56,13 +56,13 @@ def runtime_fault(member: MemberState) -> Fault | None:
 
 
 def runtime_refusal(member: MemberState) -> Refusal | None:
-    """Return why a member must not be started if its runtime does not answer; None if it does."""
+    """Return a refusal to start a member if its runtime does not answer; otherwise None."""
     fault = runtime_fault(member)
     return fault.refusal("runtime.silent", member.name) if fault else None
 
 
 def login_refusal(member: MemberState) -> Refusal | None:
-    """Return why a host cannot be changed if it was not read as root; otherwise None."""
+    """Return a refusal to change a host if commands there do not run as root; otherwise None."""
     if member.host.error is not None or member.host.uid == 0:
         return None
     return Refusal(

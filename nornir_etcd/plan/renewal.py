@@ -17,7 +17,7 @@ from nornir_etcd.plan.step import Plan, ordered_waves
 
 
 def plan_renewal(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
-    """Plan only the certificates that are missing or due."""
+    """Plan to issue and install the certificates that are missing or due for renewal, and nothing else."""
     planned = plan_certificates(desired, state, store, required=True)
     unclaimed = origin.unclaimed_among(state, {step.host for step in planned.place})
     if refusals := (*planned.refusals, *ansible_role.role_refusals(state), *unclaimed):
@@ -28,11 +28,11 @@ def plan_renewal(desired: Desired, state: ClusterState, store: StoreContent) -> 
 
 def plan_rotation(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
     """Plan what is missing in the current phase of a CA rotation; if nothing is, plan the next phase."""
-    if roles := ansible_role.deploy_first(state, desired.scope):
-        return Plan(refusals=tuple(roles))
+    if role_refusals := ansible_role.deploy_first(state, desired.scope):
+        return Plan(refusals=tuple(role_refusals))
     refusals = list(ca_rotation.rotation_refusals(desired, state, store))
-    if left_out := {member.name for member in state.members} - desired.scope:
-        fault = f"a CA is rotated on all members, the selection leaves out {', '.join(sorted(left_out))}"
+    if unselected := {member.name for member in state.members} - desired.scope:
+        fault = f"a CA is rotated on all members, the selection leaves out {', '.join(sorted(unselected))}"
         refusals.append(Refusal("selection.partial", state.name, fault, remedy="select all its hosts"))
     if refusals:
         return Plan(refusals=tuple(refusals))
@@ -40,6 +40,7 @@ def plan_rotation(desired: Desired, state: ClusterState, store: StoreContent) ->
     if planned.refusals or planned.steps:
         return planned._replace(again=True)
     clients = apiservers(state, store, desired.scope)
-    if clients.restarts and store.trust.trusted != (CLUSTER,):  # another tool's files are fine until a rotation begins
+    # Until a rotation begins, API servers may keep the files that another tool gave them.
+    if clients.restarts and store.trust.trusted != (CLUSTER,):
         return Plan(waves=clients.restarts, again=True)
     return ca_rotation.next_phase(desired, state, store, clients)

@@ -1,15 +1,15 @@
-"""Decides when the clusters of a fleet start."""
+"""Decides when a run on many clusters may begin work on further clusters."""
 
 from typing import NamedTuple
 
 
 class Tally(NamedTuple):
-    """How far a run on many clusters is.
+    """The progress of a run on many clusters.
 
     Attributes:
-        running: clusters that have started and not ended.
-        changed: clusters that were changed, and are well.
-        bad: names of the clusters that failed, were refused, or have a critical or unknown finding.
+        running: the number of clusters that are being worked on.
+        changed: the number of clusters that were changed and are healthy.
+        bad: the names of the clusters that failed, were refused, or have a critical or unknown finding.
     """
 
     running: int = 0
@@ -18,14 +18,15 @@ class Tally(NamedTuple):
 
 
 class Rollout(NamedTuple):
-    """How a change spreads over the clusters.
+    """The policy for rolling a change out over many clusters.
 
     Attributes:
-        canary: this many clusters must be changed and well before the others start. One that needs no change proves
-            nothing, and does not count.
-        batch: this many clusters start together, and the next ones when all of them have ended. 0: one starts as soon
-            as another has ended.
-        max_failures: this many clusters may be bad; after one more, none starts. None: all start.
+        canary: the number of clusters that must be changed and healthy before the remaining clusters begin. A cluster
+            that needs no change does not test the change, and does not count.
+        batch: the number of clusters that begin together; the next batch waits for all of them. With 0, a cluster
+            begins as soon as another has finished.
+        max_failures: the number of bad clusters that is tolerated. After one more, no cluster begins. None means no
+            limit.
     """
 
     canary: int = 0
@@ -33,11 +34,11 @@ class Rollout(NamedTuple):
     max_failures: int | None = None
 
     def is_stopped(self, tally: Tally) -> bool:
-        """Whether no further cluster starts."""
+        """Whether so many clusters have failed that no further cluster may begin."""
         return self.max_failures is not None and len(tally.bad) > self.max_failures
 
     def startable(self, tally: Tally, at_once: int) -> int:
-        """Return how many clusters start now. Without batches, at most `at_once` run."""
+        """Return how many more clusters may begin now. Without batches, at most `at_once` clusters run in parallel."""
         canaries = max(0, self.canary - tally.changed)
         if self.is_stopped(tally) or (tally.running and (canaries or self.batch)):
             return 0

@@ -1,4 +1,4 @@
-"""Turns the gate's answer about a whole machine into that of `safe-to-stop`."""
+"""Turns the gate's objections to stopping a machine into the answer of `safe-to-stop`."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -13,7 +13,7 @@ from nornir_etcd.unknown import Unknown
 
 
 class Judgement(NamedTuple):
-    """Whether a machine may stop, or None if that is not known, and why."""
+    """The verdict on stopping a machine, with its reason. `safe` is None if the answer is unknown."""
 
     safe: bool | None
     reason: str
@@ -23,22 +23,23 @@ def judge_stop(question: Question, *, accept_unknown: bool) -> Judgement:
     """Return whether a machine may stop.
 
     Args:
-        question: about the machine. Its states have the API servers that are ready, and the other etcds.
-        accept_unknown: whether a danger that could not be seen is only named.
+        question: the question about the machine. Its states must include the ready API servers and the other etcds.
+        accept_unknown: whether a danger that could not be checked is merely mentioned, and does not prevent the stop.
     """
-    found = objections(question)
+    concerns = objections(question)
     is_live = any(part.state.live for part in (question, *question.neighbours))
-    if not is_live and (lost := without_quorum(question)):  # no hold is possible, and its disk may be the last one
-        found = [lost]
-    if found and found[0].certainty != "unseen":
-        return Judgement(False if found[0].certainty == "certain" else None, str(found[0]))
-    if found and not accept_unknown:
-        return Judgement(None, f"{found[0]}, or pass {argument('accept_unknown', '=True')} to accept that")
-    return Judgement(True, "; ".join(_assurances(question, [objection.subject for objection in found])))
+    # Without a quorum, no hold can be stored, and this machine may have the last copy of the data.
+    if not is_live and (lost := without_quorum(question)):
+        concerns = [lost]
+    if concerns and concerns[0].certainty != "unseen":
+        return Judgement(False if concerns[0].certainty == "certain" else None, str(concerns[0]))
+    if concerns and not accept_unknown:
+        return Judgement(None, f"{concerns[0]}, or pass {argument('accept_unknown', '=True')} to accept that")
+    return Judgement(True, "; ".join(_assurances(question, [objection.subject for objection in concerns])))
 
 
 def _assurances(question: Question, unchecked: Sequence[str]) -> Iterator[str]:
-    """Yield what stays, and what was not checked."""
+    """Yield the explanation of a positive answer: what keeps serving, and what was not checked."""
     if question.state.live is not None:
         yield str(margin(question))
     for neighbour in question.neighbours:

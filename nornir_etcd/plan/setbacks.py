@@ -1,4 +1,4 @@
-"""What has gone wrong around a run: on hosts, disks and links. It is often why a step failed."""
+"""Finds incidents on hosts, disks and network links during a run. They often explain why a step failed."""
 
 from collections.abc import Iterator
 from itertools import combinations
@@ -9,27 +9,28 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import Unknown
 
 FULL = 2**20
-"""Bytes. A disk with less room is full: our own choice."""
+"""The free bytes below which a disk counts as full. The value is our own choice."""
 
 
 def setbacks(before: ClusterState, after: ClusterState) -> list[str]:
     """Return what is wrong now and was not before, each as a clause. A host is named once, with the likely cause."""
     earlier = {member.name: member for member in before.members}
     pairs = [(earlier[member.name], member) for member in after.members if member.name in earlier]
-    found = [text for former, now in pairs if (text := _of_host(former, now))]
-    return [*found, *_of_links(pairs)]
+    host_incidents = [text for previous, now in pairs if (text := _host_incident(previous, now))]
+    return [*host_incidents, *_link_incidents(pairs)]
 
 
-def _of_host(former: MemberState, now: MemberState) -> str:
+def _host_incident(previous: MemberState, now: MemberState) -> str:
     name = now.name
-    if former.host.error is not None:
+    if previous.host.error is not None:
         return ""
     if now.host.error is not None:
-        is_silent = former.status is not None and now.status is None
+        is_silent = previous.status is not None and now.status is None
         return f"{name} stopped answering over SSH{' and as a member' if is_silent else ''}"
-    if any(lacks(now) and lacks(former) is False for lacks in (_is_full, _lacks_room_for_wal)):
+    if any(lacks(now) and lacks(previous) is False for lacks in (_is_full, _lacks_room_for_wal)):
         return f"the disk of {name} became full"
-    if now.is_surely_down and not former.is_surely_down and now.definition is not None:  # else the run has stopped it
+    # If the definition is gone, the run itself has stopped the member.
+    if now.is_surely_down and not previous.is_surely_down and now.definition is not None:
         return f"etcd stopped on {name}"
     return ""
 
@@ -43,10 +44,10 @@ def _is_full(member: MemberState) -> bool | None:
 
 
 def _lacks_room_for_wal(member: MemberState) -> bool | None:
-    """Whether the disk is too full for etcd, as `host.space` judges it; None if that was not read.
+    """Whether the data disk is too full for etcd by the rule of the check `host.space`; None if it was not read.
 
-    A member that crashes for want of a WAL segment gives back what it had allocated of it. The disk then has room for
-    anything but that member.
+    A member that crashes while allocating a WAL segment frees the partial segment. The disk then has some free space,
+    but still not enough for the member.
     """
     volumes = member.host_details.volumes
     if isinstance(volumes, Unknown) or member.paths.data not in volumes:
@@ -54,15 +55,18 @@ def _lacks_room_for_wal(member: MemberState) -> bool | None:
     return volumes[member.paths.data].free < min(WAL_SEGMENT, member.settings.etcd_free_data_bytes)
 
 
-def _of_links(pairs: list[tuple[MemberState, MemberState]]) -> Iterator[str]:
-    """Only between hosts that answer: a host that is down is silent for all."""
-    answering = [(former, now) for former, now in pairs if now.host.error is None]
-    for (one_before, one), (other_before, other) in combinations(answering, 2):
-        if _is_silent(one, other) and not _is_silent(one_before, other_before):
-            yield f"the link between {one.name} and {other.name} failed"
+def _link_incidents(pairs: list[tuple[MemberState, MemberState]]) -> Iterator[str]:
+    """Yield the links that have newly failed. Hosts that do not answer are skipped, because all their links fail."""
+    answering = [(previous, now) for previous, now in pairs if now.host.error is None]
+    for (first_before, first), (second_before, second) in combinations(answering, 2):
+        if _is_silent(first, second) and not _is_silent(first_before, second_before):
+            yield f"the link between {first.name} and {second.name} failed"
 
 
-def _is_silent(one: MemberState, other: MemberState) -> bool:
-    """An answer in either direction shows that packets pass: a busy host may have been too slow for its probe."""
-    probes = (one.host_details.peers.get(other.address), other.host_details.peers.get(one.address))
+def _is_silent(first: MemberState, second: MemberState) -> bool:
+    """Whether the probes between two hosts got no answer.
+
+    An answer in either direction shows that packets pass; a busy host may just have been too slow for its probe.
+    """
+    probes = (first.host_details.peers.get(second.address), second.host_details.peers.get(first.address))
     return "silent" in probes and "open" not in probes and "refused" not in probes

@@ -1,4 +1,4 @@
-"""The parts of a plan."""
+"""The types that make up a plan: steps, waves and confirmations."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -12,9 +12,9 @@ from nornir_etcd.plan.actions import Action
 
 @dataclass(frozen=True)
 class Step:
-    """One change, and its reason. Its action defines the precondition, the proof and how to undo it."""
+    """One action on one host, with its reason. The action defines the precondition, verification and rollback."""
 
-    host: str  # empty: the controller
+    host: str  # the host's name; empty for the controller
     action: Action
     reason: str
     disruptive: bool = False
@@ -23,8 +23,8 @@ class Step:
     member_id: int = 0  # for a membership change: the member's ID; 0 if etcd has yet to assign it
     peer_url: str = ""  # for a membership change: the new peer URL
     revision: int = 0  # for maintenance: the revision up to which the cluster is compacted
-    diverts: bool = False  # for a defragmentation: whether the member's clients are sent to the others meanwhile
-    creates_definition: bool = False  # for a start or restart: the host has none, so there is none to go back to
+    diverts: bool = False  # for a defragmentation: whether clients are sent to the other members meanwhile
+    creates_definition: bool = False  # for a start or restart: whether the host has no definition to roll back to
 
     @property
     def id(self) -> str:
@@ -40,10 +40,11 @@ class Consent(NamedTuple):
     """Something that the operator must confirm before a plan is carried out.
 
     Attributes:
-        kind: no-margin: one more failure during the change would stop the cluster. repair: a member loses its data.
-            restore: the cluster gets former data. empty: a cluster with backups starts without data.
-        subject: cluster or host.
-        text: what happens, in a sentence.
+        kind: the risk. With "no-margin", one more failure during the change would stop the cluster. With "repair", a
+            member loses its data. With "restore", the cluster gets older data. With "empty", a cluster that has backups
+            starts without data.
+        subject: the name of the affected cluster or host.
+        text: a sentence that says what will happen.
     """
 
     kind: Literal["no-margin", "repair", "restore", "empty"]
@@ -60,16 +61,16 @@ class Plan(NamedTuple):
     waves: Waves = ()
     refusals: tuple[Refusal, ...] = ()
     notes: tuple[str, ...] = ()
-    again: bool = False  # observe and plan again after these waves, because the next steps depend on their result
-    horizon: int | None = None  # number of waves to carry out before that; None for all
+    again: bool = False  # whether to observe and plan again, because the next steps depend on these waves
+    horizon: int | None = None  # the number of waves to carry out before planning again; None for all
     consents: tuple[Consent, ...] = ()
-    final: bool = False  # refused for a reason that would cause all others, so the hosts are not checked further
+    final: bool = False  # whether the refusal is a root cause, so that the hosts are not checked further
     lasting: tuple[tuple[Step, str], ...] = ()  # notes about what a step leaves behind: see `noting`
 
     def noting(self, causes: Sequence[Step], notes: Iterable[str]) -> "Plan":
-        """Return a copy with notes that stay in the report once one of these steps is done.
+        """Return a copy with added notes, which stay in the report once any step in `causes` is done.
 
-        Other notes end with their plan, and a run that plans again only reports those of its last one.
+        Ordinary notes are dropped when a run plans again: it only reports the notes of its last plan.
         """
         lines = tuple(notes)
         return self._replace(notes=(*self.notes, *lines), lasting=(*self.lasting, *product(causes, lines)))
@@ -92,7 +93,7 @@ def steps(members: Iterable[Member], action: Action, reason: str) -> tuple[Step,
 
 
 def rewritten_hosts(planned: Plan) -> set[str]:
-    """Return the hosts that a plan starts with another manifest, on the data that they have."""
+    """Return the hosts on which a plan starts the member with a new definition and its existing data."""
     written = {step.host for step in planned.steps if step.action.touches == "manifest"}
     emptied = {step.host for step in planned.steps if step.action in {Action.SET_DATA_ASIDE, Action.REPLACE_DATA}}
     return written - emptied

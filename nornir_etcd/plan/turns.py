@@ -1,4 +1,4 @@
-"""Decides about the turns of hosts in a user's runbook: their order, their start and their end."""
+"""Decides the order in which a user's runbook works on hosts, and when each host's turn may begin and end."""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
@@ -20,7 +20,7 @@ def next_host(state: ClusterState, pending: Sequence[str]) -> str:
 
 
 def keeps_its_lock(state: ClusterState) -> bool:
-    """Whether etcd can hold a lock while one of its members is away."""
+    """Whether the cluster keeps its quorum, and thus a lock stored in etcd, while one member is down."""
     is_replaced = any(member.endpoint.replaced_cluster for member in state.members)
     without_one = Margin(staying=len(state.voters) - 1, voters=len(state.voters))
     return state.life == "live" and without_one.spare >= 0 and not is_replaced
@@ -30,7 +30,7 @@ def machine_refusal(
     question: Question, *, accept_downtime: bool, accept_unknown: bool, has_begun: bool = False
 ) -> Refusal | None:
     """Return why the turn of a host must not begin or go on; None if it may. Any task may stop the whole machine."""
-    if not accept_downtime and (downtime := _downtime(question)):
+    if not accept_downtime and (downtime := _downtime_reason(question)):
         confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
         return Refusal("quorum.lost", question.host, f"not changed: {downtime}, so etcd would stop", remedy=confirm)
     neighbours = tuple(replace(other, accept_downtime=accept_downtime) for other in question.neighbours)
@@ -43,7 +43,7 @@ def machine_refusal(
     return None
 
 
-def _downtime(question: Question) -> str:
+def _downtime_reason(question: Question) -> str:
     """Return why a cluster on the machine is too small to serve without it; empty if none is."""
     for part in (question, *question.neighbours):
         if needs_downtime(part) and not part.is_harmless:
@@ -53,28 +53,28 @@ def _downtime(question: Question) -> str:
 
 
 def hand_over(state: ClusterState, hosts: Collection[str]) -> list[Step]:
-    """Return the step that moves the leadership away from these hosts, if one of them leads and another can."""
-    others = sorted(state.healthy - set(hosts))
-    if state.leader not in hosts or not state.leader or not others:
+    """Return the step that moves the leadership away from `hosts`, if one of them leads and a successor exists."""
+    successors = sorted(state.healthy - set(hosts))
+    if state.leader not in hosts or not state.leader or not successors:
         return []
-    reason = f"the leader's turn is next: {' or '.join(others)} takes over, which avoids an election"
+    reason = f"the leader's turn is next: {' or '.join(successors)} takes over, which avoids an election"
     return [Step(state.leader, Action.MOVE_LEADER, reason)]
 
 
 def not_back(before: Sequence[ClusterState], after: Sequence[tuple[ClusterState, Collection[str]]]) -> str:
-    """Return what does not serve again after a turn; empty if everything does.
+    """Return which member or API server is not serving again after a turn; empty if all of them are.
 
     Args:
-        before: each cluster on the machine before the turn, the runbook's own first.
-        after: each of them now, with its hosts on the machine.
+        before: the state of each cluster on the machine before the turn. The runbook's cluster comes first.
+        after: the current state of each of these clusters, with its hosts on the machine.
     """
     earlier = {state.name: state for state in before}
     for number, (state, hosts) in enumerate(after):
-        was = earlier.get(state.name)
+        previous = earlier.get(state.name)
         for host in hosts:
-            is_expected = number == 0 or (was is not None and host in was.healthy)
+            is_expected = number == 0 or (previous is not None and host in previous.healthy)
             if is_expected and host not in state.healthy - state.restarting:
                 return f"the member on {host} is not healthy"
-            if was and host in was.observation.ready_apiservers - state.observation.ready_apiservers:
+            if previous and host in previous.observation.ready_apiservers - state.observation.ready_apiservers:
                 return f"the API server on {host} is not ready"
     return ""

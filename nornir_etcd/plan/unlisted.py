@@ -23,7 +23,7 @@ def is_joining(info: MemberInfo) -> bool:
 
 
 def unlisted(info: MemberInfo, cluster: Cluster) -> Fault:
-    """Return why a live member is not expected, and what to do with it."""
+    """Return the fault for a member that is in the member list although the inventory does not expect it."""
     if leaving := [host.name for host in cluster.leaving if host.peer_url in info.peer_urls]:
         remedy = "run `nornir-etcd members apply` to remove it"
         return Fault(f"is live, and {leaving[0]} has `etcd_member: absent`", remedy)
@@ -33,7 +33,8 @@ def unlisted(info: MemberInfo, cluster: Cluster) -> Fault:
 def unlisted_remedy(info: MemberInfo) -> str:
     """Return what to do with a live member that is not in the inventory.
 
-    If it is joining, nothing shows whether that continues or has failed, for example in `kubeadm join`.
+    If the member is joining, for example through `kubeadm join`, nothing shows whether the join still runs or has
+    failed.
     """
     if not is_joining(info):
         return UNLISTED

@@ -15,18 +15,20 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
 
 FRESH = timedelta(minutes=10)
-"""A backup younger than this is recent enough to begin a change. So a repeated command does not take another one.
-Restoring it loses later writes."""
+"""The age up to which an existing backup is recent enough to begin a change.
+
+A repeated command therefore takes no second backup. Restoring the existing backup would lose the writes since then.
+"""
 
 
 class BackupOptions(NamedTuple):
-    """Whether a backup closes the breaks in the line of the backups."""
+    """The option of `backup create`: whether to accept a new lineage, which closes the recorded lineage breaks."""
 
     accept_new_line: bool = False
 
 
 def plan_backup(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
-    """Return the plan for a backup of any cluster that answers with a quorum, also if another tool manages it."""
+    """Return the plan for a backup of any cluster that has a quorum, even if another tool manages it."""
     if state.life != "live":
         return Plan(refusals=(no_quorum(state, "make a majority of its members healthy first"),), final=True)
     if unclear := list_disagreement(state):
@@ -41,21 +43,20 @@ def plan_backup(desired: Desired, state: ClusterState, _store: StoreContent) -> 
 
 
 def backed_up(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
-    """Return the plan for a cluster that others built, or whose members are moved to another form of deployment.
+    """Return the plan with a backup as its first step, if another tool built the cluster or the deploy mode changes.
 
-    It starts with a backup, unless there is a recent one, or an interrupted move is to be finished. Without a quorum,
-    there is no backup.
+    No backup is added if a recent backup exists, if the plan finishes an interrupted move, or if there is no quorum.
     """
     actions = {step.action for step in planned.steps}
     moves = Action.MOVE_MEMBER in actions
     host = sender(state, {member.name for member in state.members}) if state.life == "live" else ""
     backup_times = desired.get(OwnBackups, default=OwnBackups()).times
-    has_one = any(timedelta() <= desired.now - taken < FRESH for taken in backup_times)
-    has_one = has_one or any(map(move_has_begun, state.members))
-    if (state.cluster.managed and not moves) or not actions or Action.SAVE_BACKUP in actions or not host or has_one:
+    has_backup = any(timedelta() <= desired.now - taken < FRESH for taken in backup_times)
+    has_backup = has_backup or any(map(move_has_begun, state.members))
+    if (state.cluster.managed and not moves) or not actions or Action.SAVE_BACKUP in actions or not host or has_backup:
         return planned
     reason = "etcd_deploy_mode changes" if moves else f"another tool built {state.name}"
-    if not state.cluster.managed:  # otherwise, the store was not read
+    if not state.cluster.managed:  # The backup store is only read for clusters that another tool built.
         reason += f", and {why_no_backup_counts(backup_times, desired.now, FRESH)}"
     horizon = None if planned.horizon is None else planned.horizon + 1
     return planned._replace(waves=((Step(host, Action.SAVE_BACKUP, reason),), *planned.waves), horizon=horizon)
@@ -64,20 +65,21 @@ def backed_up(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
 def sender(state: ClusterState, scope: Collection[str]) -> str:
     """Return the host whose member should send its database: a healthy follower, or else the leader.
 
-    A learner refuses the read that proves that nothing is missing. A member with corrupt data is never chosen.
+    A learner is never chosen, because it rejects the read which shows that no write is missing. Nor is a member with
+    corrupt data.
 
     Args:
         state: the cluster's state.
         scope: the hosts to choose from.
 
     Returns:
-        The host's name; empty if there is none.
+        The host's name; empty if no member qualifies.
     """
     voters = {info.id for info in state.voters}
     corrupt = damages(state)
-    able = [
+    candidates = [
         member.name
         for member in state.on(state.healthy)
         if member.name in scope and member.name not in corrupt and member.entry and member.entry.id in voters
     ]
-    return min(able, key=lambda name: name == state.leader, default="")
+    return min(candidates, key=lambda name: name == state.leader, default="")

@@ -1,4 +1,4 @@
-"""Explains why the backups in the store do not count for a change."""
+"""Explains why a change needs a new backup, although the store may already have backups."""
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 
 class OwnBackups(NamedTuple):
-    """The times of the cluster's backups in their store."""
+    """The creation times of the cluster's stored backups."""
 
     times: tuple[datetime, ...] = ()
 
@@ -15,11 +15,12 @@ def why_no_backup_counts(backups: Sequence[datetime], now: datetime, fresh: time
     """Return why a new backup is needed.
 
     Args:
-        backups: when those of the present cluster were taken. None counts; a fresh one is from before a change.
+        backups: the creation times of the current cluster's backups. The caller has rejected all of them, so a recent
+            backup must predate the last change of a member.
         now: the controller's time.
-        fresh: the age up to which a backup may count.
+        fresh: the maximum age of an acceptable backup.
     """
-    if not backups:  # the store may have those of a cluster that was replaced
+    if not backups:  # The store may still have backups of a cluster that was replaced.
         return "there is no backup of the present data"
     ages = [now - taken for taken in backups if taken <= now]
     if ages and min(ages) < fresh:

@@ -1,6 +1,7 @@
 """Decides whether to compact a database that is near its quota.
 
-API servers and etcd's own flags only promise a compaction. They are trusted as long as compactions happen.
+Normally the API servers or etcd's auto-compaction compact it. Their configuration does not show that they work, so the
+job is left to them only as long as compactions really happen.
 """
 
 import math
@@ -24,17 +25,17 @@ OVERDUE_SECONDS = 15 * MINUTE
 
 
 class Compaction(NamedTuple):
-    """The decision about a cluster. Both fields are empty if no database is near its quota."""
+    """The decision whether to compact a cluster. Both fields are empty if no database is near its quota."""
 
-    revision: int = 0  # up to which to compact; 0: not at all
-    reason: str = ""  # for compacting, or against it
+    revision: int = 0  # the revision to compact up to; 0 for no compaction
+    reason: str = ""  # why the cluster is compacted, or why not
 
 
-class _Promise(NamedTuple):
-    """Something else that is expected to compact."""
+class _Compactor(NamedTuple):
+    """A mechanism that is expected to compact the cluster: the API servers, or etcd's auto-compaction."""
 
-    patience: float  # seconds without a compaction after which it has failed
-    reason: str  # for leaving the compaction to it
+    patience: float  # the seconds without a compaction after which the mechanism counts as failed
+    reason: str  # the explanation for leaving the compaction to this mechanism
 
 
 def is_crowded(state: ClusterState) -> bool:
@@ -52,44 +53,44 @@ def compacted_revision(state: ClusterState) -> int:
 
 
 def judge_compaction(state: ClusterState, scope: Collection[str], *, by_clients: bool) -> Compaction:
-    """Return up to which revision to compact before the database is full, or why not.
+    """Return the revision up to which a nearly full database should be compacted, or why it should not be.
 
     Args:
-        state: from a deep observation.
+        state: the cluster's state, from a deep observation.
         scope: the hosts that may change.
-        by_clients: whether the last compaction that an API server has noted took place.
+        by_clients: whether the last compaction that an API server has recorded really took place.
     """
     if not is_crowded(state):
         return Compaction()
     kept = state.members[0].settings.etcd_compaction_revisions
     newest = min(member.status.revision for member in state.members if member.status)
     history = max(0, newest - compacted_revision(state))
-    if history < 2 * kept:  # less would not be worth a backup and the pauses
-        few = f"it has {history} revisions, fewer than twice etcd_compaction_revisions ({kept})"
-        return Compaction(reason=f"{few}; see what fills it with `nornir-etcd usage`")
-    promises = [promise for member in state.members if (promise := _own_promise(member, state, history))]
+    if history < 2 * kept:  # A shorter history would not be worth a backup and the pauses.
+        too_few_revisions = f"it has {history} revisions, fewer than twice etcd_compaction_revisions ({kept})"
+        return Compaction(reason=f"{too_few_revisions}; see what fills it with `nornir-etcd usage`")
+    compactors = [compactor for member in state.members if (compactor := _auto_compactor(member, state, history))]
     if by_clients:
-        promises.append(_Promise(OVERDUE_SECONDS, "that is left to the API servers (--etcd-compaction-interval)"))
+        compactors.append(_Compactor(OVERDUE_SECONDS, "that is left to the API servers (--etcd-compaction-interval)"))
     reason = "nothing else compacts it"
-    if promises:
-        promise = max(promises)
+    if compactors:
+        compactor = max(compactors)
         seconds = _seconds_without_compaction(state)
-        if seconds is None or promise.patience == math.inf:
-            return Compaction(reason=promise.reason)
-        if seconds <= promise.patience:
-            until = f"this command takes over after {promise.patience / MINUTE:.0f} min without a compaction"
-            return Compaction(reason=f"{promise.reason}; {until}")
+        if seconds is None or compactor.patience == math.inf:
+            return Compaction(reason=compactor.reason)
+        if seconds <= compactor.patience:
+            until = f"this command takes over after {compactor.patience / MINUTE:.0f} min without a compaction"
+            return Compaction(reason=f"{compactor.reason}; {until}")
         reason = f"nothing has compacted it for {seconds / MINUTE:.0f} min"
-    if left_out := [member.name for member in state.members if member.name not in scope]:
+    if unselected := [member.name for member in state.members if member.name not in scope]:
         return Compaction(
-            reason=f"a compaction affects all members, and the selection leaves out {', '.join(left_out)}"
+            reason=f"a compaction affects all members, and the selection leaves out {', '.join(unselected)}"
         )
     reason = f"the database is near its quota, and {reason}: keeps the newest {kept} revisions"
     return Compaction(newest - kept, reason)
 
 
-def _own_promise(member: MemberState, state: ClusterState, history: int) -> _Promise | None:
-    """Return how a member compacts by itself; None if it does not (parseCompactionRetention in embed/etcd.go)."""
+def _auto_compactor(member: MemberState, state: ClusterState, history: int) -> _Compactor | None:
+    """Return a member's auto-compaction; None if it is off. See parseCompactionRetention in embed/etcd.go."""
     retention = member.flag(RETENTION)
     number = int(retention) if re.fullmatch(r"\+?[0-9]{1,18}", retention) else None
     if member.flag(MODE) == "revision":
@@ -101,15 +102,17 @@ def _own_promise(member: MemberState, state: ClusterState, history: int) -> _Pro
         seconds = float(seconds_in(retention.removeprefix("+")) or 0) if number is None else number * HOUR
         if not seconds:
             return None
-        patience = seconds + min(seconds, HOUR) + OVERDUE_SECONDS  # the first compaction, and one interval
+        patience = seconds + min(seconds, HOUR) + OVERDUE_SECONDS  # Allow for the first compaction and one interval.
     flag = f"--{RETENTION}={retention}"
     if member.name == state.leader or not state.leader or state.member(state.leader).flag(RETENTION) == retention:
-        return _Promise(patience, f"that is left to etcd's {flag}: lower it to keep less")
-    return _Promise(patience, f"{member.name} has {flag}, but only the leader's setting counts: set it on every member")
+        return _Compactor(patience, f"that is left to etcd's {flag}: lower it to keep less")
+    return _Compactor(
+        patience, f"{member.name} has {flag}, but only the leader's setting counts: set it on every member"
+    )
 
 
 def _seconds_without_compaction(state: ClusterState) -> float | None:
-    """Return for how long the cluster has not been compacted, at least; None if that is not known."""
+    """Return a lower bound for the seconds since the last compaction; None if the metrics do not show it."""
     since_compaction = []
     since_start = []
     for member in state.members:

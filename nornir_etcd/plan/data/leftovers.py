@@ -1,4 +1,4 @@
-"""Which files etcd has left in a member's data directory, and how to get their space back.
+"""Finds the unused files that etcd has left in a data directory, and says how to reclaim their space.
 
 An interrupted defragmentation leaves `db.tmp*` (server/storage/backend/backend.go), and an interrupted transfer of a
 snapshot `tmp*` (server/etcdserver/api/snap/db.go). etcd never reads them again, and deletes them only when it starts.
@@ -15,11 +15,11 @@ from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.unknown import Unknown
 
 ABANDONED = 24 * 3600
-"""Seconds without a write after which a file is not in use, if the open files could not be seen: our own choice."""
+"""The seconds without a write after which a file counts as unused, if open files are unknown. The value is our own."""
 MOST_NAMED = 20
-"""Files in one remedy."""
+"""The maximum number of files that one remedy lists."""
 LEAST = 2**20
-"""Bytes below which the files together are not worth naming."""
+"""The total size in bytes below which leftover files are not worth mentioning."""
 
 
 def leftovers(member: MemberState) -> list[SpareFile]:
@@ -37,7 +37,7 @@ def _is_unused(file: SpareFile, member: MemberState) -> bool:
     name = posixpath.basename(file.path)
     if name.startswith(("db.tmp", "tmp")):
         return True
-    # A member that is down or behind may need a received snapshot to start, and people may need the WAL's copy.
+    # A member that is down or behind may need a received snapshot to start, and an operator may need the WAL's copy.
     status = member.status
     data = member.data
     if status is None or not status.leader or isinstance(data, Unknown) or data.node_id != status.member_id:
@@ -47,7 +47,7 @@ def _is_unused(file: SpareFile, member: MemberState) -> bool:
 
 
 def room_remedy(member: MemberState, otherwise: str, lacking: float | None = None) -> str:
-    """Return how to get space on the disk of a member's data. It names exact paths, which etcd does not use again.
+    """Return how to free space on a member's data disk, with the exact paths of files that etcd no longer uses.
 
     Args:
         member: the member.

@@ -1,4 +1,4 @@
-"""What the line of a cluster's backups means for a plan."""
+"""Decides how a plan affects the lineage of a cluster's backups: their sequence from one continuous data history."""
 
 from nornir_etcd.model.backup_manifest import Break
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
@@ -13,14 +13,14 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 
 def starts_empty(planned: Plan, desired: Desired, state: ClusterState) -> bool:
-    """Whether a plan starts a cluster without any data, also one whose first start was interrupted."""
+    """Whether a plan starts a cluster without any data. This includes resuming an interrupted first start."""
     has_data = state.live is not None or any(member.has_data for member in state.members)
     brings_data = desired.find(Restoration) is not None
     return not has_data and not brings_data and any(step.action.starts for step in planned.steps)
 
 
 def asking_first(planned: Plan, state: ClusterState, history: Maybe[History], *, dry_run: bool) -> Plan:
-    """Return a plan that starts an empty cluster. It must be confirmed unless it is certain that there is no backup."""
+    """Return the plan for an empty cluster with a confirmation added, unless the cluster certainly has no backup."""
     if isinstance(history, Unknown):
         backups = f"it is unknown whether it has backups ({history.reason})"
     elif history.manifests:
@@ -28,24 +28,24 @@ def asking_first(planned: Plan, state: ClusterState, history: Maybe[History], *,
     else:
         return planned
     text = f"this starts an empty cluster, and {backups}; to get its data back, run `nornir-etcd restore` instead"
-    if dry_run:  # it asks nothing
+    if dry_run:  # A dry run asks no questions, so the warning becomes a note.
         return planned._replace(notes=(f"{state.name}: {text}", *planned.notes))
     return planned._replace(consents=(*planned.consents, Consent("empty", state.name, text)))
 
 
 def starts_cluster(planned: Plan, desired: Desired, state: ClusterState) -> bool:
-    """Whether a plan starts a cluster that does not simply continue the present one."""
+    """Whether a plan starts a new cluster: an empty, a restored or a recovered one."""
     actions = {step.action for step in planned.steps}
-    if desired.find(Recovery) is not None:  # later, the disks no longer show which cluster was lost
+    if desired.find(Recovery) is not None:  # After REPLACE_DATA, the disks no longer show which cluster was lost.
         return Action.REPLACE_DATA in actions
     return bool(actions) if desired.find(Restoration) else starts_empty(planned, desired, state)
 
 
 def start_of(desired: Desired, state: ClusterState, history: History) -> Start:
-    """Return the record of the cluster that a plan starts. There must be a backup.
+    """Return the lineage record for the cluster that a plan starts. `history` must contain a backup.
 
-    A restore or a recovery continues the line that its data belongs to. It makes no break, and closes only those that
-    came after its backup.
+    An empty cluster breaks the lineage. A restore or a recovery continues the lineage that its data belongs to. It adds
+    no break, and closes only the breaks that came after its backup.
     """
     restoration = desired.find(Restoration)
     if restoration is None:

@@ -1,4 +1,4 @@
-"""Plans maintenance: compaction, defragmentation, and the end of the alarm NOSPACE.
+"""Plans maintenance: compacting, defragmenting, and disarming the NOSPACE alarm.
 
 The steps are those of https://etcd.io/docs/v3.5/op-guide/maintenance/.
 """
@@ -35,20 +35,23 @@ from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Maybe, Unknown
 
 BRIEF = 32 * 2**20
-"""Bytes in use up to which a pause is some tenths of a second. That harms less than cutting connections."""
+"""The bytes in use up to which clients are not diverted during a defragmentation.
+
+The pause then lasts some tenths of a second, which does less harm than cutting the connections.
+"""
 SEE = "`nornir-etcd verify` shows the cause, and what to do"
 LOST = "current keys stay, older revisions are dropped, and watchers must list again"
 Statuses = dict[str, MemberStatus]
 
 
 class Maintenance(NamedTuple):
-    """What the operator allows, and what was read for maintenance.
+    """The inputs of the maintenance planner: the operator's permission and additional readings.
 
     Attributes:
-        accept_restart: older releases are also stopped to defragment without the alarm NOSPACE.
-        is_compacted_by_clients: as the API servers of Kubernetes do it; only read if it matters.
-        tools: what hosts have for defragmenting; only read for members that would be stopped.
-        trials: the trial starts of these members, by host, if they need one.
+        accept_restart: whether members with older releases may be stopped to defragment, even without a NOSPACE alarm.
+        is_compacted_by_clients: whether Kubernetes API servers compact the cluster. It is only read if it matters.
+        tools: each host's tools for offline defragmentation. They are only read for members that would be stopped.
+        trials: the results of the trial starts that these members need, by host.
     """
 
     accept_restart: bool = False
@@ -58,7 +61,7 @@ class Maintenance(NamedTuple):
 
 
 def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
-    """Plan what is due, from a deep observation. A cluster that is not well is not changed."""
+    """Plan the maintenance that is due, from a deep observation. An unhealthy cluster is not changed."""
     return _plan(desired, state)
 
 
@@ -77,54 +80,56 @@ def _plan(desired: Desired, state: ClusterState) -> Plan:
 
 
 def hosts_to_stop(desired: Desired, state: ClusterState) -> set[str]:
-    """Return the hosts whose members a plan stops, unless a reading of them shows an obstacle."""
+    """Return the hosts that would be stopped to defragment, unless further readings show an obstacle."""
     planned = _plan(desired, state)
     return {step.host for step in planned.steps if step.action is Action.DEFRAGMENT_OFFLINE}
 
 
 def _plan_due(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan:
-    """Plan for a cluster that accepts writes. A member that must not be defragmented is left out."""
+    """Plan maintenance for a cluster that accepts writes. A member that must not be defragmented is skipped."""
     compaction = judge_compaction(state, desired.scope, by_clients=desired.get(Maintenance).is_compacted_by_clients)
     revision = compaction.revision
     reasons = {
-        member.name: "releases what the compaction has freed" if revision else _free_space(status)
+        member.name: "releases what the compaction has freed" if revision else _free_space_text(status)
         for member in state.members
         if (status := statuses.get(member.name)) and (revision or space.is_fragmented(member, status, state))
     }
     obstacles = {name: str(why) for name in reasons if (why := _obstacle(state.member(name), state, desired))}
     obstacles |= {name: "it is not selected" for name in reasons if name not in desired.scope}
-    steps = _compaction(state, revision, compaction.reason)
-    steps += _defragmentation(state, {name: why for name, why in reasons.items() if name not in obstacles}, revision)
+    steps = _compaction_steps(state, revision, compaction.reason)
+    steps += _defragmentation_steps(
+        state, {name: why for name, why in reasons.items() if name not in obstacles}, revision
+    )
     notes = [f"{name}: not defragmented; {why}" for name, why in obstacles.items()]
     if compaction.reason and not revision:
         notes.append(f"{state.name}: the database is near its quota, and is not compacted: {compaction.reason}")
-    return _completed(steps, notes, desired, state)
+    return _complete_plan(steps, notes, desired, state)
 
 
 def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan:
-    """Plan for a cluster that rejects writes. If space was freed or the quota raised, only the alarm is left."""
-    if left_out := sorted({member.name for member in state.members} - desired.scope):
-        fault = f"the alarm NOSPACE concerns all members, the selection leaves out {', '.join(left_out)}"
+    """Plan maintenance under a NOSPACE alarm. If the databases have room again, only the alarm is disarmed."""
+    if unselected := sorted({member.name for member in state.members} - desired.scope):
+        fault = f"the alarm NOSPACE concerns all members, the selection leaves out {', '.join(unselected)}"
         return Plan(
             refusals=(Refusal("selection.partial", state.name, fault, remedy="select all its hosts"),), final=True
         )
     below = f"every database is below {space.FULL_PERCENT} % of its quota"
     if not (full := space.full_members(state)):
-        disarm = Step(_any_host(state), Action.DISARM_NOSPACE, f"{below}: writes can work again")
+        disarm = Step(_request_host(state), Action.DISARM_NOSPACE, f"{below}: writes can work again")
         return Plan(((disarm,),), notes=("other maintenance is planned after that",), again=True)
     revision = max(status.revision for status in statuses.values())
     revision = revision if revision > compacted_revision(state) else 0
-    members = state.members if revision else full  # an interrupted run may have done the others
+    members = state.members if revision else full  # An interrupted run may have defragmented the other members.
     if refusals := tuple(_full_refusals(members, state, desired)):
         return Plan(refusals=refusals, final=True)
-    steps = _compaction(state, revision, "the database is full: keeps only the current revision")
-    steps += _defragmentation(state, {member.name: "the database is full" for member in members}, revision)
-    steps.append(Step(_any_host(state), Action.DISARM_NOSPACE, f"allows writes again, once {below}"))
-    return _completed(steps, [], desired, state)
+    steps = _compaction_steps(state, revision, "the database is full: keeps only the current revision")
+    steps += _defragmentation_steps(state, {member.name: "the database is full" for member in members}, revision)
+    steps.append(Step(_request_host(state), Action.DISARM_NOSPACE, f"allows writes again, once {below}"))
+    return _complete_plan(steps, [], desired, state)
 
 
 def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired: Desired) -> Iterator[Refusal]:
-    """Yield why a full database cannot be made smaller. Compaction alone does not: the file keeps its size."""
+    """Yield why a full database cannot be defragmented. Compaction alone does not shrink the file."""
     if unsafe := next(filter(None, (space.unknown_release(member.status) for member in members if member.status)), ""):
         remedy = f"{space.more_quota(state)}, then this command again"
         yield Refusal(
@@ -140,13 +145,13 @@ def _must_stop(member: MemberState) -> bool:
     return member.status is not None and space.must_stop(member.status)
 
 
-def _free_space(status: MemberStatus) -> str:
+def _free_space_text(status: MemberStatus) -> str:
     free = status.db_size - status.db_size_in_use
     return f"{mib(free)} of {mib(status.db_size)} are free ({100 * free / status.db_size:.0f} %)"
 
 
 def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> Fault | None:
-    """Return why a member must not be defragmented, even in a cluster that is well; None if it may."""
+    """Return why a member must not be defragmented, even in a healthy cluster; None if it may be."""
     if member.status is None:
         return Fault("it does not answer")
     if unsafe := space.unknown_release(member.status):
@@ -158,21 +163,24 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> Fau
     is_unconfirmed = space.needs_every_member(state) and not desired.accept_downtime
     if is_unconfirmed and (downtime := lost_quorum(Question("offline" if stops else "pause", state, member.name))):
         return downtime
-    if (no_room := _without_room(member, member.status)) or not stops:
+    if (no_room := _space_obstacle(member, member.status)) or not stops:
         return no_room
     return _stop_obstacle(member, state, desired.get(Maintenance))
 
 
 def _stop_obstacle(member: MemberState, state: ClusterState, maintenance: Maintenance) -> Fault | None:
-    """Return why a member is not stopped. The gate would refuse the whole plan, and the others need not wait."""
+    """Return why a member must not be stopped for an offline defragmentation; None if it may be.
+
+    The gate would refuse the whole plan. Checking here lets the other members be defragmented anyway.
+    """
     fault = start_fault(member, state, "offline", trial=maintenance.trials.get(member.name))
     if isinstance(fault, Fault):
         return fault.within("it is not stopped, since it may not start again")
     return tool_obstacle(member, maintenance.tools.get(member.name), may_get_tool=True)
 
 
-def _without_room(member: MemberState, status: MemberStatus) -> Fault | None:
-    """Return why the member's disk may not hold the new file beside the old one; None if it does."""
+def _space_obstacle(member: MemberState, status: MemberStatus) -> Fault | None:
+    """Return why the member's disk may lack space for the defragmented copy; None if it has enough."""
     volumes = member.host_details.volumes
     if elsewhere := data_elsewhere(member):
         return elsewhere
@@ -181,34 +189,37 @@ def _without_room(member: MemberState, status: MemberStatus) -> Fault | None:
     return space.room_first(member, status)
 
 
-def _any_host(state: ClusterState) -> str:
-    """Return the host whose member gets a request for the whole cluster."""
+def _request_host(state: ClusterState) -> str:
+    """Return the host that receives cluster-wide requests: the leader, or else the first member."""
     return state.leader or state.members[0].name
 
 
-def _compaction(state: ClusterState, revision: int, reason: str) -> list[Step]:
-    """Return a backup and the compaction, if there is a revision. An earlier backup may lack what is dropped."""
+def _compaction_steps(state: ClusterState, revision: int, reason: str) -> list[Step]:
+    """Return the steps that back up and then compact; none if `revision` is 0.
+
+    A new backup is needed because an earlier backup may lack the revisions that are dropped.
+    """
     if not revision:
         return []
-    host = sender(state, state.healthy) or _any_host(state)
+    host = sender(state, state.healthy) or _request_host(state)
     return [
         Step(host, Action.SAVE_BACKUP, "saves the older revisions before the compaction drops them"),
-        Step(_any_host(state), Action.COMPACT, f"{reason}; {LOST}", revision=revision),
+        Step(_request_host(state), Action.COMPACT, f"{reason}; {LOST}", revision=revision),
     ]
 
 
-def _defragmentation(state: ClusterState, reasons: dict[str, str], revision: int) -> list[Step]:
-    """Return the steps for one member after the other. The leader comes last, and hands over first.
+def _defragmentation_steps(state: ClusterState, reasons: dict[str, str], revision: int) -> list[Step]:
+    """Return the steps that defragment one member at a time. The leader comes last, after a leadership transfer.
 
     A leader that defragments cannot renew leases, not even for clients of the other members.
     """
     steps = []
     for member in sorted(state.on(reasons), key=lambda member: member.name == state.leader):
         is_leader = member.name == state.leader
-        others = state.healthy - {member.name}
+        healthy_peers = state.healthy - {member.name}
         action = Action.DEFRAGMENT_OFFLINE if _must_stop(member) else Action.DEFRAGMENT
-        if is_leader and others:
-            steps.append(move_leader_first(member.name, others, action))
+        if is_leader and healthy_peers:
+            steps.append(move_leader_first(member.name, healthy_peers, action))
         reason = f"{reasons[member.name]} ({'the leader, last' if is_leader else 'a follower'})"
         margin = str(margin_without(member, state))
         compacted = revision or compacted_revision(state)
@@ -218,27 +229,30 @@ def _defragmentation(state: ClusterState, reasons: dict[str, str], revision: int
                 step,
                 reason=f"{reason}; it is stopped meanwhile, since its release could damage data",
             )
-        elif others and _diverts(member, state):
+        elif healthy_peers and _diverts(member, state):
             step = replace(step, reason=f"{reason}, with its clients sent to the others", diverts=True)
         steps.append(step)
     return steps
 
 
 def _diverts(member: MemberState, state: ClusterState) -> bool:
-    """Whether a member refuses its clients during its pause. By default, only if API servers have others."""
+    """Whether a member turns its clients away while it defragments.
+
+    By default it only does so for a long pause, and if the API servers that use it have other endpoints.
+    """
     if (choice := member.settings.etcd_divert_clients) != "auto":
         return choice == "always"
     is_long = member.status is not None and member.status.db_size_in_use > BRIEF
     return is_long and is_used(state, member.name) and not failing_without(state, {member.name})
 
 
-def _completed(steps: list[Step], notes: list[str], desired: Desired, state: ClusterState) -> Plan:
-    """Return the plan, with the leader's place at its end.
+def _complete_plan(steps: list[Step], notes: list[str], desired: Desired, state: ClusterState) -> Plan:
+    """Return the whole plan around the maintenance steps, ending with any move to the preferred leader.
 
     A backup comes first if a member is stopped, or if another tool has built the cluster.
     """
     paused = {step.host for step in steps if step.action in DEFRAGMENTS}
-    steps = _before_stops(steps, desired, state) + steps
+    steps = _steps_before_stops(steps, desired, state) + steps
     if waiting := [host for host, name in improvable(state).items() if name in paused]:
         remedy = "give them all members with `nornir-etcd apiservers`"
         notes.append(f"{', '.join(waiting)}: the API server has only one member, and waits while that pauses; {remedy}")
@@ -247,8 +261,8 @@ def _completed(steps: list[Step], notes: list[str], desired: Desired, state: Clu
     return backed_up(planned, desired, state) if paused else planned
 
 
-def _before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> list[Step]:
-    """Return what members need before they are stopped: the tool on their hosts, and a backup."""
+def _steps_before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> list[Step]:
+    """Return the steps that must precede an offline defragmentation: installing etcd's tool, and a backup."""
     stopped = state.on({step.host for step in steps if step.action is Action.DEFRAGMENT_OFFLINE})
     first = [
         Step(
@@ -258,13 +272,13 @@ def _before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> l
         if gets_tool(member, desired.get(Maintenance).tools.get(member.name))
     ]
     if stopped and all(step.action is not Action.SAVE_BACKUP for step in steps):
-        host = sender(state, state.healthy) or _any_host(state)
+        host = sender(state, state.healthy) or _request_host(state)
         first.append(Step(host, Action.SAVE_BACKUP, "the databases of stopped members are rewritten next"))
     return first
 
 
 def step_refusal(step: Step, state: ClusterState, desired: Desired) -> Refusal | None:
-    """Return why a new, deep observation does not allow a step of this plan; None if it does."""
+    """Return why a maintenance step must not run, according to a new deep observation; None if it may."""
     if problem := health_problem(state):
         return Refusal("cluster.unwell", step.host, f"{step.action} was not started: {problem}", remedy=SEE)
     if step.action in DEFRAGMENTS and (why := _obstacle(state.member(step.host), state, desired)):
@@ -277,14 +291,14 @@ def step_refusal(step: Step, state: ClusterState, desired: Desired) -> Refusal |
             remedy="run the same command again",
         )
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
-        found = mib(member.status.db_size if member.status else 0)
+        size = mib(member.status.db_size if member.status else 0)
         remedy = f"delete keys, or {space.more_quota(state)}; then run this command again"
         return Refusal(
             "database.full",
             member.name,
             "the alarm NOSPACE stays, since the database is still too large",
             expected=f"less than {mib(space.full_limit(member, state))}",
-            found=found,
+            found=size,
             remedy=remedy,
         )
     return None

@@ -1,4 +1,4 @@
-"""Decides whether a cluster is well enough for work that can wait."""
+"""Decides whether a cluster is healthy enough for routine maintenance."""
 
 from collections.abc import Iterator
 
@@ -10,7 +10,7 @@ from nornir_etcd.unknown import Unknown
 
 
 def health_problem(state: ClusterState) -> str:
-    """Return what is wrong with the members or their data, by a deep observation; empty if nothing is.
+    """Return the first problem of the members or their data in a deep observation; empty if there is none.
 
     This is stricter than a quorum: every member must be healthy. The alarm NOSPACE does not count.
     """

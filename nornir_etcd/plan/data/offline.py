@@ -1,4 +1,4 @@
-"""Decides whether a host can defragment a stopped member, and finishes one that was stopped."""
+"""Decides whether a host can defragment a stopped member, and resumes an interrupted offline defragmentation."""
 
 from collections.abc import Collection
 
@@ -16,12 +16,12 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 
 def tool_obstacle(member: MemberState, reading: Maybe[Rows] | None, *, may_get_tool: bool = False) -> Fault | None:
-    """Return why the data of a stopped member could not be defragmented; None if its host has the tool for that.
+    """Return why a host could not defragment its member offline; None if nothing is known to prevent it.
 
     Args:
         member: a member that answers.
-        reading: of its host; None if that is still to be read.
-        may_get_tool: whether a step can still bring the tool to the host.
+        reading: the result of looking for etcd's tool on the host; None if the host has not been read yet.
+        may_get_tool: whether a step can still install the tool on the host.
     """
     if isinstance(reading, Unknown):
         return Fault(f"it is not known whether its host has etcd's tool: {reading.reason}")
@@ -37,7 +37,7 @@ def tool_obstacle(member: MemberState, reading: Maybe[Rows] | None, *, may_get_t
 
 
 def gets_tool(member: MemberState, reading: Maybe[Rows] | None) -> bool:
-    """Whether the host lacks the tool, and the inventory names the programs of the release that runs."""
+    """Whether the host lacks etcd's tool, and can get it for the running release from a source in the inventory."""
     if not isinstance(reading, Rows) or reading.first("tool") or member.status is None:
         return False
     is_expected = version_or_none(member.status.version) == version_or_none(member.settings.etcd_version)
@@ -45,9 +45,9 @@ def gets_tool(member: MemberState, reading: Maybe[Rows] | None) -> bool:
 
 
 def finishing(state: ClusterState, scope: Collection[str]) -> Plan | None:
-    """Return the plan for members that an interrupted run has stopped, or was about to; None if there is none.
+    """Return the plan that starts members after an interrupted offline defragmentation; None if there was none.
 
-    It needs no quorum: the member may be the only one.
+    The plan needs no quorum, because the stopped member may be the cluster's only member.
     """
     members = [member for member in state.on(scope) if is_unfinished(member)]
     masked = [fault.refusal("member.masked", member.name) for member in members if (fault := masking(member))]

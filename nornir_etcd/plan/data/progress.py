@@ -1,7 +1,7 @@
-"""How far an interrupted restore or recovery has come.
+"""Determines how far an interrupted restore or recovery has come.
 
-The names of folders and manifests on the hosts show it (`model.paths.RESTORED`, `REPLACED`, `Layout.kept`). The folders
-have the token of the new cluster in their names.
+The names of folders and manifests on the hosts show the progress: see `RESTORED_INFIX`, `REPLACED_INFIX` and
+`Layout.kept` in `model.paths`. The folder names contain the new cluster's token (etcd's --initial-cluster-token).
 """
 
 from nornir_etcd.model.fault import Fault
@@ -10,13 +10,13 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import Unknown
 
 RECOVERED = "recover-"
-"""The beginning of the token of a cluster that a recovery has rebuilt."""
+"""The prefix of the token of a cluster that a recovery has rebuilt."""
 SOURCE = "-"
-"""Separates the parts of a restored cluster's token. The first part names the backup."""
+"""The separator between the parts of a restored cluster's token. The first part names the backup."""
 
 
 def restored_tokens(member: MemberState) -> tuple[str, ...]:
-    """Return the tokens of restored data on a host that is not in use."""
+    """Return the cluster tokens of the restored data directories on a host that are not in use yet."""
     return () if isinstance(member.data, Unknown) else member.data.restored
 
 
@@ -31,13 +31,13 @@ def tokens_in_progress(state: ClusterState) -> list[str]:
 
 
 def all_tokens(state: ClusterState) -> list[str]:
-    """Return the tokens on all hosts, each once and sorted."""
+    """Return the sorted, distinct cluster tokens of unfinished restores and recoveries on all hosts."""
     restored = {token for member in state.members for token in restored_tokens(member)}
     return sorted(restored.union(tokens_in_progress(state)))
 
 
 def source_in_progress(state: ClusterState) -> str:
-    """Return the first part of the token of a restore that has stopped the cluster and is not complete, or nothing."""
+    """Return the backup ID (the token's first part) of a restore that stopped the cluster and is unfinished, or ""."""
     tokens = [*tokens_in_progress(state), *all_tokens(state)] if interrupted_hosts(state) else []
     return next(iter(tokens), "").partition(SOURCE)[0]
 
@@ -48,7 +48,7 @@ def is_interrupted(member: MemberState) -> bool:
 
 
 def interrupted_hosts(state: ClusterState) -> list[str]:
-    """Return the hosts on which a restore has stopped something, or is the only source of data, and is not complete."""
+    """Return the hosts on which an unfinished restore has stopped something, or has written the host's only data."""
     members = state.members
     return [
         member.name for member in members if is_interrupted(member) or (restored_tokens(member) and not member.has_data)
@@ -56,7 +56,7 @@ def interrupted_hosts(state: ClusterState) -> list[str]:
 
 
 def interruption(state: ClusterState) -> Fault | None:
-    """Return why other runbooks must not change a cluster during a restore or recovery; None if there is none."""
+    """Return the fault that blocks other commands while a restore or recovery is unfinished; otherwise None."""
     if not (hosts := interrupted_hosts(state)):
         return None
     command = interrupted_command(state)
@@ -65,7 +65,7 @@ def interruption(state: ClusterState) -> Fault | None:
 
 
 def interrupted_command(state: ClusterState) -> str:
-    """Return the command that has replaced data and is not complete; empty if none has."""
+    """Return "restore" or "recover" if that command has replaced data and is unfinished; otherwise ""."""
     tokens = tokens_in_progress(state)
     if not tokens:
         return ""

@@ -1,8 +1,19 @@
-"""Plans to rebuild a cluster that has lost its quorum for good, from the newest disk that is left.
+"""Plans the recovery of a cluster that has permanently lost its quorum, from the newest surviving disk.
 
-Everything stops first. Then the newest data is brought up to its log on a copy, and becomes a new cluster of one member
-on the same host. The other hosts join it as learners (plan/members). As after a restore, the names of folders and
-manifests show how far an interrupted run has come.
+Without a quorum, etcd can neither add nor remove members, so a new cluster has to be built. Two things must hold: the
+old cluster must not serve beside the new cluster, and the newest surviving writes must be kept. So a recovery is
+refused while a quorum may be serving or still has its data, and while a host cannot be read that the operator has not
+declared lost.
+
+For example, only a and b survive of five members. The log of a ends at term 7, index 900, and the log of b at term 8,
+index 880. Raft compares terms first, so b has the newest disk:
+
+1. All reachable API servers and members stop. The disks are then read again, because the logs may have grown.
+2. The log of b is replayed on a copy of its data. The result starts on b as a new single-member cluster.
+3. The data of a is set aside, and the other hosts join as learners (`plan.members`).
+4. Each API server starts again once the member on its host votes.
+
+As in a restore, the names of folders and manifests show how far an interrupted run has come (`progress.py`).
 """
 
 from collections.abc import Iterator, Sequence
@@ -33,16 +44,16 @@ from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, ste
 from nornir_etcd.unknown import Unknown
 
 RESTORE = "restore a backup with `nornir-etcd restore`"
-_SHOWN = 20
+_MAX_SHOWN_WRITES = 20
 """Maximum number of uncommitted writes that are shown."""
 
 
 class Recovery(NamedTuple):
-    """What the operator has confirmed about a cluster that has lost its quorum.
+    """The operator's decisions about a cluster that has lost its quorum.
 
     Attributes:
-        lost: hosts whose disk is gone for good, or must not be used.
-        write_again: write again what is not known to be committed.
+        lost: the hosts whose disk is gone for good, or must not be used.
+        write_again: whether to repeat the writes in the log that are not known to be committed.
     """
 
     lost: frozenset[str] = frozenset()
@@ -50,7 +61,7 @@ class Recovery(NamedTuple):
 
 
 class SourceDisk(NamedTuple):
-    """The disk to rebuild the cluster from."""
+    """A member's disk from which the cluster could be rebuilt."""
 
     member: MemberState
     disk: Disk
@@ -62,7 +73,7 @@ class SourceDisk(NamedTuple):
 
     @property
     def rank(self) -> tuple[tuple[int, int], bool, int]:
-        """Which disk is newer: the one with the higher rank."""
+        """The sort key of the disk: the disk with the newest data ranks highest."""
         return self.disk.log.rank, not self.disk.log.damage, self.disk.log.commit
 
     def __str__(self) -> str:
@@ -72,27 +83,27 @@ class SourceDisk(NamedTuple):
 def recovery_token(disk: Disk) -> str:
     """Return the token of the cluster that is rebuilt from a disk.
 
-    It names the data, so an interrupted run continues with it.
+    The token is derived from the data, so a repeated run gets the same token and can resume.
     """
     return f"{RECOVERED}{hexadecimal(disk.log.cluster_id)}-{disk.log.term}-{disk.log.index}"
 
 
 def source_of(state: ClusterState, recovery: Recovery) -> SourceDisk | None:
-    """Return the newest disk that is left, as raft compares logs; None if there is none.
+    """Return the newest surviving disk, by Raft's comparison of logs; None if there is none.
 
-    Of a disk with a damaged log, only the database counts.
+    If a disk's log is damaged, only its database counts.
     """
-    usable = [source for source in _sources(state, recovery) if source.disk.log.index]
+    usable = [source for source in _source_disks(state, recovery) if source.disk.log.index]
     return max(usable, key=lambda source: source.rank, default=None)
 
 
-def _sources(state: ClusterState, recovery: Recovery) -> list[SourceDisk]:
+def _source_disks(state: ClusterState, recovery: Recovery) -> list[SourceDisk]:
     members = [member for member in state.members if not member.replaced_cluster and member.name not in recovery.lost]
     disks = [(member, state.observation.disks.get(member.name)) for member in members]
     return [SourceDisk(member, disk) for member, disk in disks if disk is not None and not isinstance(disk, Unknown)]
 
 
-def _with_data(state: ClusterState, recovery: Recovery) -> list[MemberState]:
+def _members_with_data(state: ClusterState, recovery: Recovery) -> list[MemberState]:
     """Return the members with data that may be used."""
     members = [member for member in state.members if member.has_data and not member.replaced_cluster]
     return [member for member in members if member.name not in recovery.lost]
@@ -100,12 +111,12 @@ def _with_data(state: ClusterState, recovery: Recovery) -> list[MemberState]:
 
 def _startable_members(state: ClusterState, recovery: Recovery) -> list[MemberState]:
     """Return the members that could start with their own data."""
-    damaged = {source.member.name for source in _sources(state, recovery) if source.disk.log.damage}
-    return [member for member in _with_data(state, recovery) if member.name not in damaged]
+    damaged = {source.member.name for source in _source_disks(state, recovery) if source.disk.log.damage}
+    return [member for member in _members_with_data(state, recovery) if member.name not in damaged]
 
 
 def rebuilt_member(state: ClusterState) -> MemberState | None:
-    """Return the member whose data a recovery has replaced and not completed, if there is one."""
+    """Return the member whose data an unfinished recovery has replaced, or None."""
     recovered = (
         member for member in state.members if any(token.startswith(RECOVERED) for token in replaced_tokens(member))
     )
@@ -128,11 +139,11 @@ def plan_recovery(desired: Desired, state: ClusterState, store: StoreContent) ->
 
 
 def _plan_new_cluster(desired: Desired, state: ClusterState, source: SourceDisk | None, before: Waves) -> Plan:
-    """Plan the new cluster of one member, or its next steps. Those in `before` prepare the host of the newest disk."""
+    """Plan the remaining steps to a new single-member cluster. `before` prepares the host of the newest disk."""
     if (rebuilt := rebuilt_member(state)) is not None and _is_rebuilt(rebuilt):
         start = Step(rebuilt.name, Action.START_RESTORED_MEMBER, "its data is complete: it starts as a new cluster")
         return Plan(waves=((start,),), again=True)
-    if back := _back(desired, state):
+    if back := _restart_old_cluster(desired, state):
         return Plan(waves=back, again=True)
     if refusals := tuple(dict.fromkeys(recovery_refusals(desired, state))):
         return Plan(refusals=refusals, final=True)
@@ -141,11 +152,11 @@ def _plan_new_cluster(desired: Desired, state: ClusterState, source: SourceDisk 
             refusals=(Refusal("recover.no_data", state.name, "no disk is left that can be used", remedy=RESTORE),),
             final=True,
         )
-    return _rebuild(desired, state, source, before)
+    return _plan_rebuild(desired, state, source, before)
 
 
-def _rebuild(desired: Desired, state: ClusterState, source: SourceDisk, before: Waves) -> Plan:
-    """Stop everything, and rebuild the cluster from the newest disk."""
+def _plan_rebuild(desired: Desired, state: ClusterState, source: SourceDisk, before: Waves) -> Plan:
+    """Plan to stop all members and API servers, and to rebuild the cluster from the newest disk."""
     member = source.member
     readable = [host for host in state.members if host.host.error is None]
     first = [*before, *stopping(readable, "the recovery", "the old members must not form a quorum again")]
@@ -164,24 +175,24 @@ def _rebuild(desired: Desired, state: ClusterState, source: SourceDisk, before: 
         ),
         notes=(f"{' and '.join(joining)} will join the new cluster after that",) if joining else (),
         again=True,
-        horizon=len(first) or None,  # the logs may grow until all members have stopped
+        horizon=len(first) or None,  # The logs may grow until all members have stopped.
         consents=(Consent("restore", state.name, _consequence(desired, state, source)),),
     )
 
 
-def _back(desired: Desired, state: ClusterState) -> Waves:
-    """Return the steps that start a quorum of former members, if an interrupted run has only stopped them.
+def _restart_old_cluster(desired: Desired, state: ClusterState) -> Waves:
+    """Return the steps that restart the old cluster, if an interrupted recovery turns out to be unnecessary.
 
-    For example, a host that was thought to be lost is back.
+    That is the case if no data was replaced yet and a quorum has its data, for example because a lost host is back.
     """
-    able = _startable_members(state, desired.get(Recovery))
+    startable = _startable_members(state, desired.get(Recovery))
     stopped = [member for member in state.members if any(map(member.host.has, member.paths.kept))]
-    if not stopped or len(able) <= len(state.members) // 2 or any(map(replaced_tokens, state.members)):
+    if not stopped or len(startable) <= len(state.members) // 2 or any(map(replaced_tokens, state.members)):
         return ()
-    etcds = [member for member in stopped if member in able and member.host.has(member.paths.stopped)]
-    back = "a quorum still has its data: the members start again as they were, and nothing is lost"
+    etcds = [member for member in stopped if member in startable and member.host.has(member.paths.stopped)]
+    reason = "a quorum still has its data: the members start again as they were, and nothing is lost"
     waves = (
-        steps(stopped, Action.PUT_BACK, back),
+        steps(stopped, Action.PUT_BACK, reason),
         steps(etcds, Action.AWAIT_MEMBER, "the member runs with its data again"),
     )
     return tuple(filter(None, waves))
@@ -191,50 +202,52 @@ def _plan_completion(desired: Desired, state: ClusterState, store: StoreContent)
     """Plan the steps after the new cluster has started: the other hosts join, and then their API servers start."""
     readable = [member for member in state.members if member.host.error is None]
     scope = frozenset(member.name for member in readable)
-    new = joins(state, scope)
+    joining_hosts = joins(state, scope)
     rebuilt = rebuilt_member(state)
     if rebuilt is not None:
-        lost = [member for member in readable if member.entry is None and _has_remains(member)]
+        lost = [member for member in readable if member.entry is None and _has_leftover_data(member)]
         kept = [member for member in readable if member is not rebuilt and member.host.has(member.paths.stopped)]
-        repeat = desired.get(Recovery).write_again and any(entry.write for entry in _uncommitted(state, rebuilt))
+        repeat = desired.get(Recovery).write_again and any(
+            entry.write for entry in _uncommitted_entries(state, rebuilt)
+        )
         waves = (
             steps(
                 [rebuilt] if repeat else [], Action.WRITE_AGAIN, "repeats the writes that are not known to be committed"
             ),
             steps(lost, Action.SET_DATA_ASIDE, "its data belongs to the lost cluster"),
             steps(kept, Action.KEEP_FORMER_DATA, "the file that started the old member is no longer needed"),
-            # Last, because its name shows that something is left to do.
+            # This step comes last, because the folder that it renames marks the recovery as unfinished.
             steps([rebuilt], Action.KEEP_FORMER_DATA, former_data(rebuilt)),
         )
         return Plan(waves=tuple(filter(None, waves)), again=True)
     stopped = [member for member in readable if member.host.has(member.paths.apiserver_stopped)]
-    # An API server may have only its own host's member, and does not start before that votes.
+    # An API server may use only the member on its own host, and then cannot start until that member votes.
     if voting := [member for member in stopped if member.entry and not member.entry.is_learner]:
         return _start_apiservers(voting)
-    if not new and not stopped:
+    if not joining_hosts and not stopped:
         return Plan()
     joining = plan_members(desired._replace(scope=scope), state, store)
-    return joining if new or joining.refusals else _start_apiservers(stopped)
+    return joining if joining_hosts or joining.refusals else _start_apiservers(stopped)
 
 
 def _start_apiservers(members: Sequence[MemberState]) -> Plan:
     return Plan(waves=(steps(members, Action.START_APISERVER, "the cluster has a quorum again"),), again=True)
 
 
-def _has_remains(member: MemberState) -> bool:
+def _has_leftover_data(member: MemberState) -> bool:
     """Whether a host has a member's data, or only the database that etcd creates if it is restarted without any."""
     return member.has_data or (not isinstance(member.data, Unknown) and lacks_log(member.data))
 
 
 def _is_rebuilt(member: MemberState) -> bool:
-    """Whether the rebuilt data is in its place."""
+    """Whether the member's data directory already holds the rebuilt data."""
     data = member.data
     if isinstance(data, Unknown):
         return False
     return any(restored_cluster_id([member], token) == data.cluster_id for token in data.replaced)
 
 
-def _uncommitted(state: ClusterState, member: MemberState) -> tuple[LogEntry, ...]:
+def _uncommitted_entries(state: ClusterState, member: MemberState) -> tuple[LogEntry, ...]:
     disk = state.observation.disks.get(member.name)
     return () if disk is None or isinstance(disk, Unknown) else disk.log.uncommitted
 
@@ -248,9 +261,9 @@ def recovery_refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal
     voters = source.disk.members if source else ()
     yield from _voter_refusals(state, lost, voters)
     quorum = (len(voters) or len(state.members)) // 2 + 1
-    with_data = _with_data(state, desired.get(Recovery))
-    if len(able := _startable_members(state, desired.get(Recovery))) >= quorum:
-        names = ", ".join(member.name for member in able)
+    with_data = _members_with_data(state, desired.get(Recovery))
+    if len(startable := _startable_members(state, desired.get(Recovery))) >= quorum:
+        names = ", ".join(member.name for member in startable)
         fault = f"a quorum still has its data ({names})"
         yield Refusal("recover.needless", name, fault, remedy="start it with `nornir-etcd deploy`, and nothing is lost")
     elif not with_data and all(member.name in lost or not isinstance(member.data, Unknown) for member in state.members):
@@ -265,7 +278,7 @@ def recovery_refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal
                 disk.reason,
                 remedy=f"pass {argument('lost')} {member.name} to do without this disk",
             )
-    clusters = {hexadecimal(source.disk.log.cluster_id) for source in _sources(state, desired.get(Recovery))}
+    clusters = {hexadecimal(source.disk.log.cluster_id) for source in _source_disks(state, desired.get(Recovery))}
     if len(clusters) > 1:
         yield Refusal(
             "recover.mixed_disks",
@@ -276,7 +289,7 @@ def recovery_refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal
 
 
 def _voter_refusals(state: ClusterState, lost: frozenset[str], voters: Sequence[MemberInfo]) -> Iterator[Refusal]:
-    """Yield which members the inventory does not have, and which lost members there never were."""
+    """Yield refusals for voters that are not in the inventory, and for names in `lost` that match no member."""
     if unknown := sorted(lost - {member.name for member in state.members} - {voter.label for voter in voters}):
         yield Refusal("recover.no_member", "", f"{argument('lost')}: {state.name} has no member {', '.join(unknown)}")
     expected = {member.peer_url for member in state.members}
@@ -328,7 +341,7 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refu
 
 
 def _consequence(desired: Desired, state: ClusterState, source: SourceDisk) -> str:
-    """Return what the operator confirms."""
+    """Return the consequences of the recovery, as the text that the operator must confirm."""
     log = source.disk.log
     lost = desired.get(Recovery).lost
     gone = [member.name for member in state.members if member.name in lost or not member.has_data]
@@ -342,9 +355,9 @@ def _consequence(desired: Desired, state: ClusterState, source: SourceDisk) -> s
 
 
 def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
-    """Yield what each disk has, which one is the newest, and the writes beyond its commit index."""
+    """Yield report lines about each disk's log, the newest disk, and the writes beyond its commit index."""
     newest = source_of(state, recovery)
-    for source in _sources(state, recovery):
+    for source in _source_disks(state, recovery):
         member = source.member
         log = source.disk.log
         line = (
@@ -364,10 +377,10 @@ def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
             yield f"{member.name}: keep it switched off until its disk is cleared: {why}"
     writes = [entry for entry in newest.disk.log.uncommitted if entry.write]
     doubt = "only in the damaged log" if newest.disk.log.damage else "not known to be committed"
-    for entry in writes[:_SHOWN]:
+    for entry in writes[:_MAX_SHOWN_WRITES]:
         yield f"{doubt}: index {entry.index}: {entry.write}"
-    if len(writes) > _SHOWN:
-        yield f"{doubt}: {len(writes) - _SHOWN} more"
+    if len(writes) > _MAX_SHOWN_WRITES:
+        yield f"{doubt}: {len(writes) - _MAX_SHOWN_WRITES} more"
     if writes and not recovery.write_again:
         then = f"only a recovery with {argument('write_again')} writes them again"
         yield f"clients may have been told that these were written; {then}"

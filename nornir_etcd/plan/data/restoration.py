@@ -5,9 +5,10 @@ from typing import NamedTuple
 from nornir_etcd.model.backup_manifest import BackupManifest
 
 BUMP = 1_000_000_000
-"""How far the revision of a restored cluster is raised at least, so that it is above all that clients have seen.
+"""The minimum by which a restore raises the revision, so that it exceeds every revision that clients have seen.
 
-Enough for a backup that is a week old, at 1500 writes a second."""
+This is enough for a backup that is a week old, at 1500 writes a second.
+"""
 
 
 class Restoration(NamedTuple):
@@ -15,16 +16,16 @@ class Restoration(NamedTuple):
 
     Attributes:
         name: a short description, such as `backup 20260102T030405Z`.
-        token: of the restored cluster. It is unique for each restore, so that no former member joins it. It also says
-            how often the revision is raised by `BUMP`, because all members must have the same one.
-        size: of the database in bytes.
-        sha256: of the snapshot.
-        manifest: of the backup; None for a snapshot without one.
-        file: the snapshot on the controller; empty if it is in a backup.
-        newest: highest revision in the cluster's backups. The cluster may have continued from an earlier restore.
+        token: the token of the restored cluster. It is unique for each restore, so that no previous member joins. It
+            also records the multiple of `REVISION_BUMP` to add, because all members must get the same revision.
+        size: the size of the database in bytes.
+        sha256: the digest of the snapshot.
+        manifest: the backup's manifest; None for a plain snapshot.
+        file: the path of the snapshot on the controller; empty if the snapshot is in a backup.
+        newest: the highest revision in the cluster's backups. The cluster may have continued from an earlier restore.
         checksum: whether the file ends with its SHA-256. The database of a data directory does not.
-        key_warnings: the keys of its encrypted values that API servers lack, or may lack.
-        uncounted: why it is not known which keys its values need; empty if that is known.
+        key_warnings: warnings about encryption keys that the data needs and that API servers lack, or may lack.
+        uncounted: why it is unknown which encryption keys the data needs; empty if that is known.
     """
 
     name: str
@@ -40,5 +41,5 @@ class Restoration(NamedTuple):
 
     @property
     def bump(self) -> int:
-        """By how much the revision is raised."""
+        """The amount by which the restore raises the revision."""
         return int(self.token.split("-")[2]) * BUMP

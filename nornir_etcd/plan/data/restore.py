@@ -1,8 +1,8 @@
 """Plans to restore a cluster from a backup.
 
-While the present cluster runs, the restored data is put beside the present data on every host. Then everything stops,
-the data directories are exchanged, and the restored cluster starts. The names of the data directories show how far an
-interrupted restore has come (`model.paths.RESTORED`, `REPLACED`).
+While the current cluster runs, the restored data is put beside the current data on every host. Then everything stops,
+the data directories are swapped, and the restored cluster starts. The names of the data directories show how far an
+interrupted restore has come (`progress.py`).
 """
 
 import hashlib
@@ -42,7 +42,7 @@ EXCHANGE = (
     Action.START_RESTORED_MEMBER,
     Action.COMPARE_DATA,
 )
-"""If one of these steps fails, the former state is put back."""
+"""The actions whose failure rolls a restore or recovery back to the previous state."""
 
 
 def restore_token(state: ClusterState, restoration: Restoration, chosen: str) -> str:
@@ -57,16 +57,16 @@ def restore_token(state: ClusterState, restoration: Restoration, chosen: str) ->
     members = ",".join(sorted(f"{member.name}={member.peer_url}" for member in state.members))
     digest = hashlib.sha256(f"{restoration.sha256} {members}".encode()).hexdigest()[:12]
     start = f"{source}{progress.SOURCE}{digest}{progress.SOURCE}"
-    new = f"{start}{_raises(state, restoration)}{progress.SOURCE}{chosen}"
+    new = f"{start}{_bump_count(state, restoration)}{progress.SOURCE}{chosen}"
     return next(
         (token for token in progress.all_tokens(state) if token.startswith(start) and _may_continue(state, token)), new
     )
 
 
-def _raises(state: ClusterState, restoration: Restoration) -> int:
-    """Return how often to raise the revision, so that it is above all that clients have seen.
+def _bump_count(state: ClusterState, restoration: Restoration) -> int:
+    """Return the multiple of `REVISION_BUMP` that lifts the restored revision above all that clients have seen.
 
-    After a restore, the cluster continues far above its backups. The next restore must be above that.
+    After a restore, the cluster's revision is far above that of its backups. A second restore must exceed it too.
     """
     newest = max([restoration.newest, *_revisions(state)])
     restored = restoration.manifest.revision if restoration.manifest else 0
@@ -78,7 +78,7 @@ def _revisions(state: ClusterState) -> list[int]:
 
 
 def plan_restore(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
-    """Plan to restore the data. The hosts first get all that `deploy` would give them."""
+    """Plan to restore the data. The hosts first get the certificates and images that `deploy` would give them."""
     restoration = desired.find(Restoration)
     if restoration is None:
         return Plan()
@@ -91,7 +91,7 @@ def plan_restore(desired: Desired, state: ClusterState, store: StoreContent) -> 
     certificates = plan_certificates(desired, state, store)
     files = manifest.files if manifest else ()
     lost_cas = not store.known and any(file.name.startswith(f"{CONTROLLER}/") for file in files)
-    if lost_cas:  # the backup has those of the cluster, and the next plan has them
+    if lost_cas:  # The backup contains the cluster's CAs, so the next plan will have them.
         issue = tuple(step for step in certificates.issue if step.action not in {Action.MAKE_CA, Action.MAKE_ETCD_CA})
         certificates = certificates._replace(issue=issue, refusals=())
     if refusals := (*certificates.refusals, *ansible_role.role_refusals(state)):
@@ -102,13 +102,13 @@ def plan_restore(desired: Desired, state: ClusterState, store: StoreContent) -> 
 
 
 def _plan_data(desired: Desired, state: ClusterState, restoration: Restoration, before: Waves) -> Plan:
-    """Return the plan, with all that happens to the cluster. The steps in `before` prepare the hosts."""
+    """Return the steps that replace the data and restart the cluster. The steps in `before` prepare the hosts."""
     members = state.members
     notes = tuple(_notes(desired, state, restoration))
     if refusals := tuple(_refusals(state, restoration)):
         return Plan(refusals=refusals, notes=notes)
-    in_place = _in_place(state, restoration.token)
-    exchange = () if len(in_place) == len(members) else _exchange(state, restoration, before, in_place)
+    in_place = _hosts_with_restored_data(state, restoration.token)
+    exchange = () if len(in_place) == len(members) else _swap_data_waves(state, restoration, before, in_place)
     stopped = [member for member in members if member.host.has(member.paths.apiserver_stopped)]
     clients = [member for member in members if member in stopped or (exchange and member.host.apiserver is not None)]
     comparison = "checks that revision and number of keys match the backup"
@@ -120,8 +120,8 @@ def _plan_data(desired: Desired, state: ClusterState, restoration: Restoration, 
     )
     waves = (
         *exchange,
-        # If these steps failed, the former data would be put back, without what clients have written since.
-        *(() if not exchange and _serves(state) else start),
+        # Skip these steps once clients use the data: a failure would roll back, and lose their new writes.
+        *(() if not exchange and _is_open_to_clients(state) else start),
         steps(clients, Action.START_APISERVER, "the restored cluster has the data"),
         tuple(Step(member.name, Action.KEEP_FORMER_DATA, former_data(member)) for member in members),
     )
@@ -133,51 +133,54 @@ def _with_cas(planned: Plan, restoration: Restoration) -> Plan:
     """Return a plan that first puts the backup's CAs into the controller's folder. The rest is then planned again."""
     cas = Step("", Action.RESTORE_CAS, f"the controller has no CA, and gets the cluster's from {restoration.name}")
     later = [wave for wave in planned.waves if wave[0].action is not Action.FETCH_BACKUP]
-    return planned._replace(waves=((_fetch(restoration),), (cas,), *later), again=True, horizon=2)
+    return planned._replace(waves=((_fetch_step(restoration),), (cas,), *later), again=True, horizon=2)
 
 
-def _fetch(restoration: Restoration) -> Step:
+def _fetch_step(restoration: Restoration) -> Step:
     return Step("", Action.FETCH_BACKUP, f"{restoration.name}: all of it is verified before anything is stopped")
 
 
-def _exchange(state: ClusterState, restoration: Restoration, before: Waves, in_place: set[str]) -> Waves:
+def _swap_data_waves(state: ClusterState, restoration: Restoration, before: Waves, in_place: set[str]) -> Waves:
     """Return the steps until the restored data is in place on all hosts."""
     name = restoration.name
     replaced = [member for member in state.members if member.name not in in_place]
     lacking = [member for member in replaced if restoration.token not in progress.restored_tokens(member)]
     return (
-        (_fetch(restoration),) if lacking and restoration.manifest else (),
+        (_fetch_step(restoration),) if lacking and restoration.manifest else (),
         *before,
         steps(lacking, Action.RESTORE_DATA, f"{name}, beside the present data"),
         *stopping(state.members, "the restore", "all members stop: etcd is down until they start"),
-        tuple(Step(member.name, Action.REPLACE_DATA, f"switches to {name}: {_former(member)}") for member in replaced),
+        tuple(
+            Step(member.name, Action.REPLACE_DATA, f"switches to {name}: {_old_data_text(member)}")
+            for member in replaced
+        ),
     )
 
 
 def stopping(members: Sequence[MemberState], change: str, reason: str) -> Waves:
-    """Return the steps that stop the API servers on the members' hosts, and then every etcd, for a `reason`."""
+    """Return the waves that stop the API servers on the members' hosts, and then every etcd."""
     clients = [member for member in members if member.host.apiserver is not None]
     return (
         steps(clients, Action.STOP_APISERVER, f"no client may write during {change}"),
-        steps(_may_run(members), Action.STOP_MEMBER, reason),
+        steps(_possibly_running_members(members), Action.STOP_MEMBER, reason),
     )
 
 
-def _may_run(members: Sequence[MemberState]) -> list[MemberState]:
+def _possibly_running_members(members: Sequence[MemberState]) -> list[MemberState]:
     return [member for member in members if member.has_definition or not member.host.is_idle]
 
 
 def undo_restore(state: ClusterState, *, lived: bool) -> Waves:
-    """Return the steps that put the former state back after a failed restore.
+    """Return the steps that roll back a failed restore.
 
     Args:
         state: the cluster's state.
-        lived: whether the former cluster had a quorum.
+        lived: whether the previous cluster had a quorum.
     """
     changed = [member for member in state.members if progress.is_interrupted(member)]
     etcds = [member for member in changed if lived and member.host.has(member.paths.stopped)]
-    # If no data was replaced yet, a member that still runs has its own.
-    running = _may_run(state.members) if progress.tokens_in_progress(state) else []
+    # If no data was replaced yet, a running member still has its original data and need not stop.
+    running = _possibly_running_members(state.members) if progress.tokens_in_progress(state) else []
     waves = (
         steps(running, Action.STOP_MEMBER, "the restore has failed"),
         steps(
@@ -190,7 +193,7 @@ def undo_restore(state: ClusterState, *, lived: bool) -> Waves:
     return tuple(filter(None, waves))
 
 
-def _in_place(state: ClusterState, token: str) -> set[str]:
+def _hosts_with_restored_data(state: ClusterState, token: str) -> set[str]:
     """Return the hosts on which the member's data is that of the restored cluster."""
     cluster_id = restored_cluster_id(state.members, token)
     readable = [(member.name, member.data) for member in state.members if not isinstance(member.data, Unknown)]
@@ -200,15 +203,15 @@ def _in_place(state: ClusterState, token: str) -> set[str]:
 def _may_continue(state: ClusterState, token: str) -> bool:
     """Whether an interrupted restore can continue with its token.
 
-    Members start when all hosts have their data. If the data of one that may have started is gone, the others must not
-    meet it again without: it would have forgotten its vote.
+    Members start once all hosts have their data. If a member may have started and has lost its data since, it must not
+    rejoin the same cluster, because it would have forgotten its vote.
     """
-    is_complete = len(_in_place(state, token)) == len(state.members)
+    is_complete = len(_hosts_with_restored_data(state, token)) == len(state.members)
     return is_complete or any(token in progress.restored_tokens(member) for member in state.members)
 
 
-def _serves(state: ClusterState) -> bool:
-    """Whether an interrupted restore has let clients use the restored data: it was compared on all hosts before."""
+def _is_open_to_clients(state: ClusterState) -> bool:
+    """Whether an interrupted restore has let clients use the restored data. If so, all hosts have verified it."""
     return any(member.host.apiserver is not None or not progress.replaced_tokens(member) for member in state.members)
 
 
@@ -310,8 +313,8 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
         if later > 0 and f"{state.cluster_id:x}" == manifest.cluster_id:
             lost = "1 later write is lost" if later == 1 else f"{later} later writes are lost"
             yield f"{state.name} is at revision {revision}: {lost}"
-        yield from _replaced_hosts(state, manifest)
-        yield from _lost_urls(state, manifest)
+        yield from _replaced_host_notes(state, manifest)
+        yield from _lost_url_notes(state, manifest)
     yield from (f"{name}: {warning}" for warning in restoration.key_warnings)
     if restoration.uncounted:
         yield f"it was not checked whether the API servers have the keys for the data: {restoration.uncounted}"
@@ -322,37 +325,39 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
         yield "no API server runs on these hosts: stop those that use this etcd elsewhere until the restore is complete"
 
 
-def _replaced_hosts(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
-    """Yield a warning if hosts of the backed-up cluster were replaced. Started again, they would form it once more."""
+def _replaced_host_notes(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
+    """Yield a warning if hosts of the backed-up cluster were replaced: restarting them would revive that cluster."""
     expected = {member.peer_url for member in state.members}
-    former = [member.name for member in manifest.members if not expected & set(member.peer_urls)]
-    if former and manifest.cluster == state.name:
+    replaced = [member.name for member in manifest.members if not expected & set(member.peer_urls)]
+    if replaced and manifest.cluster == state.name:
         why = "the former cluster could start beside the restored one"
-        yield f"if {', '.join(former)} were replaced, keep them switched off until their disks are cleared: {why}"
+        yield f"if {', '.join(replaced)} were replaced, keep them switched off until their disks are cleared: {why}"
 
 
-def _lost_urls(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
-    """Yield the members that had further peer URLs, which no file on their hosts has any more."""
+def _lost_url_notes(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
+    """Yield a note for each member that had additional peer URLs which no file on its host records any more."""
     for member in state.members:
-        former = {url for saved in manifest.members if member.peer_url in saved.peer_urls for url in saved.peer_urls}
-        if lost := sorted(url for url in former if not has_url(peer_urls(member), url)):
+        saved_urls = {
+            url for saved in manifest.members if member.peer_url in saved.peer_urls for url in saved.peer_urls
+        }
+        if lost := sorted(url for url in saved_urls if not has_url(peer_urls(member), url)):
             yield f"{member.name}: is restored without {', '.join(lost)}: no file on its host has that peer URL"
 
 
 def _consequence(desired: Desired, restoration: Restoration) -> str:
-    """Return what the operator confirms."""
+    """Return the consequences of the restore, as the text that the operator must confirm."""
     manifest = restoration.manifest
     age = f", {age_of(desired.now - manifest.created_at)} old" if manifest else ""
     then = "all later writes are lost, and etcd and its API servers stop meanwhile"
     return "; ".join((f"all data is replaced by {restoration.name}{age}: {then}", *restoration.key_warnings))
 
 
-def _former(member: MemberState) -> str:
+def _old_data_text(member: MemberState) -> str:
     return f"the old {member.paths.guard} is kept" if member.has_data else "the host has no data"
 
 
 def former_data(member: MemberState) -> str:
-    """Return where a complete restore or recovery leaves the former data, and until when."""
+    """Return a note on where a restore or recovery leaves the previous data, and when it may be deleted."""
     until = "delete it only when nobody needs it and no lost host can come back"
     return f"any former data stays in {member.paths.guard}{REMOVED}*: {until}"
 

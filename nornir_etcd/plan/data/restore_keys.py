@@ -1,4 +1,4 @@
-"""Says which restored values the API servers could not read, and which keys the data needs."""
+"""Warns about encryption keys that restored data needs and that the API servers may lack."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -11,22 +11,24 @@ from nornir_etcd.model.encryption_config import key_label
 from nornir_etcd.unknown import Unknown
 
 NAMED_RESOURCES = 3
-"""With `*.*`, a key has values of dozens of resources."""
+"""The number of resources that a warning lists. With `*.*`, one key encrypts dozens of resources."""
 
 
 def key_warnings(counts: Sequence[EncryptionCount], servers: Sequence[ServerKeys]) -> Iterator[str]:
-    """Yield a line for each key that API servers lack, and for each that cannot be looked for.
+    """Yield a warning for each needed encryption key that API servers lack, or that could not be checked.
 
-    The API servers start again after a restore, so their files count, and not what they have loaded.
+    The API servers restart after a restore, so their configuration files count, not the keys that they have loaded.
     """
     missing: dict[tuple[Encryption, str], Counter[str]] = {}
     unchecked: dict[Encryption, Counter[str]] = {}
     for row in counts:
         value = StoredValue.of(row)
-        own = [server for server in servers if server.prefix == row.prefix and server.stores(with_group(row.resource))]
+        storing_servers = [
+            server for server in servers if server.prefix == row.prefix and server.stores(with_group(row.resource))
+        ]
         if hosts := hosts_lacking(servers, row):
             missing.setdefault((value.encryption, ", ".join(hosts)), Counter())[row.resource] += row.count
-        elif row.provider not in {IDENTITY, OTHER} and not _is_checked(value, own):
+        elif row.provider not in {IDENTITY, OTHER} and not _is_checked(value, storing_servers):
             unchecked.setdefault(value.encryption, Counter())[row.resource] += row.count
     for (encryption, names), resources in missing.items():
         lack = f"the API server on {names} lacks {key_label(encryption)}"
@@ -39,7 +41,7 @@ def _is_checked(value: StoredValue, servers: Sequence[ServerKeys]) -> bool:
     """Whether the files of a value's API servers were read, and name its key or KMS plugin."""
     configs = [{} if isinstance(server.config, Unknown) else server.config for server in servers]
     names = [{key.encryption for keys in config.values() for key in keys} for config in configs]
-    return bool(names) and all(value.encryption in own for own in names)
+    return bool(names) and all(value.encryption in server_keys for server_keys in names)
 
 
 def _values_text(resources: Counter[str]) -> str:

@@ -1,4 +1,4 @@
-"""When a database is full, and when defragmenting it pays. `verify` and `maintain` share these rules."""
+"""Decides when a database is full, and when it is worth defragmenting. `verify` and `maintain` share these rules."""
 
 import math
 
@@ -14,9 +14,12 @@ from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.unknown import Maybe, Unknown
 
 FULL_PERCENT = 90
-"""Percentage of the quota from which the alarm NOSPACE stays, as etcd would soon raise it again: our own choice."""
+"""The percentage of the quota from which the NOSPACE alarm is not disarmed, because etcd would soon raise it again.
+
+The value is our own choice.
+"""
 LEAST_FREE_PERCENT = 10
-"""Free space that is worth a pause if a database is near its quota, as a percentage of the file: our own choice."""
+"""The free percentage of a database file that justifies defragmenting near the quota. The value is our own choice."""
 RESERVE = 128 * 2**20
 """Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
 
@@ -36,7 +39,7 @@ def _limit(member: MemberState, state: ClusterState, percent: int) -> float:
 
 
 def full_limit(member: MemberState, state: ClusterState) -> float:
-    """Return the bytes from which a database is full. Under a small quota, a single request fills the rest."""
+    """Return the size in bytes at which a database is full. Under a small quota, it leaves room for one request."""
     quota = _limit(member, state, 100)
     return min(_limit(member, state, FULL_PERCENT), max(quota - REQUEST_BYTES, quota / 2))
 
@@ -47,7 +50,7 @@ def full_members(state: ClusterState) -> list[MemberState]:
 
 
 def more_quota(state: ClusterState) -> str:
-    """Return how to give full databases room. A file may have grown beyond the quota, so it is half as much again."""
+    """Return the advice to raise the quota to 1.5 times the largest database, which may have outgrown the quota."""
     largest = max(member.status.db_size for member in state.members if member.status)
     quota = math.ceil(1.5 * (largest + REQUEST_BYTES) / 2**20) * 2**20
     return f"set etcd_quota_backend_bytes to {quota} in the inventory, and run `nornir-etcd deploy`"
@@ -59,7 +62,7 @@ def warning_limit(member: MemberState, state: ClusterState) -> float:
 
 
 def is_fragmented(member: MemberState, status: MemberStatus, state: ClusterState) -> bool:
-    """Whether defragmenting a member pays: much of its file is free, or some is and the file is near the quota."""
+    """Whether a member is worth defragmenting: much of its file is free, or some is and the file is near the quota."""
     settings = member.settings
     free = status.db_size - status.db_size_in_use
     percent = 100 * free / max(1, status.db_size)
@@ -69,7 +72,7 @@ def is_fragmented(member: MemberState, status: MemberStatus, state: ClusterState
 
 
 def unknown_release(status: MemberStatus) -> str:
-    """Return that no safe way is known to defragment a member's release; empty if one is."""
+    """Return why no safe way is known to defragment a member's release; empty if there is a safe way."""
     version = version_or_none(status.version)
     if version is None:
         return f"it is not known whether {status.version} can defragment safely"
@@ -89,7 +92,7 @@ def is_unfinished(member: MemberState) -> bool:
 
 
 def stopped_for_defragmentation(member: MemberState) -> Fault | None:
-    """Return why a member that does not run was stopped, if that was for its defragmentation."""
+    """Return a fault if a stopped member is explained by an unfinished offline defragmentation; otherwise None."""
     if not is_unfinished(member):
         return None
     reason = "etcd was stopped for a defragmentation, and has not started again yet"
@@ -97,7 +100,7 @@ def stopped_for_defragmentation(member: MemberState) -> Fault | None:
 
 
 def room_first(member: MemberState, status: MemberStatus) -> Fault | None:
-    """Return that a disk cannot hold the new file beside the old one, and what to do; None unless that is known."""
+    """Return a fault if the member's disk is known to lack space for the defragmented copy; otherwise None."""
     volumes = member.host_details.volumes
     if isinstance(volumes, Unknown):
         return None
@@ -118,6 +121,6 @@ def nospace_alarms(state: ClusterState) -> set[int]:
 
 
 def needs_every_member(state: ClusterState) -> bool:
-    """Whether no voter may fail. Then a member only pauses if the operator allows it."""
+    """Whether the quorum needs every voter. A member is then only paused if the operator accepts downtime."""
     voters = len(state.voters) or len(state.members)
     return quorum(voters) == voters

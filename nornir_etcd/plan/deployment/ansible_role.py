@@ -1,4 +1,4 @@
-"""Recognizes clusters from the Ansible role, and explains what deploy changes on them. Pure.
+"""Recognizes clusters that the Ansible role deployed, and explains what `deploy` changes on them.
 
 The role copies the same certificate and key to all nodes, and starts etcd with these files. Nothing else distinguishes
 its members from ours. So an interrupted conversion can simply continue: a member counts as the role's until it has our
@@ -40,7 +40,7 @@ REASONS = {flag: variable for variable, flag in FLAGS.items()} | {
     "feature-gates": "corruption is found at a start and while etcd runs",
     "watch-progress-notify-interval": "as kubeadm has it, for Kubernetes' watch cache",
 }
-"""Why deploy sets a flag, or the variable that sets it."""
+"""The explanation for each flag that `deploy` sets: a reason, or the name of the variable behind it."""
 
 BY_NAME = ("client-cert-allowed-hostname", "peer-cert-allowed-cn", "peer-cert-allowed-hostname")
 """Flags that make a member accept only certificates with certain names."""
@@ -48,7 +48,7 @@ BY_NAME = ("client-cert-allowed-hostname", "peer-cert-allowed-cn", "peer-cert-al
 
 def is_roles(member: MemberState) -> bool:
     """Whether the member's manifest starts etcd with the files that the role copies to each node."""
-    return bool(_flags(member))
+    return bool(_role_flags(member))
 
 
 def role_members(state: ClusterState) -> list[MemberState]:
@@ -59,7 +59,7 @@ def role_members(state: ClusterState) -> list[MemberState]:
 def present_layout(member: MemberState) -> Layout:
     """Return the current paths of the member's files: the role's paths, until it has our manifest."""
     paths = member.paths
-    flags = _flags(member)
+    flags = _role_flags(member)
     if not flags:
         return paths
     return paths._replace(
@@ -75,7 +75,7 @@ def present_layout(member: MemberState) -> Layout:
 
 
 def deploy_first(state: ClusterState, scope: frozenset[str]) -> list[Refusal]:
-    """Return that members in `scope` still have the role's setup, in one line; empty if none has."""
+    """Return one refusal that lists the members in `scope` that still have the role's setup; empty if none has."""
     names = sorted(member.name for member in role_members(state) if member.name in scope)
     return (
         [
@@ -98,7 +98,7 @@ def role_refusals(state: ClusterState) -> Iterator[Refusal]:
     """
     in_turn = "one member at a time, each healthy before the next"
     for member in role_members(state):
-        flags = _flags(member)
+        flags = _role_flags(member)
         if names := [f"--{name}={flags[name]}" for name in BY_NAME if name in flags]:
             fault = f"{', '.join(names)}: it would refuse members with a certificate for their own name"
             yield Refusal("role.allowed_names", member.name, fault, remedy=f"remove it from the manifests, {in_turn}")
@@ -109,26 +109,26 @@ def role_notes(state: ClusterState, definitions: Mapping[str, str]) -> tuple[str
 
     `definitions` has the expected manifests by host; it is empty if manifests do not change.
     """
-    roles = role_members(state)
-    if not roles:
+    members = role_members(state)
+    if not members:
         return ()
-    paths = roles[0].paths
-    shared = _sharing_certificate(roles)
+    paths = members[0].paths
+    shared = _hosts_sharing_certificate(members)
     files = "and still started with its files"
     if len(shared) > 1:
         files = f"with one certificate and key for {', '.join(shared)}: a stolen key impersonates every member"
     links = f"{' and '.join(paths.links)} become links to it, and the old files are kept beside them"
     separate = f"each member gets its own, signed by the same CA, in {paths.etcd}"
-    recognised = f"{', '.join(member.name for member in roles)}: deployed by the Ansible role, {files}"
+    recognised = f"{', '.join(member.name for member in members)}: deployed by the Ansible role, {files}"
     certificates = f"certificates: {separate}, so that one rename switches all files; {links}"
-    return tuple(f"{state.name}: {line}" for line in (recognised, certificates, *_manifest_notes(roles, definitions)))
+    return tuple(f"{state.name}: {line}" for line in (recognised, certificates, *_manifest_notes(members, definitions)))
 
 
-def _manifest_notes(roles: Sequence[MemberState], definitions: Mapping[str, str]) -> Iterator[str]:
+def _manifest_notes(members: Sequence[MemberState], definitions: Mapping[str, str]) -> Iterator[str]:
     if not definitions:
         yield "the members serve the new certificates once `nornir-etcd deploy` has replaced their manifests"
         return
-    paths = roles[0].paths
+    paths = members[0].paths
     yield (
         f"manifest: {paths.etcd} is mounted as a folder, so that a renewal needs no restart (a mount "
         f"of one file keeps the old one); {paths.guard} must exist, so that a member which lost its data does not "
@@ -136,14 +136,14 @@ def _manifest_notes(roles: Sequence[MemberState], definitions: Mapping[str, str]
         f"privileges and priority are kubeadm's or stricter; the role's manifest is kept as {paths.roles_manifest}"
     )
     hosts: dict[str, list[str]] = defaultdict(list)
-    for member in roles:
-        for line in _changed(member.definition or "", definitions[member.name]):
+    for member in members:
+        for line in _manifest_changes(member.definition or "", definitions[member.name]):
             hosts[line].append(member.name)
     for line, names in hosts.items():
-        yield line if len(names) == len(roles) else f"{line} on {', '.join(names)}"
+        yield line if len(names) == len(members) else f"{line} on {', '.join(names)}"
 
 
-def _changed(present: str, expected: str) -> Iterator[str]:
+def _manifest_changes(present: str, expected: str) -> Iterator[str]:
     """Yield the changes of flags and image, each with its reason."""
     if (image := image_of(present)) != image_of(expected):
         yield f"image: {image} becomes {image_of(expected)} (etcd_image)"
@@ -164,17 +164,17 @@ def _comparable_flags(manifest: str) -> dict[str, str]:
     return {name: ",".join(sorted(value.split(","))) if name in LISTS else value for name, value in flags.items()}
 
 
-def _flags(member: MemberState) -> dict[str, str]:
+def _role_flags(member: MemberState) -> dict[str, str]:
     """Return the flags of a member from the role; none for other members."""
-    ours = trusted_ca(member.definition or "")  # avoids parsing the YAML of our own manifests
+    ours = trusted_ca(member.definition or "")  # This check avoids parsing the YAML of our own manifests.
     flags = {} if ours or isinstance(member.flags, Unknown) else member.flags
     return flags if flags.get("cert-file") in member.paths.links else {}
 
 
-def _sharing_certificate(roles: Iterable[MemberState]) -> list[str]:
+def _hosts_sharing_certificate(members: Iterable[MemberState]) -> list[str]:
     """Return the hosts whose members serve the same certificate, or have it at the role's path."""
     hosts: dict[str, list[str]] = defaultdict(list)
-    for member in roles:
+    for member in members:
         file = member.host.files.get(next(iter(member.paths.links)))
         served = member.endpoint.served_client
         if not isinstance(served, Unknown):

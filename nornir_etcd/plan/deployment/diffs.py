@@ -8,9 +8,9 @@ from nornir_etcd.model.state import ClusterState
 
 
 def definition_diffs(state: ClusterState, definitions: Mapping[str, str], scope: frozenset[str]) -> dict[str, str]:
-    """Return, by host, the diff between its manifest and the expected one, if the member has to start with that.
+    """Return the diff from the current to the expected definition, for each host whose member must start or restart.
 
-    The diff is empty if only a service has to be started.
+    The diff is empty if a service only has to be started.
     """
     diffs = {}
     for member in state.on(scope):
@@ -22,10 +22,10 @@ def definition_diffs(state: ClusterState, definitions: Mapping[str, str], scope:
 
 
 def move_diff(member: MemberState, expected: str) -> str:
-    """Return what a move changes on the host: what is stopped, whose files change their owner, and the new text."""
+    """Return what a change of deploy mode does on the host: what stops, new file owners, and the new definition."""
     paths = member.paths
     other = member.paths.other
     text = f"# {other.form.title} is stopped and disabled; {other.definition} is kept as {other.former}\n"
-    if paths.user != "root":  # root in the Pod reads the files of all users
+    if paths.user != "root":  # A Pod runs as root, and can read the files of all users.
         text += f"# {paths.data} and the keys belong to the user {paths.user} after that\n"
     return text + definition_diff(member.definition, expected, paths.definition)

@@ -1,6 +1,6 @@
-"""Refuses the changes that need a text which cannot be written, or a start that is unknown.
+"""Refuses changes if a member's definition cannot be edited, or nornir-etcd cannot stop and start the member.
 
-Commands that only read a cluster, or change it through etcd, never get here.
+Commands that only read a cluster, or change it through etcd's API, do not need these checks.
 """
 
 import posixpath
@@ -25,13 +25,13 @@ READING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs sta
 """The commands that work however etcd was started."""
 
 Edited = Literal["new hosts", "settings", "release"]
-"""What a command writes: only the texts of new hosts, the settings of all members, or also their release."""
+"""The extent of a command's edits: the definitions of new hosts, the settings of all members, or their release too."""
 
-_JOINING = frozenset(
+_REJOIN_ACTIONS = frozenset(
     {Action.REMOVE_MEMBER, Action.SET_DATA_ASIDE, Action.ADD_LEARNER, Action.START_LEARNER}
     | {Action.UPDATE_PEER_URL, Action.READDRESS_MEMBER}
 )
-"""A host that stays in the cluster needs another text after each of these."""
+"""The actions after which a host that stays in the cluster needs a changed definition."""
 
 
 def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iterator[Refusal]:
@@ -56,7 +56,7 @@ def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iter
 
 
 def _release_fault(member: MemberState) -> Fault | None:
-    """Return that a member cannot get another release: its flags could neither be checked nor translated."""
+    """Return a fault if a member needs another release but its flags are hidden, so cannot be checked or translated."""
     release = parse_version(member.settings.etcd_version)
     if not member.hidden_by or version_or_none(present_version(member)) == release:
         return None
@@ -64,24 +64,28 @@ def _release_fault(member: MemberState) -> Fault | None:
 
 
 def join_refusals(planned: Plan, desired: Desired, state: ClusterState) -> Iterator[Refusal]:
-    """Yield the hosts that could not start again after a plan has removed their members, or changed their URLs."""
-    hosts = {step.host for step in planned.steps if step.action in _JOINING}
+    """Yield a refusal for each host that could not start again after the plan removes or readdresses its member."""
+    hosts = {step.host for step in planned.steps if step.action in _REJOIN_ACTIONS}
     for member in (member for member in state.members if member.name in hosts and member.paths.foreign):
         if fault := desired.uneditable.get(member.name) or _join_fault(member, desired.definitions[member.name], state):
             yield fault.refusal("file.uneditable", member.name)
 
 
-def _join_fault(member: MemberState, text: str, state: ClusterState) -> Fault | None:
-    """Try the edit that a host gets when it joins. The order of the members is only known then, and may be another."""
+def _join_fault(member: MemberState, definition: str, state: ClusterState) -> Fault | None:
+    """Return why a host's definition could not be edited for joining; None if it could.
+
+    The order of the members in --initial-cluster is not known yet, so two orders are tried.
+    """
     entries = state.cluster.initial_cluster.split(",")
     try:
-        texts = [
-            started_text(text, member, FirstStart(",".join(each), joining=True)) for each in (entries, entries[::-1])
+        edited = [
+            started_text(definition, member, FirstStart(",".join(order), joining=True))
+            for order in (entries, entries[::-1])
         ]
     except Uneditable as error:
         return error.fault
-    # Without --data-dir, the folder is named after the member, so it is not that of the member whose text this was.
-    data = host_flags(texts[0]).get("data-dir")
+    # Without --data-dir, etcd names the folder after the member, so a copied definition leads to a different folder.
+    data = host_flags(edited[0]).get("data-dir")
     if data and posixpath.normpath(data) != member.paths.data:
         return Fault(
             f"etcd would keep its data in {data}, not in {member.paths.data}",

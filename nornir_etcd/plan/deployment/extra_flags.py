@@ -1,7 +1,7 @@
 """Refuses to start a member with flags from etcd_extra_args that its release rejects.
 
-The settings refuse what no release accepts. The rest is decided here, because in a cluster that others built, only the
-hosts show the release and the other flags.
+The validation of the settings catches flags that no release accepts. The other flags are checked here, because if
+another tool built the cluster, only the hosts show the release and the remaining flags.
 """
 
 from collections import defaultdict
@@ -31,11 +31,11 @@ def flag_refusals(desired: Desired, plan: Plan) -> list[Refusal]:
         if not extra or member.name not in changed or not desired.definitions.get(member.name):
             continue
         version = parse_version(member.settings.etcd_version)
-        flags = command_flags(desired.definitions[member.name])  # an upgrade may have translated the extra ones
+        flags = command_flags(desired.definitions[member.name])  # An upgrade may have translated the extra flags.
         faults = [*flag_faults({name: value for name, value in flags.items() if name in extra}, version)]
         faults += [fault for fault in value_faults(flags, version) if fault.flag in extra]
-        others = {other.address for other in desired.cluster.members} - {member.address}
-        for address in sorted(others.intersection(addresses_in(extra, [HTTP_URLS]))):
+        peer_addresses = {other.address for other in desired.cluster.members} - {member.address}
+        for address in sorted(peer_addresses.intersection(addresses_in(extra, [HTTP_URLS]))):
             remedy = "write 127.0.0.1 or 0.0.0.0, or set etcd_extra_args for each host"
             faults.append(FlagFault(HTTP_URLS, "the host's own address", f"{address}, that of another member", remedy))
         for fault in faults:

@@ -1,4 +1,4 @@
-"""Checks whether the hosts have the expected image, and all the same one."""
+"""Checks that the hosts have the expected image, and that its digest is the same on all of them."""
 
 from collections import defaultdict
 from collections.abc import Mapping
@@ -15,9 +15,9 @@ REMEDY = (
     "pull it again on the host that differs (crictl pull, docker pull), which does not disturb a running member; "
     "a tag must not move in the registry"
 )
-_OF_SERVICES = "install the same build of etcd on the host that differs; a member runs it from its next start"
-_IMAGE = "sha256:"
-"""Begins the digests of images, and not those of programs."""
+_BINARY_REMEDY = "install the same build of etcd on the host that differs; a member runs it from its next start"
+_IMAGE_DIGEST_PREFIX = "sha256:"
+"""The prefix of an image's digest. The digest of a binary has no such prefix."""
 
 
 def pulls(state: ClusterState, hosts: frozenset[str]) -> tuple[Step, ...]:
@@ -27,12 +27,12 @@ def pulls(state: ClusterState, hosts: frozenset[str]) -> tuple[Step, ...]:
         for member in state.on(hosts)
         if not isinstance(images := member.host.images, Unknown)
         and member.settings.etcd_image not in images
-        and not _has_programs(member)
+        and not _has_binaries(member)
     )
 
 
-def _has_programs(member: MemberState) -> bool:
-    """Whether a service that others have made has the programs of the expected release."""
+def _has_binaries(member: MemberState) -> bool:
+    """Whether a service that another tool installed already has the binaries of the expected release."""
     text = member.definition or ""
     return (
         member.form.has_programs
@@ -44,7 +44,7 @@ def _has_programs(member: MemberState) -> bool:
 def image_digests(state: ClusterState) -> dict[str, frozenset[str]]:
     """Return the digests of the expected image on each host that has it.
 
-    During an upgrade, these are only the hosts on which the same release is expected as on the first one.
+    During an upgrade, only the hosts that expect the same release as the first host are included.
     """
     version = state.members[0].settings.etcd_version
     return {
@@ -59,7 +59,7 @@ def image_digests(state: ClusterState) -> dict[str, frozenset[str]]:
 def image_difference(digests_by_host: Mapping[str, frozenset[str]]) -> str:
     """Return a text that shows which host has which image; empty if all have a digest in common.
 
-    The programs of services have digests of their own, so they are only compared with each other.
+    The digests of binaries are only compared with each other, not with those of images.
     """
     kinds: dict[bool, dict[str, frozenset[str]]] = defaultdict(dict)
     for host, digests in digests_by_host.items():
@@ -69,15 +69,15 @@ def image_difference(digests_by_host: Mapping[str, frozenset[str]]) -> str:
 
 
 def image_remedy(digests_by_host: Mapping[str, frozenset[str]]) -> str:
-    """Return what to do about an `image_difference`. A service has programs, which no runtime pulls."""
+    """Return the remedy for an `image_difference`: pull the image again, or reinstall a service's binaries."""
     images = {host: digests for host, digests in digests_by_host.items() if _is_image(digests)}
-    return REMEDY if image_difference(images) else _OF_SERVICES
+    return REMEDY if image_difference(images) else _BINARY_REMEDY
 
 
 def _is_image(digests: frozenset[str]) -> bool:
-    return all(digest.startswith(_IMAGE) for digest in digests)
+    return all(digest.startswith(_IMAGE_DIGEST_PREFIX) for digest in digests)
 
 
 def short_digest(digests: frozenset[str]) -> str:
     """Return the first 13 digits of a digest, like crictl."""
-    return min(digests).removeprefix(_IMAGE)[:13]
+    return min(digests).removeprefix(_IMAGE_DIGEST_PREFIX)[:13]

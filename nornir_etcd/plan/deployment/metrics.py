@@ -1,4 +1,4 @@
-"""Plans for etcd_metrics_address: where etcd could not listen, and what kubeadm must know."""
+"""Checks that etcd can listen on etcd_metrics_address, and plans to record the address in kubeadm's configuration."""
 
 from collections.abc import Iterator
 from ipaddress import ip_address
@@ -24,7 +24,7 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 
 def metrics_refusals(desired: Desired, state: ClusterState, planned: Plan) -> Iterator[Refusal]:
-    """Yield the members that a plan starts and that could not bind their metrics' port. etcd then exits."""
+    """Yield a refusal for each member that the plan starts and that could not bind its metrics port, so would exit."""
     started = {step.host for step in planned.steps if step.action.starts or step.action.touches == "manifest"}
     for member in state.members:
         address = metrics_address(member.settings)
@@ -40,8 +40,12 @@ def metrics_refusals(desired: Desired, state: ClusterState, planned: Plan) -> It
             )
         expected = bound_addresses(url_flags(desired.definitions.get(member.name)).get(FLAG, ""))
         for listener in listeners:
-            at = _address(listener)
-            if expected and (ALL in (at, *expected) or at in expected) and not _is_own(listener, member):
+            bound = _address(listener)
+            if (
+                expected
+                and (ALL in (bound, *expected) or bound in expected)
+                and not _belongs_to_member(listener, member)
+            ):
                 reason = f"port {METRICS_PORT} at {listener.address} is taken by {listening_process(listener)}"
                 remedy = "let it listen on another port, or change etcd_metrics_address"
                 yield Refusal("metrics.address", member.name, reason, remedy=remedy)
@@ -49,7 +53,9 @@ def metrics_refusals(desired: Desired, state: ClusterState, planned: Plan) -> It
 
 def _metrics_listeners(member: MemberState) -> list[Listener]:
     listeners = member.host.listeners
-    return [] if isinstance(listeners, Unknown) else [each for each in listeners if each.port == METRICS_PORT]
+    return (
+        [] if isinstance(listeners, Unknown) else [listener for listener in listeners if listener.port == METRICS_PORT]
+    )
 
 
 def _address(listener: Listener) -> str:
@@ -57,16 +63,19 @@ def _address(listener: Listener) -> str:
     return bound_address(str(getattr(address, "ipv4_mapped", None) or address))
 
 
-def _is_own(listener: Listener, member: MemberState) -> bool:
-    """Whether a socket is the member's: its process has the peer port too, or it is where the member's files say."""
+def _belongs_to_member(listener: Listener, member: MemberState) -> bool:
+    """Whether a socket belongs to the member: its process has the peer port too, or the definition has its address."""
     listeners = () if isinstance(member.host.listeners, Unknown) else conflicts(member.host.listeners, member)
-    if listener.pid and any((each.port, each.pid) == (PEER_PORT, listener.pid) for each in listeners):
+    if listener.pid and any((socket.port, socket.pid) == (PEER_PORT, listener.pid) for socket in listeners):
         return True
     return listener.process in {"", "etcd"} and _address(listener) in bound_addresses(member.written_flag(FLAG))
 
 
 def kubeadm_note(member: MemberState) -> str:
-    """Return how to keep a changed address. One host's address must not get into the configuration of all hosts."""
+    """Return advice on how to keep the metrics address through a `kubeadm upgrade`.
+
+    All hosts share kubeadm's configuration, so the address of a single host must not be written there.
+    """
     why = f"the next `kubeadm upgrade` reverts --{FLAG}"
     command = "run `nornir-etcd deploy --update-kubeadm-config`"
     address = metrics_address(member.settings)
@@ -83,7 +92,7 @@ def with_kubeadm_metrics(planned: Plan, desired: Desired, state: ClusterState) -
     diff = _config_diff(config.text, state)
     if isinstance(diff, Fault):
         return Plan(refusals=(option_refusal(state, diff),))
-    if not diff or planned.again:  # only the last round has the step
+    if not diff or planned.again:  # Only the last plan of a run gets this step.
         return planned
     step = Step(config_host(state), Action.UPDATE_KUBEADM_METRICS, "so that kubeadm keeps this address", diff=diff)
     return planned._replace(waves=(*planned.waves, (step,)))
@@ -91,7 +100,7 @@ def with_kubeadm_metrics(planned: Plan, desired: Desired, state: ClusterState) -
 
 def _config_diff(config: Maybe[str] | None, state: ClusterState) -> str | Fault:
     """Return what changes in kubeadm's configuration, or why it cannot get the address."""
-    if config is None:  # it is only read in a cluster of kubeadm
+    if config is None:  # The configuration is only read in a kubeadm cluster.
         return NOT_KUBEADMS
     try:
         address = shared_metrics_address(member.settings for member in state.members)

@@ -1,4 +1,4 @@
-"""Plans to move serving members between forms of deployment: a service, Docker, a static Pod.
+"""Plans to move serving members between deploy modes: systemd service, Docker and static Pod.
 
 A member keeps its data, its certificates, its name and its flags. Only what starts it changes.
 """
@@ -19,8 +19,8 @@ from nornir_etcd.unknown import Unknown
 
 
 def move_refusals(state: ClusterState, scope: Collection[str]) -> Iterator[Refusal]:
-    """Yield why members in `scope` cannot be moved to their expected form of deployment, one line each."""
-    for member in _moving(state, scope):
+    """Yield why members in `scope` cannot be moved to their expected deploy mode."""
+    for member in _members_to_move(state, scope):
         if fault := _move_fault(member):
             yield fault.refusal("move.impossible", member.name)
 
@@ -31,7 +31,7 @@ def _move_fault(member: MemberState) -> Fault | None:
         return Fault(fault, "use manifest or systemd")
     if member.paths.foreign and "etcd_deploy_mode" not in member.set_variables:
         remedy = f"set it to {member.form.other_mode} to keep that, or to {member.form.mode} to move the member"
-        return _other_mode(member, "not set", remedy)
+        return _mode_mismatch(member, "not set", remedy)
     if is_roles(member):
         remedy = "set etcd_deploy_mode to manifest, and run `nornir-etcd deploy` first"
         return Fault("deployed by the Ansible role", remedy)
@@ -44,34 +44,34 @@ def _move_fault(member: MemberState) -> Fault | None:
 
 
 def before_upgrade(state: ClusterState, scope: Collection[str]) -> Iterator[Refusal]:
-    """Yield which members in `scope` must be moved to their expected form of deployment before an upgrade."""
-    for member in _moving(state, scope):
-        fault = _other_mode(
+    """Yield a refusal for each member in `scope` that must move to its expected deploy mode before an upgrade."""
+    for member in _members_to_move(state, scope):
+        fault = _mode_mismatch(
             member, member.form.mode, f"set it to {member.form.other_mode}, or run `nornir-etcd deploy` first"
         )
         yield fault.refusal("move.pending", member.name)
 
 
-def _moving(state: ClusterState, scope: Collection[str]) -> list[MemberState]:
+def _members_to_move(state: ClusterState, scope: Collection[str]) -> list[MemberState]:
     return [member for member in state.on(scope) if member.is_moving]
 
 
-def _other_mode(member: MemberState, mode: str, remedy: str) -> Fault:
+def _mode_mismatch(member: MemberState, mode: str, remedy: str) -> Fault:
     return Fault(f"etcd_deploy_mode is {mode}, but {member.starting_file} starts etcd", remedy)
 
 
 def move_has_begun(member: MemberState) -> bool:
-    """Whether a move was begun, and its member has not answered since."""
+    """Whether a change of deploy mode has begun on a host, and the member has not answered since."""
     return member.host.has(member.paths.moving) or member.host.has(member.paths.other.moving)
 
 
 def move_reason(member: MemberState) -> str:
-    """Return what a move does, in a few words."""
+    """Return the reason that the plan shows for a change of deploy mode."""
     return f"moves from {member.paths.other.form.title} to {member.form.title}, and keeps its data"
 
 
 def undo_move(state: ClusterState, host: str) -> Step | str:
-    """Return the step that moves a failed member back to its former form, or why that is not done."""
+    """Return the step that moves a failed member back to its previous deploy mode, or why it is not moved back."""
     member = state.member(host)
     again = "run the same command again"
     if member.host.error is not None:
@@ -88,9 +88,9 @@ def undo_move(state: ClusterState, host: str) -> Step | str:
 
 def move_notes(state: ClusterState, scope: Collection[str]) -> Iterator[str]:
     """Yield how to undo the moves of members in `scope`, and what the tool that built the cluster would do."""
-    for member in _moving(state, scope)[:1]:
+    for member in _members_to_move(state, scope)[:1]:
         undo = f"to go back: set etcd_deploy_mode to {member.form.other_mode} and run `nornir-etcd deploy`"
-        if docker_options(member.present or ""):  # kubespray's script
+        if docker_options(member.present or ""):  # The member is started by kubespray's Docker script.
             undo = "deploy cannot move it back to Docker"
         yield f"{state.name}: {undo}"
         if member.paths.foreign:

@@ -1,7 +1,7 @@
-"""Finds out who runs etcd on a host and with which files. An etcd from others is not changed.
+"""Finds out what runs etcd on a host, and refuses to change an etcd that the inventory does not describe.
 
-All information is from the host: sockets and their processes, containers, the manifest and the files beside it. There
-is at most one reason per host, because all others would follow from it.
+All evidence comes from the host: sockets and their processes, containers, the manifest and the files beside it. Each
+host gets at most one refusal, because further refusals would only follow from the first.
 """
 
 from __future__ import annotations
@@ -30,8 +30,8 @@ if TYPE_CHECKING:
     from nornir_etcd.model.observation import Listener
     from nornir_etcd.model.state import ClusterState
 
-_CONTAINER = r"[0-9a-f]{64}"
-_FILES = {
+_CONTAINER_ID_PATTERN = r"[0-9a-f]{64}"
+_FILE_VARIABLES = {
     "cert-file": "etcd_server_certificate",
     "key-file": "etcd_server_key",
     "trusted-ca-file": "etcd_trusted_ca",
@@ -39,29 +39,29 @@ _FILES = {
     "peer-key-file": "etcd_peer_key",
     "peer-trusted-ca-file": "etcd_peer_trusted_ca",
 }
-"""The variable for each flag with a file."""
+"""The inventory variable for each etcd flag that names a certificate or key file."""
 REPLACE = "run `nornir-etcd backup create` now, then replace the members one at a time by others with a hostPath volume"
-_UNIT = r"(?<![\w@:.\\-])([\w@:\\-][\w@:.\\-]{0,255}\.service)"
+_UNIT_PATTERN = r"(?<![\w@:.\\-])([\w@:\\-][\w@:.\\-]{0,255}\.service)"
 
 
 def origin_refusals(state: ClusterState, *, data: bool = True, files: bool = True) -> list[Refusal]:
-    """Return why a cluster must not be changed: others run it, or it does not match the inventory.
+    """Return why a cluster must not be changed: another tool runs it, or it does not match the inventory.
 
     Args:
         state: the cluster's state.
-        data: whether members may be stopped and started, and not only get certificates.
-        files: whether files on the hosts may change. Otherwise it only matters that the right etcd answers: not what
-            its files say, nor who listens on loopback, which may be a member of another cluster.
+        data: whether to check the location of the data. Commands that stop and start members need this.
+        files: whether the command may change files on the hosts. If not, it only matters that the right etcd answers.
+            Its files are then ignored, and so are listeners on loopback, which may belong to another cluster.
     """
     return [
         refusal
         for member in state.hosts
         if member.host.error is None
         and (
-            refusal := _process(member, loopback=files)
-            or (_text(member) if files or not member.paths.foreign else _other_address(member))
+            refusal := _process_refusal(member, loopback=files)
+            or (_definition_refusal(member) if files or not member.paths.foreign else _peer_url_refusal(member))
             or (_misplaced_data(member) if data else None)
-            or _address(member)
+            or _address_refusal(member)
         )
     ]
 
@@ -71,16 +71,16 @@ def _misplaced_data(member: MemberState) -> Refusal | None:
     return fault.refusal("data.elsewhere", member.name) if fault else None
 
 
-def _process(member: MemberState, *, loopback: bool) -> Refusal | None:
-    """Return that an etcd without a kubelet uses the member's ports; None if there is none."""
+def _process_refusal(member: MemberState, *, loopback: bool) -> Refusal | None:
+    """Return a refusal if an etcd on the member's ports was not started in the expected way; otherwise None."""
     listeners = () if isinstance(member.host.listeners, Unknown) else member.host.listeners
     listeners = tuple(listener for listener in listeners if loopback or not is_loopback(listener.address))
     etcds = [listener for listener in conflicts(listeners, member) if _is_foreign(listener, member)]
-    listener = next((etcd for etcd in etcds if not _is_moved(etcd, member)), None)
+    listener = next((etcd for etcd in etcds if not _awaits_move(etcd, member)), None)
     if listener is None:
         return None
     expected = member.settings.container_runtime
-    if member.has_definition and re.search(_CONTAINER, listener.cgroup):
+    if member.has_definition and re.search(_CONTAINER_ID_PATTERN, listener.cgroup):
         unlisted = f"a container that {runtime(expected).client} does not list (pid {listener.pid})"
         remedy = "set container_runtime to the runtime of the kubelet"
         return Refusal(
@@ -93,7 +93,7 @@ def _process(member: MemberState, *, loopback: bool) -> Refusal | None:
         "origin.process",
         member.name,
         f"an etcd runs here that {member.form.starter} did not start: {_process_details(listener)}",
-        remedy=_adopting(member),
+        remedy=_adopt_remedy(member),
     )
 
 
@@ -107,54 +107,56 @@ def _is_foreign(listener: Listener, member: MemberState) -> bool:
     if listener.process != "etcd" or not foreign_listeners([listener], containers):
         return False
     if isinstance(containers, Unknown):
-        return not member.has_definition  # otherwise the runtime just does not answer
+        return not member.has_definition  # If there is a definition, the runtime may just not be answering.
     runs = any(container.running for container in containers)
-    in_another = not member.form.is_in_container and re.search(_CONTAINER, listener.cgroup)
+    in_another = not member.form.is_in_container and re.search(_CONTAINER_ID_PATTERN, listener.cgroup)
     return not runs or bool(in_another) or is_of_a_unit(listener, member)
 
 
 def is_of_a_unit(listener: Listener, member: Member) -> bool:
-    """Whether a process certainly belongs to a systemd unit, which is not the member's, and not to a container."""
-    unit = re.search(_UNIT, listener.cgroup)
-    if unit is None or re.search(_CONTAINER, listener.cgroup):
+    """Whether a process certainly belongs to a systemd unit other than the member's, and not to a container."""
+    unit = re.search(_UNIT_PATTERN, listener.cgroup)
+    if unit is None or re.search(_CONTAINER_ID_PATTERN, listener.cgroup):
         return False
     return member.form.can_start and unit[1] != member.form.unit
 
 
-def _is_moved(listener: Listener, member: MemberState) -> bool:
-    """Whether a process is the member's own, which is yet to be moved to its expected form of deployment."""
+def _awaits_move(listener: Listener, member: MemberState) -> bool:
+    """Whether a process is the member itself, still running in its previous deploy mode."""
     unit = posixpath.basename(member.paths.unit)
-    return member.is_moving and (not is_of_a_unit(listener, member) or unit in re.findall(_UNIT, listener.cgroup))
+    return member.is_moving and (
+        not is_of_a_unit(listener, member) or unit in re.findall(_UNIT_PATTERN, listener.cgroup)
+    )
 
 
 def _process_details(listener: Listener) -> str:
     """Return who runs an etcd: its process, its unit or container, and its user."""
     details = [f"pid {listener.pid}"]
-    if container := re.search(_CONTAINER, listener.cgroup):
+    if container := re.search(_CONTAINER_ID_PATTERN, listener.cgroup):
         details.append(f"container {container[0][:12]}")
-    elif unit := re.search(_UNIT, listener.cgroup):
+    elif unit := re.search(_UNIT_PATTERN, listener.cgroup):
         details.append(f"unit {unit[1]}")
     if listener.uid >= 0:
         details.append(f"user ID {listener.uid}")
     return ", ".join(details)
 
 
-def _is_unread(member: MemberState) -> bool:
-    """Whether the host has a manifest or unit and could not print it. Preflight explains that for others than root."""
+def _is_definition_unreadable(member: MemberState) -> bool:
+    """Whether a manifest or unit exists that root could not read. For other users, the preflight check reports it."""
     state = member.host.files.get(member.paths.definition)
-    has_content = state is not None and (state.kind == "file" or state.size > 0)  # a masked unit has none
+    has_content = state is not None and (state.kind == "file" or state.size > 0)  # A masked unit is empty.
     return has_content and member.form.can_start and member.definition is None and member.host.uid == 0
 
 
-def _text(member: MemberState) -> Refusal | None:
-    """Return that another tool manages the member, or that the inventory does not match it.
+def _definition_refusal(member: MemberState) -> Refusal | None:
+    """Return a refusal if the definition is unreadable, is another tool's, or does not match the inventory.
 
     None if the manifest or unit is ours, the Ansible role's, missing, or the one that the inventory describes.
     """
     path = member.starting_file
     text = member.present
     certificate = member.flag("cert-file")
-    if _is_unread(member):
+    if _is_definition_unreadable(member):
         return Refusal("file.unreadable", member.name, f"{path} could not be read", remedy="check it on the host")
     if member.form.can_start and (not text or (not member.paths.foreign and (trusted_ca(text) or is_roles(member)))):
         return None
@@ -163,31 +165,31 @@ def _text(member: MemberState) -> Refusal | None:
     if member.paths.foreign:
         return mismatch(member)
     if certificate.endswith("/etcd/server.crt"):
-        return Refusal("origin.tool", member.name, f"{path} is kubeadm's", remedy=_adopting(member))
+        return Refusal("origin.tool", member.name, f"{path} is kubeadm's", remedy=_adopt_remedy(member))
     files = f"--cert-file={certificate}" if certificate else "no certificate"
     return Refusal(
         "origin.tool",
         member.name,
         f"{path} was written by another tool: it starts etcd with {files}",
-        remedy=_adopting(member),
+        remedy=_adopt_remedy(member),
     )
 
 
-def _adopting(member: Member) -> str:
-    """Return the command for a cluster that others built. In an existing workspace, it needs a directory of its own."""
+def _adopt_remedy(member: Member) -> str:
+    """Return the advice to run `adopt`. It names a new directory, because a workspace already exists here."""
     command = f"nornir-etcd adopt root@{member.address} --directory adopted"
     return f"to operate this cluster as it is, run `{command}`, which writes a workspace for it"
 
 
 def mismatch(member: MemberState) -> Refusal | None:
-    """Return the first variable that does not match a member that others built; None if all do.
+    """Return a refusal for the first inventory variable that contradicts an adopted member; None if all match.
 
-    Both count: what it runs with, and what it gets at its next start.
+    Both the flags of the running process and the flags for its next start are compared.
     """
-    if address := _other_address(member):
+    if address := _peer_url_refusal(member):
         return address
     sources = {f"{member.starting_file} has": member.written_flags, "etcd runs with": member.flags}
-    files = _FILES if member.has_mutual_tls else {}  # otherwise its certificate files are never written
+    files = _FILE_VARIABLES if member.has_mutual_tls else {}  # Without mutual TLS, certificate files are never written.
     variables = {flag: (name, str(getattr(member.settings, name))) for flag, name in files.items()}
     variables["name"] = ("etcd_name", member.etcd_name)
     for source, flags in sources.items():
@@ -206,15 +208,15 @@ def mismatch(member: MemberState) -> Refusal | None:
 
 
 def _is_set_at_start(member: MemberState, flag: str) -> bool:
-    """Whether a flag's value is not in the files, as the process shows: a kubelet has put in that of a variable."""
+    """Whether the kubelet has expanded a `$(VARIABLE)` in a flag, so that process and manifest differ."""
     return member.flag(flag) != member.written_flag(flag) and "$(" in member.written_flag(flag)
 
 
-def _other_address(member: MemberState) -> Refusal | None:
-    """Return that a member has another peer URL than the inventory, now and after its next start; None if not."""
-    known = [flags for flags in (member.written_flags, member.flags) if not isinstance(flags, Unknown)]
-    urls = [url for flags in known for url in flags.get(PEER_URLS, "http://localhost:2380").split(",")]
-    if not known or has_url(urls, member.peer_url) or lost_addresses(member):
+def _peer_url_refusal(member: MemberState) -> Refusal | None:
+    """Return a refusal if a member has the inventory's peer URL neither now nor at its next start; otherwise None."""
+    flag_sets = [flags for flags in (member.written_flags, member.flags) if not isinstance(flags, Unknown)]
+    urls = [url for flags in flag_sets for url in flags.get(PEER_URLS, "http://localhost:2380").split(",")]
+    if not flag_sets or has_url(urls, member.peer_url) or lost_addresses(member):
         return None
     addresses = " or ".join(dict.fromkeys(filter(None, (urlsplit(url).hostname for url in urls)))) or "none"
     return Refusal(
@@ -226,15 +228,17 @@ def _other_address(member: MemberState) -> Refusal | None:
 
 
 def data_elsewhere(member: MemberState) -> Fault | None:
-    """Return that inventory and manifest have different data directories; None if they are the same."""
+    """Return a fault if etcd keeps its data elsewhere than the inventory says; otherwise None."""
     expected = member.paths.data
     lacks_data = not isinstance(member.data, Unknown) and not member.has_data
     if lacks_data and member.status and member.host.process is None and not member.form.can_start:
-        # Without its database, nothing shows which process it is, nor where that keeps its data.
+        # The process is identified by its database, so here neither it nor its data directory is known.
         remedy = "if etcd keeps it in another folder, correct the inventory"
         return Fault(f"etcd answers, but etcd_data_dir ({expected}) has no data", remedy)
-    known = (flags for flags in (member.flags, member.written_flags) if not isinstance(flags, Unknown))
-    directory = next((flags["data-dir"] for flags in known if flags.get("data-dir", expected) != expected), expected)
+    flag_sets = (flags for flags in (member.flags, member.written_flags) if not isinstance(flags, Unknown))
+    directory = next(
+        (flags["data-dir"] for flags in flag_sets if flags.get("data-dir", expected) != expected), expected
+    )
     if directory == expected:
         return None
     if not directory:
@@ -246,7 +250,7 @@ def data_elsewhere(member: MemberState) -> Fault | None:
 
 
 def log_elsewhere(member: MemberState) -> Fault | None:
-    """Return that a member's log is outside its data directory; None if it is not."""
+    """Return a fault if a member's WAL is outside its data directory; otherwise None."""
     if not (directory := member.flag("wal-dir") or member.written_flag("wal-dir")):
         return None
     expected = f"{member.paths.guard}/wal"
@@ -256,14 +260,14 @@ def log_elsewhere(member: MemberState) -> Fault | None:
 
 
 def unclaimed_among(state: ClusterState, hosts: Collection[str]) -> list[Refusal]:
-    """Return why data on these `hosts` is not used, one line each: see `unclaimed`."""
+    """Return a refusal for each of `hosts` that has data but no sign that nornir-etcd started its etcd."""
     return list(filter(None, map(unclaimed, state.on(hosts))))
 
 
 def unclaimed(member: MemberState) -> Refusal | None:
-    """Return why data is not used although its IDs match: none of our files is beside it. Otherwise None.
+    """Return a refusal if a host has etcd data but none of the files that nornir-etcd writes; otherwise None.
 
-    This can be an etcd that others have stopped for a while, or a host that was reinstalled.
+    Matching IDs are not enough. Another tool may have stopped this etcd for a while, or the host was reinstalled.
     """
     paths = member.paths
     if not member.has_data or member.has_definition or paths.foreign:
@@ -281,8 +285,8 @@ def unclaimed(member: MemberState) -> Refusal | None:
     )
 
 
-def _address(member: MemberState) -> Refusal | None:
-    """Return that etcd cannot use the inventory's address on this host; None if that is uncertain."""
+def _address_refusal(member: MemberState) -> Refusal | None:
+    """Return a refusal if the inventory's address certainly is not this host's, or is forwarded elsewhere."""
     host = member.host
     status = member.status
     listeners = () if isinstance(host.listeners, Unknown) else host.listeners
@@ -296,7 +300,7 @@ def _address(member: MemberState) -> Refusal | None:
         )
     if isinstance(host.listeners, Unknown) or isinstance(host.data, Unknown):
         return None
-    # If an etcd has just started or stopped, only one of the two observations saw it. Its data is on this host.
+    # If etcd has just started or stopped, the host and the endpoint disagree too. But then its data is on this host.
     if status is None or member.endpoint.via == "ssh" or host.listens_on(CLIENT_PORT):
         return None
     if host.data.node_id == status.member_id:

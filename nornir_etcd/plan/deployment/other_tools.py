@@ -1,4 +1,4 @@
-"""What the tool that built a cluster will do next to what is changed here."""
+"""Warns when the tool that built a cluster, such as kubeadm or kubespray, would revert a change."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -28,11 +28,14 @@ from nornir_etcd.util.yaml_writer import single_quoted
 KUBESPRAYS = "/etc/etcd.env"
 """The file with the environment of kubespray's service (roles/etcd/templates/etcd.env.j2)."""
 RENAMED = ("feature-gates", "watch-progress-notify-interval")
-"""Flags that this file always has by their names of etcd 3.5. Etcd 3.6 does not start if it gets both names."""
+"""The flags that kubespray's environment file always sets under their etcd 3.5 names.
+
+etcd 3.6 does not start if it gets both the old and the new name.
+"""
 
 
 def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, ...]:
-    """Return what to do so that the other tool does not take a change back.
+    """Return notes on how to keep the tool that built the cluster from reverting a change.
 
     Args:
         members: the members whose manifest or service changes.
@@ -46,13 +49,17 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
     new = command_flags(text)
     flags = {name: new.get(name, "") for name in {**old, **new} if new.get(name) != old.get(name)}
     if first.settings.etcd_preset == "kubeadm":
-        return tuple(_of_kubeadm(first, flags, text, desired.get(KubeadmConfig)))
+        return tuple(_kubeadm_notes(first, flags, text, desired.get(KubeadmConfig)))
     is_kubesprays = KUBESPRAYS in first.form.parts(first.definition or "", first.paths.definition)
-    lines = _of_kubespray(first, flags, text) if is_kubesprays else ()
-    return (*lines, *_on_services(members, desired), *replaced_by_packages(_packaged(members, desired)))
+    lines = _kubespray_notes(first, flags, text) if is_kubesprays else ()
+    return (
+        *lines,
+        *_shared_binary_notes(members, desired),
+        *replaced_by_packages(_packages_of_changed_files(members, desired)),
+    )
 
 
-def _packaged(members: Iterable[MemberState], desired: Desired) -> dict[str, dict[str, str]]:
+def _packages_of_changed_files(members: Iterable[MemberState], desired: Desired) -> dict[str, dict[str, str]]:
     """Return the package of each file that changes, by host and path."""
     packages = {}
     for member in members:
@@ -64,8 +71,8 @@ def _packaged(members: Iterable[MemberState], desired: Desired) -> dict[str, dic
 
 
 def program_refusals(members: Iterable[MemberState], desired: Desired) -> Iterator[Refusal]:
-    """Refuse a release that another etcd on a host, which gets the same program, could not start with."""
-    for member, expected in _replaced(members, desired):
+    """Yield refusals if another etcd service shares a member's binary, and could not start with the new release."""
+    for member, expected in _members_with_new_binary(members, desired):
         for service, version in member.host.beside.items():
             present = version_or_none(version)
             if present and not 0 <= parse_version(expected).minor - present.minor <= 1:
@@ -74,10 +81,10 @@ def program_refusals(members: Iterable[MemberState], desired: Desired) -> Iterat
                 yield Refusal("upgrade.shared_program", member.name, why, remedy=remedy)
 
 
-def _on_services(members: Iterable[MemberState], desired: Desired) -> Iterator[str]:
-    """Yield what to do with other services that start a program that is replaced."""
+def _shared_binary_notes(members: Iterable[MemberState], desired: Desired) -> Iterator[str]:
+    """Yield the advice to restart other services that share an etcd binary which the plan replaces."""
     hosts: dict[str, list[str]] = defaultdict(list)
-    for member, _ in _replaced(members, desired):
+    for member, _ in _members_with_new_binary(members, desired):
         for service in member.host.beside:
             hosts[service].append(member.name)
     for service, names in hosts.items():
@@ -85,8 +92,8 @@ def _on_services(members: Iterable[MemberState], desired: Desired) -> Iterator[s
         yield f"{', '.join(names)}: {service} starts the same program, so it changes its release too: {restart}"
 
 
-def _replaced(members: Iterable[MemberState], desired: Desired) -> Iterator[tuple[MemberState, str]]:
-    """Yield the services whose program is replaced, each with its new release."""
+def _members_with_new_binary(members: Iterable[MemberState], desired: Desired) -> Iterator[tuple[MemberState, str]]:
+    """Yield the members whose etcd binary is replaced, each with its new release."""
     for member in members:
         expected = release_of(desired.definitions[member.name])
         if expected and expected != release_of(member.definition or ""):
@@ -112,7 +119,7 @@ def former_files(member: MemberState) -> tuple[str, ...]:
 
 
 def notes_on_keys(members: Iterable[MemberState]) -> Iterator[str]:
-    """Yield which hosts that leave still have the key of etcd's CA."""
+    """Yield a warning for each leaving host that keeps the private key of etcd's CA."""
     for member in members:
         if any(map(member.host.has, member.paths.ca_keys.values())):
             folder = f"{member.paths.etcd}{REMOVED}*" if former_files(member) else member.paths.etcd
@@ -121,14 +128,17 @@ def notes_on_keys(members: Iterable[MemberState]) -> Iterator[str]:
 
 
 def notes_on_unread_keys(host: str, state: ClusterState) -> Iterator[str]:
-    """Yield that a host which leaves without being read may have the key of etcd's CA, if the members have it."""
+    """Yield a warning that an unreachable leaving host may have the CA's key, if the other members have it."""
     if keys := [key for member in state.members for key in member.paths.ca_keys.values() if member.host.has(key)]:
         why = "anyone who can read its disk could then issue certificates for the cluster"
         yield f"{host}: the key of etcd's CA may still be in {keys[0]}, as on the other hosts: {why}"
 
 
-def _of_kubeadm(member: MemberState, flags: Mapping[str, str], text: str, config: KubeadmConfig) -> Iterator[str]:
-    """`kubeadm upgrade` renders manifests again, from its ConfigMap (cmd/kubeadm/app/phases/upgrade/staticpods.go)."""
+def _kubeadm_notes(member: MemberState, flags: Mapping[str, str], text: str, config: KubeadmConfig) -> Iterator[str]:
+    """Yield notes on the changes that kubeadm would revert.
+
+    `kubeadm upgrade` renders the manifests again from its ConfigMap (cmd/kubeadm/app/phases/upgrade/staticpods.go).
+    """
     if METRICS in flags and member.settings.etcd_metrics_address:
         flags = {name: value for name, value in flags.items() if name != METRICS}
         if not config.gets_metrics:
@@ -144,8 +154,11 @@ def _of_kubeadm(member: MemberState, flags: Mapping[str, str], text: str, config
         yield f"{why}: to write this one into the ConfigMap kubeadm-config, run `{command}`"
 
 
-def _of_kubespray(member: MemberState, flags: Mapping[str, str], text: str) -> Iterator[str]:
-    """Its playbooks write the environment file and the unit again, and install the program of `etcd_version`."""
+def _kubespray_notes(member: MemberState, flags: Mapping[str, str], text: str) -> Iterator[str]:
+    """Yield the variables to set in kubespray's inventory so that the changes last.
+
+    kubespray's playbooks rewrite the environment file and the unit, and install the binary of `etcd_version`.
+    """
     variables = []
     if (expected := release_of(text)) != release_of(member.definition or ""):
         checksum = "and its etcd_binary_checksum, if kubespray does not know this release"

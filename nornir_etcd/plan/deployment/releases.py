@@ -1,4 +1,4 @@
-"""The releases that members run, and whether they may start with the expected one."""
+"""Determines which releases the members run, and whether they may start with the inventory's release."""
 
 from collections import defaultdict
 from dataclasses import replace
@@ -27,14 +27,14 @@ def running_releases(state: ClusterState) -> dict[str, Maybe[Version]]:
 
 
 def reported_release(host: str, subject: str, text: Maybe[str]) -> Maybe[Version]:
-    """Return the release in a text that a member has reported, or why it is unknown. `subject` names the text."""
+    """Parse a version that a member has reported. If that fails, return an Unknown that names `subject`."""
     if isinstance(text, Unknown):
         return text
     return version_or_none(text) or Unknown(f"{host}: {subject}: {text[:40]!r} is not a version such as 3.5.16")
 
 
 def present_version(member: MemberState) -> str:
-    """Return the version that a member runs. If it does not answer, that of its manifest; empty if it has no data."""
+    """Return the version that a member reports, or else the version in its manifest; empty if it has no data."""
     if member.status is not None:
         return member.status.version
     if not member.has_data:
@@ -49,8 +49,8 @@ def with_present_releases(state: ClusterState, *, upgrades: bool) -> Cluster:
 
     Args:
         state: the cluster's state.
-        upgrades: whether an upgrade has just run. Otherwise, this is only for a cluster that others built, if its
-            inventory does not set the release.
+        upgrades: whether an upgrade has just run. If not, members keep their release only if another tool built the
+            cluster and the inventory does not set the release.
     """
     members = []
     for member, present in zip(state.cluster.members, state.members, strict=True):
@@ -73,9 +73,9 @@ def has_older_program(member: MemberState) -> bool:
 
 
 def former_release(member: MemberState) -> Version | None:
-    """Return the newest release that a service may have run before another tool replaced its program by an older one.
+    """Return the newest release that a service may have run before another tool installed an older binary.
 
-    Its programs are still beside those that it starts with.
+    The binaries of that release are still on the host, beside the binaries that the service starts.
     """
     if not (member.paths.foreign and member.form.has_programs) or isinstance(images := member.host.images, Unknown):
         return None
@@ -84,9 +84,10 @@ def former_release(member: MemberState) -> Version | None:
 
 
 def newest_release(state: ClusterState) -> Version | None:
-    """Return the newest release that a member has, in the inventory or not. A member with an older one may not start.
+    """Return the newest release among all members, including those outside the inventory.
 
-    See mustDetectDowngrade in server/etcdserver/api/membership/downgrade.go.
+    A member with an older release may fail to start: see mustDetectDowngrade in
+    server/etcdserver/api/membership/downgrade.go.
     """
     unlisted = filter(None, map(known_status, state.observation.unlisted.values()))
     versions = [*map(present_version, state.hosts), *(status.version for status in unlisted)]
@@ -94,7 +95,7 @@ def newest_release(state: ClusterState) -> Version | None:
 
 
 def downgrade_refusal(state: ClusterState) -> Refusal | None:
-    """Return why no member may start with the expected release: another one has a newer release. None if none has."""
+    """Return a refusal if a member already has a newer release than the inventory expects; otherwise None."""
     fault = _downgrade_fault(state)
     return fault.refusal("version.older", state.name) if fault else None
 
@@ -111,7 +112,7 @@ def _downgrade_fault(state: ClusterState) -> Fault | None:
 
 
 def downgrade_has_begun(state: ClusterState) -> bool:
-    """Whether a downgrade to the expected minor version is enabled, so that members are to go back."""
+    """Whether etcd has a downgrade to the inventory's release series enabled."""
     targets = filter(None, map(version_or_none, enabled_downgrades(state)))
     return expected_release(state).line in {target.line for target in targets}
 
@@ -136,7 +137,7 @@ def version_refusals(state: ClusterState, *, joining: bool = False) -> list[Refu
 
 
 def _version_faults(state: ClusterState) -> dict[str, Fault]:
-    """Return the faults by host, or the only one by the cluster's name."""
+    """Return the version mismatches by host. If the inventory is behind, return one fault under the cluster's name."""
     if older := _downgrade_fault(state):
         return {state.name: older}
     expected = expected_release(state)
@@ -155,21 +156,21 @@ def _version_faults(state: ClusterState) -> dict[str, Fault]:
 
 
 def _may_start_with(expected: Version, newest: Version | None, member: MemberState, state: ClusterState) -> bool:
-    """Whether a member that is down may start with another release than before.
+    """Whether a member that is down may start with a different release than before.
 
-    It gets the newest release of the others, since it may not start with an older one. If none runs, that may also be
-    the release from before another tool replaced their programs.
+    It may get the newest release of its peers, because it might not start with an older release. If the whole cluster
+    is down, it may also get the release that it had before another tool replaced the binaries.
     """
     if newest == expected:
         return version_or_none(present_version(member)) is not None and member.is_surely_down
-    former = former_release(member)
-    return state.life == "down" and newest is not None and former is not None and newest < expected <= former
+    previous = former_release(member)
+    return state.life == "down" and newest is not None and previous is not None and newest < expected <= previous
 
 
 def remedy_for(member: MemberState, state: ClusterState) -> str:
-    """Return what brings a member to its expected manifest."""
+    """Return the advice that gets a member its expected manifest: deploy, upgrade, or correct the inventory."""
     faults = _version_faults(state)
-    if state.name in faults and not downgrade_has_begun(state):  # its remedy only corrects the inventory
+    if state.name in faults and not downgrade_has_begun(state):  # The remedy of this fault only corrects the inventory.
         command = "upgrade" if state.life == "live" else "deploy"
         return f"{faults[state.name].remedy}, and run `nornir-etcd {command}`"
     fault = faults.get(state.name) or faults.get(member.name)
@@ -177,7 +178,7 @@ def remedy_for(member: MemberState, state: ClusterState) -> str:
 
 
 def tag_of(state: ClusterState, version: Version) -> str:
-    """Return the image tag for a release: the tag on the hosts, or one with the expected build."""
+    """Return the image tag for a release: a tag found on the hosts, or else a tag in the inventory's style."""
     expected = state.members[0].settings.etcd_version
     alike = expected.replace(str(parse_version(expected)), str(version), 1)
     present = tags(state).get(version, {alike})

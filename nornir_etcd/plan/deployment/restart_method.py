@@ -18,8 +18,12 @@ from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
 RestartMethod = Literal["take-out", "end-apiserver", "replace"]
-"""take-out: the manifest is taken out until the Pod has gone. end-apiserver: the host's API server is ended, then the
-manifest is replaced. replace: only that."""
+"""A method of restarting a static Pod.
+
+- take-out: move the manifest out of the kubelet's folder until the old Pod has gone.
+- end-apiserver: end the host's API server, and then replace the manifest.
+- replace: just replace the manifest.
+"""
 BACK_OFF_ENDS = 600
 """Seconds after which a kubelet forgets that it has restarted a container."""
 
@@ -37,14 +41,14 @@ def restart_method(member: MemberState, state: ClusterState) -> RestartMethod:
         return "replace"
     if not _can_be_renamed(member):
         return "replace"
-    others = state.healthy - {member.name}
+    healthy_peers = state.healthy - {member.name}
     used = [set(endpoints.named.values()) for endpoints in endpoint_lists(state).get(member.name, ())]
-    has_others = any(used) and all(names & others for names in used if names)
-    return "take-out" if has_others or apiserver_on(member) is None else "replace"
+    has_other_endpoints = any(used) and all(names & healthy_peers for names in used if names)
+    return "take-out" if has_other_endpoints or apiserver_on(member) is None else "replace"
 
 
 def _can_be_renamed(member: MemberState) -> bool:
-    """Whether renames can exchange its manifest. A link would be lost, and to another file system, `mv` copies."""
+    """Whether the manifest can be swapped by renames. A symlink would be lost, and `mv` copies across file systems."""
     volumes = member.host_details.volumes
     folders = (member.paths.manifests, member.paths.staging)
     mounts = set() if isinstance(volumes, Unknown) else {volumes[path].mount for path in folders if path in volumes}
@@ -54,7 +58,7 @@ def _can_be_renamed(member: MemberState) -> bool:
 def _is_backed_off(member: MemberState) -> bool:
     """Whether the kubelet has recently restarted the host's API server twice, so that ending it again gains nothing.
 
-    It waits twice as long before each further start. The pauses were 18, 36 and 51 s.
+    The kubelet doubles its back-off before each further start. The measured pauses were 18, 36 and 51 s.
     """
     apiserver = member.host.apiserver
     if (
@@ -68,7 +72,7 @@ def _is_backed_off(member: MemberState) -> bool:
 
 
 def putting_back(state: ClusterState, scope: Collection[str]) -> tuple[Step, ...]:
-    """Return the steps for members whose manifest is still taken out, for example after a power failure."""
+    """Return the steps that put back manifests which a restart left moved out, for example after a power failure."""
     return tuple(
         Step(
             member.name,

@@ -59,7 +59,7 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
 
 
 def unprovable(state: ClusterState, hosts: frozenset[str]) -> list[Refusal]:
-    """Return why no member in `hosts` can be started: the controller could not check whether it becomes healthy.
+    """Return a refusal for each of `hosts` whose health the controller could not check after a start.
 
     If the controller can reach a host, it gets an answer even if etcd does not run: the connection is refused.
     """
@@ -76,14 +76,14 @@ def unprovable(state: ClusterState, hosts: frozenset[str]) -> list[Refusal]:
 
 
 def in_doubt(state: ClusterState, diffs: Mapping[str, str]) -> Iterator[Refusal]:
-    """Yield why members of a cluster without a known quorum must not be restarted: they may be serving others."""
+    """Yield a refusal for each member that may be serving clients, although the controller sees no quorum."""
     for member in state.on(diffs) if state.live is None else ():
         if doubt := may_serve(member, state):
             yield Refusal("member.may_serve", member.name, doubt)
 
 
 def restart_refusals(state: ClusterState, planned: frozenset[str]) -> Iterator[Refusal]:
-    """Yield why no healthy member may be restarted: another member may not run with its own manifest.
+    """Yield refusals that block a rolling restart while a member is not running with its latest definition.
 
     This happens after a failed change. Only that member may be changed until it is healthy again. Members in `planned`
     are started or waited for first.
@@ -93,7 +93,8 @@ def restart_refusals(state: ClusterState, planned: frozenset[str]) -> Iterator[R
         if member.name in planned or member.host.error is not None:
             continue
         endpoint = member.endpoint
-        is_unseen = endpoint.blind is not None or isinstance(endpoint.client_port, Unknown)  # lost, but not failed
+        # A member that the controller cannot reach has not necessarily failed.
+        is_unseen = endpoint.blind is not None or isinstance(endpoint.client_port, Unknown)
         if member.name not in state.healthy and not is_unseen and member.was_replaced:
             yield Refusal(
                 "member.unhealthy",
@@ -129,23 +130,23 @@ def awaits(state: ClusterState, hosts: frozenset[str]) -> Iterator[Step]:
 def rolling(
     desired: Desired, state: ClusterState, diffs: Mapping[str, str], action: Action = Action.REPLACE_MANIFEST
 ) -> tuple[list[tuple[Step, ...]], list[Refusal]]:
-    """Plan to replace manifests of serving members one at a time. If another member leads, the leader comes last.
+    """Plan to replace the definitions of serving members one at a time. The leader hands over, and comes last.
 
     Returns:
         The waves, each with one step, and the refusals. A change of leader in the meantime does no harm.
     """
     waves: list[tuple[Step, ...]] = []
     refusals: list[Refusal | None] = []
-    # Members that start earlier are healthy when the first of these is stopped: their step has proved it.
-    by_then = replace(state, healthy=state.healthy | diffs.keys())
+    # Members that are down are started first, and are verified to be healthy before any serving member stops.
+    state_after_starts = replace(state, healthy=state.healthy | diffs.keys())
     for member in sorted(state.on(diffs.keys() & state.healthy), key=lambda member: member.name == state.leader):
-        refusals.append(stop_refusal(member, by_then, accept_downtime=desired.accept_downtime))
+        refusals.append(stop_refusal(member, state_after_starts, accept_downtime=desired.accept_downtime))
         role = "a follower"
         diff = diffs[member.name]
         member_action = action
         if member.name == state.leader:
             role = "the leader, restarted last"
-            if candidates := by_then.healthy - {member.name}:
+            if candidates := state_after_starts.healthy - {member.name}:
                 waves.append((move_leader_first(member.name, candidates),))
         reason = f"the {member.form.noun} differs" if diff else "the service has not restarted since it was changed"
         if action == Action.UPGRADE_MEMBER:
@@ -156,7 +157,7 @@ def rolling(
             member_action = Action.MOVE_MEMBER
         elif is_roles(member):
             reason = "replaces the Ansible role's manifest"
-        margin = str(margin_without(member, by_then))
+        margin = str(margin_without(member, state_after_starts))
         reason = f"{reason} ({role})"
         step = Step(member.name, member_action, reason, disruptive=True, margin=margin, diff=diff)
         waves.append((replace(step, creates_definition=member.definition is None),))

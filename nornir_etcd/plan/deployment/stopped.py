@@ -1,4 +1,4 @@
-"""What starts members that people have stopped: by moving a manifest out, or by masking a unit."""
+"""Explains how to start members that an operator has stopped by moving a manifest away or masking a unit."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -14,7 +14,10 @@ DEPLOY = "run `nornir-etcd deploy`"
 
 
 def missing_definition_remedy(member: MemberState, state: ClusterState) -> str:
-    """Return how a member without a manifest starts again. That of another tool may have more than the others'."""
+    """Return advice on how to start a member whose definition is missing.
+
+    If another tool wrote the file, the original is preferred: it may have settings that the other members lack.
+    """
     if not member.paths.foreign or not member.has_data or member.is_moving:
         return DEPLOY
     back = f"put the file back at {member.paths.definition}"
@@ -26,7 +29,7 @@ def missing_definition_remedy(member: MemberState, state: ClusterState) -> str:
 
 
 def unwritable_definitions(state: ClusterState) -> Iterator[Refusal]:
-    """Yield the members that others built whose manifest cannot be written: no host shows their flags and release."""
+    """Yield refusals for adopted members without a definition, if no other host has a definition to copy."""
     for member in () if _has_sibling(state) else state.members:
         if member.paths.foreign and member.has_data and member.lacks_definition and not member.is_moving:
             fault = f"{member.paths.definition} is missing, and no other member shows how etcd is started"
@@ -38,17 +41,18 @@ def _has_sibling(state: ClusterState) -> bool:
 
 
 def masking(member: MemberState) -> Fault | None:
-    """Return that a member's unit is masked, and how the member starts again; None if it is not masked."""
+    """Return a fault with its remedy if the member's systemd unit is masked; otherwise None."""
     fault = mask_fault(member)
     return replace(fault, remedy=f"{fault.remedy}; then {DEPLOY}") if fault else None
 
 
 def start_refusals(state: ClusterState, planned: Plan) -> Iterator[Refusal]:
-    """Yield why members that people have stopped are not started by a plan, one line each."""
+    """Yield why the plan cannot start members whose unit is masked, or whose definition is missing."""
     started = state.on({step.host for step in planned.steps if step.action.starts})
     for member in started:
         if fault := masking(member):
             yield fault.refusal("member.masked", member.name)
-    is_restoring = any(member.host.has(member.paths.stopped) for member in state.members)  # it keeps the manifests
+    # A restore keeps the manifests under another name.
+    is_restoring = any(member.host.has(member.paths.stopped) for member in state.members)
     if started and not is_restoring:
         yield from unwritable_definitions(state)

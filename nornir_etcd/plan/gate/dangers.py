@@ -1,7 +1,17 @@
-"""All dangers of disturbing a member, and the one function that checks them.
+"""The table of all dangers of disturbing a member, and the function that checks them.
 
-The gate refuses only what makes things worse. `restore` and `recover` replace the whole cluster: they do not ask it,
-and need a confirmation instead.
+Many commands stop, pause or remove members. If each had its own safety checks, one of them would miss a danger. So each
+action only declares its kind of disturbance, and this table says which dangers apply to that kind. For example, a
+restart can lose the quorum, while a leadership transfer cannot:
+
+>>> from nornir_etcd.plan.gate.dangers import DANGERS
+>>> lost_quorum = next(danger for danger in DANGERS if danger.code == "quorum.lost")
+>>> "restart" in lost_quorum.concerns, "hand-over" in lost_quorum.concerns
+(True, False)
+
+The gate refuses only what makes things worse. If one of three members is certainly down, that member may be restarted,
+but the other two may not. `restore` and `recover` replace the whole cluster: they do not ask the gate, and need the
+operator's confirmation instead.
 """
 
 from collections.abc import Callable, Iterator
@@ -17,10 +27,10 @@ class Danger(NamedTuple):
     """One way in which a disturbance can do harm.
 
     Attributes:
-        code: the code of a refusal because of it.
-        find: returns its objection, or None.
-        concerns: the disturbances for which it counts.
-        subject: what it checks, for a line that names what was not checked.
+        code: the code of the refusal that this danger causes.
+        find: the function that checks for the danger, and returns an objection or None.
+        concerns: the disturbances to which the danger applies.
+        subject: the thing that is checked, for the message that lists what could not be checked.
     """
 
     code: str
@@ -32,10 +42,10 @@ class Danger(NamedTuple):
 ALL: frozenset[Disturbance] = frozenset(get_args(Disturbance))
 MACHINE: frozenset[Disturbance] = frozenset({"machine"})
 RETURNS: frozenset[Disturbance] = MACHINE | {"restart", "offline"}
-"""The member's process ends, and has to start again."""
+"""The disturbances in which the member's process ends and has to start again."""
 INTERRUPTS: frozenset[Disturbance] = RETURNS | {"pause"}
 ABSENCE: frozenset[Disturbance] = INTERRUPTS | {"readdress", "wipe", "remove"}
-"""The others have to do without the member."""
+"""The disturbances during which the cluster has to work without the member."""
 LEADERSHIP: frozenset[Disturbance] = frozenset({"hand-over", "take-over"})
 LINKS = "the links between the members"
 BOOT = "the start at boot"
@@ -44,7 +54,8 @@ API = "API servers"
 NO_QUORUM = Danger("quorum.none", voters.without_quorum, ALL)
 OF_A_CLUSTER = (
     Danger("cluster.differing_lists", voters.differing_lists, ALL),
-    Danger("data.corrupt", voters.corruption, ALL - {"hand-over"}),  # a corrupt leader hands over first
+    # A corrupt leader must hand over before its repair.
+    Danger("data.corrupt", voters.corruption, ALL - {"hand-over"}),
     Danger("runtime.silent", voters.silent_runtime, frozenset({"restart", "offline"})),
     Danger("member.joining", voters.unfinished_join, INTERRUPTS),
     Danger("quorum.lost", voters.lost_quorum, ABSENCE),
@@ -54,22 +65,23 @@ OF_A_CLUSTER = (
     Danger("links.shut_out", links.shut_out, RETURNS),
     Danger("certificate.expired", machine.expired_peer, MACHINE | {"offline"}),
 )
-"""These are checked while a quorum answers, in each cluster on a machine that stops."""
+"""The dangers that are checked while a quorum answers. If a machine stops, they apply to each cluster on it."""
 NO_RETURN = Danger("member.no_return", start.no_return, RETURNS - MACHINE)
 OF_A_START = (NO_RETURN, Danger("machine.no_return", start.no_return, MACHINE, BOOT))
-"""These are checked in each cluster too. Even the start of a member that is down can do harm."""
+"""The dangers of a member's next start, in each affected cluster. They apply even to a member that is down."""
 OF_A_MACHINE = (
     Danger("machine.other_etcd", machine.other_etcds, MACHINE, "other etcds"),
     Danger("apiserver.last", machine.lost_api, MACHINE, API),
 )
-"""These also count if the member itself is down."""
+"""The dangers to other services on a machine that stops. They apply even if the member itself is down."""
 DANGERS = (NO_QUORUM, *OF_A_CLUSTER, *OF_A_START, *OF_A_MACHINE)
 
 
 def objections(question: Question) -> list[Objection]:
-    """Return why a member must not be disturbed now; nothing if it may.
+    """Return why a member must not be disturbed now; an empty list if it may be.
 
-    The result is the first objection that nobody can accept. Without one, it is all dangers that could not be seen.
+    The result is the first objection that an operator cannot override. If there is none, the result has an objection
+    for each danger that could not be checked.
     """
     unseen = []
     for objection in _all_objections(question):
@@ -80,20 +92,20 @@ def objections(question: Question) -> list[Objection]:
 
 
 def _all_objections(question: Question) -> Iterator[Objection]:
-    yield from _of_its_cluster(question)
+    yield from _cluster_objections(question)
     for neighbour in question.neighbours:
-        for objection in _of_its_cluster(neighbour):
+        for objection in _cluster_objections(neighbour):
             yield objection.within(f"it also runs {neighbour.host} of cluster {neighbour.state.name}")
-    yield from _found(question, OF_A_MACHINE)
+    yield from _check_dangers(question, OF_A_MACHINE)
 
 
-def _of_its_cluster(question: Question) -> Iterator[Objection]:
+def _cluster_objections(question: Question) -> Iterator[Objection]:
     if not question.is_harmless:
-        yield from _found(question, OF_A_CLUSTER if question.state.live else (NO_QUORUM,))
-    yield from _found(question, OF_A_START)
+        yield from _check_dangers(question, OF_A_CLUSTER if question.state.live else (NO_QUORUM,))
+    yield from _check_dangers(question, OF_A_START)
 
 
-def _found(question: Question, dangers: tuple[Danger, ...]) -> Iterator[Objection]:
+def _check_dangers(question: Question, dangers: tuple[Danger, ...]) -> Iterator[Objection]:
     for danger in dangers:
         if question.disturbance in danger.concerns and (objection := danger.find(question)):
             yield replace(objection, subject=danger.subject, code=danger.code)

@@ -1,4 +1,4 @@
-"""The dangers that only count if a whole machine stops."""
+"""Checks for the dangers of stopping a whole machine."""
 
 from collections.abc import Sequence
 from datetime import datetime, timezone
@@ -31,14 +31,14 @@ def is_switched_off(member: MemberState) -> bool:
     return member.host.error is not None and member.status is None and is_silent
 
 
-def _not_started(fault: Maybe[Fault | None]) -> Objection | None:
+def _boot_objection(fault: Maybe[Fault | None]) -> Objection | None:
     if isinstance(fault, Unknown):
         return Objection(f"it is not known whether it starts at boot: {fault.reason}", certainty="unseen")
     return Objection(f"it would not come back: {fault.reason}", fault.remedy) if fault else None
 
 
 def expired_peer(question: Question) -> Objection | None:
-    """A peer certificate has expired. The members keep the connections that they have, and open no new ones."""
+    """Return an objection if a peer certificate has expired: open connections survive that, but new ones fail."""
     state = question.state
     now = datetime.fromtimestamp(state.observation.taken_at, tz=timezone.utc)
     for member in state.on(state.healthy):
@@ -47,7 +47,7 @@ def expired_peer(question: Question) -> Objection | None:
             pem = member.host.texts.get(member.paths.peer_certificate, "").encode()
         try:
             has_expired = describe(pem).not_after < now
-        except (PkiError, ValueError):  # verify reports a certificate that cannot be read
+        except (PkiError, ValueError):  # `verify` reports a certificate that cannot be read.
             continue
         if has_expired:
             reason = f"it would not come back: the peer certificate of {member.name} has expired"
@@ -56,7 +56,7 @@ def expired_peer(question: Question) -> Objection | None:
 
 
 def other_etcds(question: Question) -> Objection | None:
-    """The machine carries a member of a cluster that is not in the inventory, and that cluster needs it."""
+    """Return an objection if a cluster outside the inventory needs a member that runs on this machine."""
     member = question.member
     if member is None or is_switched_off(member):
         return None
@@ -66,11 +66,11 @@ def other_etcds(question: Question) -> Objection | None:
     return main_objection(
         objection.within(f"it also runs {etcd.label}, which is not in the inventory")
         for etcd in etcds
-        if (objection := _needed(etcd))
+        if (objection := _other_cluster_objection(etcd))
     )
 
 
-def _needed(etcd: OtherEtcd) -> Objection | None:
+def _other_cluster_objection(etcd: OtherEtcd) -> Objection | None:
     """Return why a cluster outside the inventory cannot do without its members on this machine."""
     if isinstance(etcd.members, Unknown):
         return Objection(f"its members are not known: {etcd.members.reason}", BY_HAND, "unseen")
@@ -81,14 +81,14 @@ def _needed(etcd: OtherEtcd) -> Objection | None:
     staying = [member for member in elsewhere if member.healthy]
     margin = Margin(len(staying), len(voters))
     if margin.spare < 0:
-        return _below_quorum(elsewhere, margin)
+        return _quorum_objection(elsewhere, margin)
     for first, second in combinations(staying, 2):
-        if _is_apart(first, second) and _is_apart(second, first):
+        if _is_disconnected(first, second) and _is_disconnected(second, first):
             return Objection(f"{first.info.label} and {second.info.label} are not connected", SEE_THE_LOGS)
-    return _not_started(starter_fault(etcd.starter)) if etcd.starter else None
+    return _boot_objection(starter_fault(etcd.starter)) if etcd.starter else None
 
 
-def _below_quorum(elsewhere: Sequence[OtherMember], margin: Margin) -> Objection:
+def _quorum_objection(elsewhere: Sequence[OtherMember], margin: Margin) -> Objection:
     unasked = [member.info.label for member in elsewhere if member.healthy is None]
     if margin.spare + len(unasked) >= 0:
         return Objection(f"the health of {', '.join(unasked)} is not known", BY_HAND, "unseen")
@@ -100,7 +100,7 @@ def _below_quorum(elsewhere: Sequence[OtherMember], margin: Margin) -> Objection
     return Objection(reason, "stop that etcd first, if nothing needs it")
 
 
-def _is_apart(source: OtherMember, target: OtherMember) -> bool:
+def _is_disconnected(source: OtherMember, target: OtherMember) -> bool:
     return not isinstance(source.connected, Unknown) and target.info.id not in source.connected
 
 
@@ -108,11 +108,11 @@ def serving_apiservers(question: Question) -> list[str]:
     """Return the other hosts whose API server is ready, and stays so without the machine."""
     parts = (question, *question.neighbours)
     ready = frozenset[str]().union(*(part.state.observation.ready_apiservers for part in parts))
-    return [member.name for member in _independent(question) if member.name in ready]
+    return [member.name for member in _independent_machines(question) if member.name in ready]
 
 
-def _independent(question: Question) -> list[MemberState]:
-    """Return the other machines whose API server, if they have one, needs no etcd on this machine; each one once."""
+def _independent_machines(question: Question) -> list[MemberState]:
+    """Return one member for each other machine whose API server, if it has any, needs no etcd on this machine."""
     parts = (question, *question.neighbours)
     failing = []
     for part in parts:
@@ -133,7 +133,7 @@ def _is_same_machine(first: MemberState, second: MemberState) -> bool:
 
 
 def _only_uses(member: MemberState, addresses: frozenset[str]) -> bool:
-    """Whether the API server on a member's host has a list of endpoints that are all at another machine's addresses."""
+    """Whether the API server on a member's host has an endpoint list that points only to the given addresses."""
     apiserver = apiserver_on(member)
     if not isinstance(apiserver, ApiServer):
         return False
@@ -146,18 +146,20 @@ def _only_uses(member: MemberState, addresses: frozenset[str]) -> bool:
 
 
 def lost_api(question: Question) -> Objection | None:
-    """No API server keeps answering. Only those in static Pods on the members' hosts are known."""
+    """Return an objection if no API server would keep answering. Only static Pods on the members' hosts are seen."""
     if serving_apiservers(question) or (question.accept_downtime and needs_downtime(question)):
         return None
     parts = (question, *question.neighbours)
     members = [member for part in parts for member in part.state.members]
     is_known = any(isinstance(member.host.apiserver, ApiServerState) for member in members)
-    own = apiserver_on(question.member) if question.member and not is_switched_off(question.member) else None
-    if not is_known and not isinstance(own, Unknown):
+    local_apiserver = (
+        apiserver_on(question.member) if question.member and not is_switched_off(question.member) else None
+    )
+    if not is_known and not isinstance(local_apiserver, Unknown):
         return None
     unclear = {name: why for part in parts for name, why in part.state.observation.unclear_apiservers.items()}
-    doubts = [own.reason] if isinstance(own, Unknown) and not is_known else []
-    for member in _independent(question):
+    doubts = [local_apiserver.reason] if isinstance(local_apiserver, Unknown) and not is_known else []
+    for member in _independent_machines(question):
         apiserver = apiserver_on(member)
         if member.name in unclear:
             doubts.append(f"{member.name}: {unclear[member.name]}")

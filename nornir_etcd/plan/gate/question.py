@@ -1,4 +1,4 @@
-"""What the gate is asked, and what it answers."""
+"""The input and the output of the gate: `Question` and `Objection`."""
 
 from __future__ import annotations
 
@@ -22,41 +22,46 @@ if TYPE_CHECKING:
 SEE = "see `nornir-etcd verify`"
 
 Certainty = Literal["certain", "unclear", "unseen"]
-"""certain: the danger is there. unclear: the cluster's own state is not known, which nobody can accept. unseen: one
-danger could not be checked, which an operator may accept."""
+"""The certainty of an objection.
+
+- certain: the danger exists.
+- unclear: the state of the cluster itself is unknown. An operator cannot override this.
+- unseen: one danger could not be checked. An operator may accept this.
+"""
 
 
 @dataclass(frozen=True)
 class Objection(Fault):
-    """Why a member must not be disturbed, and how certain that is. A command turns it into its answer or refusal."""
+    """A reason not to disturb a member, with its certainty. Commands turn it into an answer or a refusal."""
 
     remedy: str = SEE
     certainty: Certainty = "certain"
-    subject: str = ""  # what was to be checked; the gate sets it
-    code: str = ""  # of its danger; the gate sets it
+    subject: str = ""  # the thing that was checked; the gate copies it from the `Danger`
+    code: str = ""  # the refusal code; the gate copies it from the `Danger`
 
 
 def main_objection(objections: Iterable[Objection | None]) -> Objection | None:
-    """Return the first objection that is certain; without one, the first of the others."""
+    """Return the first certain objection, or else the first objection of any kind, or else None."""
     return min(filter(None, objections), key=lambda objection: objection.certainty != "certain", default=None)
 
 
 @dataclass(frozen=True)
 class Question:
-    """May this member be disturbed now?
+    """A question to the gate: may this member be disturbed now?
 
     Attributes:
-        disturbance: what happens to it.
-        state: its cluster, from a new observation with host details.
-        host: its host. A member that is removed may have none in the inventory.
-        member_id: its ID, if the host's peer URL does not identify it.
+        disturbance: what would happen to the member.
+        state: the state of the member's cluster, from a new observation with host details.
+        host: the name of the member's host. A member that is removed may have no host in the inventory.
+        member_id: the member's ID, if the host's peer URL does not identify the member.
         together: the hosts of other members of the cluster that stop at the same time.
-        accept_downtime: whether the operator allows that a cluster without a spare member stops for a moment.
-        revives: whether it is started because it is not serving. Only that may happen without a quorum.
-        neighbours: if a machine stops, the same question for each other cluster of the inventory that it carries.
+        accept_downtime: whether the operator accepts a short outage of a cluster that has no spare member.
+        revives: whether the member is started because it is not serving. Only this is allowed without a quorum.
+        neighbours: if a machine stops, the same question for each other cluster of the inventory that runs on it.
         planned: the definition that the step writes before the member starts; empty if its files stay as they are.
         trials: the results of the trial starts that `start.starts_to_try` asks for, by host.
-        judges_start: whether its next start counts. It does not for a rollback, or while earlier steps may repair it.
+        judges_start: whether to check that the member would start again. This is off for a rollback, and while earlier
+            steps may still repair the member's files.
     """
 
     disturbance: Disturbance
@@ -83,12 +88,12 @@ class Question:
 
     @cached_property
     def entries(self) -> list[live.LiveMember]:
-        """The members in the live list, with their health."""
+        """The entries of the member list, with their health."""
         return live.entries_of(self.state)
 
     @cached_property
     def entry(self) -> live.LiveMember | None:
-        """Its entry in the live list; None if it is no member, or no quorum answers."""
+        """The member's entry in the member list; None if it is not listed, or no quorum answers."""
         member_id = self.member_id
         if not member_id and self.member is not None and self.member.entry is not None:
             member_id = self.member.entry.id
@@ -101,12 +106,12 @@ class Question:
 
     @property
     def leads(self) -> bool:
-        """Whether it is the leader."""
+        """Whether the member to be disturbed is the leader."""
         return self.entry is not None and self.entry.id == self.leader_id
 
     @cached_property
     def is_harmless(self) -> bool:
-        """Whether the cluster cannot be worse off, because it already does without the member, or gets it back."""
+        """Whether the disturbance cannot make things worse, mainly because the cluster already lacks the member."""
         if self.disturbance == "take-over":
             return False
         if self.disturbance == "hand-over":
@@ -131,7 +136,7 @@ class Question:
 
     @property
     def _has_left_its_address(self) -> bool:
-        """Whether its peers no longer find it at its URL in the list: its host has lost that, or it runs elsewhere."""
+        """Whether the member is gone from its listed peer URL: its host lost the address, or it runs at another."""
         member = self.member
         if member is None:
             return False

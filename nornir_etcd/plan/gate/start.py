@@ -1,4 +1,4 @@
-"""The danger that a member stops, and does not come back."""
+"""Checks for the danger that a stopped member does not start again."""
 
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.plan.gate.machine import READABLE, is_switched_off
@@ -9,25 +9,25 @@ from nornir_etcd.unknown import Unknown
 
 
 def no_return(question: Question) -> Objection | None:
-    """A member that stops would not run again."""
-    return main_objection(_no_return(question, member) for member in _returning(question))
+    """Return an objection if a member that stops would not start again."""
+    return main_objection(_start_objection(question, member) for member in _restarting_members(question))
 
 
 def starts_to_try(question: Question) -> list[NextStart]:
-    """Return the starts whose trials the answer needs in `Question.trials`."""
-    members = _returning(question)
+    """Return the trial starts that the caller must run, and pass in `Question.trials`, before it asks the gate."""
+    members = _restarting_members(question)
     starts = (needed_trial(member, question.state, question.disturbance, question.planned) for member in members)
     return [start for start in starts if start is not None]
 
 
-def _returning(question: Question) -> list[MemberState]:
+def _restarting_members(question: Question) -> list[MemberState]:
     if question.disturbance == "machine":
         return [member for member in question.state.on(question.hosts) if not is_switched_off(member)]
-    is_judged = question.disturbance in {"restart", "offline"} and question.judges_start
-    return [question.member] if is_judged and question.member else []
+    is_checked = question.disturbance in {"restart", "offline"} and question.judges_start
+    return [question.member] if is_checked and question.member else []
 
 
-def _no_return(question: Question, member: MemberState) -> Objection | None:
+def _start_objection(question: Question, member: MemberState) -> Objection | None:
     fault = start_fault(
         member, question.state, question.disturbance, question.planned, question.trials.get(member.name)
     )

@@ -1,4 +1,4 @@
-"""Asks the gate for steps: for a whole plan before it begins, and for each wave on a new observation."""
+"""Asks the gate about steps: about a whole plan before it begins, and about each wave on a new observation."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -68,29 +68,29 @@ def answer(questions: Sequence[Question]) -> tuple[Refusal | None, list[str]]:
 
 
 def foreseen_refusal(question: Question) -> Refusal | None:
-    """Return why a plan must not disturb a member. What is not seen yet is read before the member's turn."""
+    """Return the gate's refusal at planning time, or None. Unchecked dangers are left until the member's turn."""
     foreseen = [objection for objection in objections(question) if objection.certainty != "unseen"]
     return _refusal(question, foreseen[0]) if foreseen else None
 
 
 def stop_refusal(member: MemberState, state: ClusterState, *, accept_downtime: bool = False) -> Refusal | None:
-    """Return why a member must not be restarted, for a planner that reports this with its other reasons."""
+    """Return the gate's refusal to restart a member, or None, so that a planner can list it with its own refusals."""
     return foreseen_refusal(
         Question("restart", state, member.name, accept_downtime=accept_downtime, judges_start=False)
     )
 
 
 def gated(planned: Plan, state: ClusterState, definitions: Mapping[str, str], *, accept_downtime: bool) -> Plan:
-    """Return the plan; a refused one if the gate would end it on its way. Later plans of the run are asked in turn."""
+    """Return the plan, or refusals if the gate would stop one of its waves. Waves past the horizon are not checked."""
     refusals: list[Refusal | None] = []
     with_new_files: set[str] = set()
     for wave in planned.waves[: planned.horizon]:
         for question in wave_questions(wave, state, definitions, accept_downtime=accept_downtime):
-            judges_start = question.judges_start and question.host not in with_new_files
-            refusals.append(foreseen_refusal(replace(question, judges_start=judges_start)))
+            checks_start = question.judges_start and question.host not in with_new_files
+            refusals.append(foreseen_refusal(replace(question, judges_start=checks_start)))
         with_new_files |= {step.host for step in wave if step.action.touches == "files"}
-        proven = {step.host for step in wave if step.action.starts}  # such a step ends when its member is healthy
-        state = replace(state, healthy=state.healthy | proven, restarting=state.restarting - proven)
+        started = {step.host for step in wave if step.action.starts}  # These steps end once the member is healthy.
+        state = replace(state, healthy=state.healthy | started, restarting=state.restarting - started)
     if not any(refusals):
         refusals += _forced_starts(planned, state, definitions)
     if not any(refusals):
@@ -99,11 +99,11 @@ def gated(planned: Plan, state: ClusterState, definitions: Mapping[str, str], *,
 
 
 def _forced_starts(planned: Plan, state: ClusterState, definitions: Mapping[str, str]) -> list[Refusal]:
-    """Return the members that would start with --force-new-cluster, even in a restore or for a first start."""
+    """Return refusals for members that would start with --force-new-cluster, even in a restore or a first start."""
     steps = [step for step in planned.steps if step.action.touches == "manifest" or step.action is Action.ADD_LEARNER]
     starting = state.on({step.host for step in steps if step.action not in ROLLBACKS})
     faults = {member.name: forced_cluster(member, state, definitions.get(member.name, "")) for member in starting}
-    # A new member's definition is a copy of another one's, so the flag has to be removed there.
+    # A new member's definition is copied from another member, so the flag has to be removed from the original.
     sources = {member.name: forced_cluster(member, state) for member in state.members if any(faults.values())}
     faults = sources if any(sources.values()) else faults
     return [fault.refusal(NO_RETURN.code, host) for host, fault in faults.items() if fault]

@@ -1,6 +1,17 @@
-"""The dangers to a cluster's quorum and data. Each function returns its objection, or None.
+"""Checks for the dangers to a cluster's quorum and data.
 
-The rule for the quorum is etcd's own: https://etcd.io/docs/v3.5/faq/.
+etcd serves only while a majority of its voters does (https://etcd.io/docs/v3.5/faq/). An observation can be incomplete,
+so doubt always counts against the disturbance. A voter counts as remaining only if it is known to be healthy and is not
+about to stop. A member counts as not serving only if that is certain. Learners never count.
+
+For example, a cluster has the voters a, b and c, so its quorum is 2. May a be restarted?
+
+- If b and c are healthy, yes: two voters remain.
+- If c is down, no: only b remains, and the objection is certain.
+- If c answers but its manifest has just changed, no: its kubelet may stop it at any moment.
+- If the controller cannot ask c, no: c may be serving, so the objection is unclear.
+
+A removal also lowers the number of voters. So one of two healthy voters may be removed, but not restarted.
 """
 
 from nornir_etcd.etcd.answers import MemberInfo
@@ -15,7 +26,7 @@ from nornir_etcd.unknown import Unknown
 
 
 def without_quorum(question: Question) -> Objection | None:
-    """No quorum answers. Then a member is only restarted if it certainly serves nobody."""
+    """Return an objection if no quorum answers. A member that certainly serves nobody may still be started."""
     state = question.state
     member = question.member
     if state.live is not None:
@@ -33,11 +44,11 @@ def without_quorum(question: Question) -> Objection | None:
 
 
 def may_serve(member: MemberState, state: ClusterState) -> str:
-    """Return why a member of a cluster without a known quorum may be serving others; empty if it certainly is not.
+    """Return why a member may be serving clients although no quorum answers; empty if it certainly is not.
 
-    A cluster that did not answer a read may still serve others. The controller may lack a valid certificate or a
-    connection, or a busy machine may answer too late. It is only certain that a member does not serve if it listens
-    nowhere, knows no leader, or does not answer while too few others are left for a quorum.
+    A cluster that did not answer the controller may still serve other clients. The controller may lack a valid
+    certificate or a connection, or a busy machine may answer too late. A member certainly does not serve only if it
+    listens nowhere, knows no leader, or does not answer while too few members run for a quorum.
     """
     running = [other for other in state.members if not other.is_surely_down]
     within = f"within {member.settings.etcd_timeout} s (etcd_timeout)"
@@ -55,13 +66,16 @@ def may_serve(member: MemberState, state: ClusterState) -> str:
 
 
 def differing_lists(question: Question) -> Objection | None:
-    """Healthy members have different member lists, so the voters cannot be counted."""
+    """Return an objection if healthy members have different member lists, so that the voters cannot be counted."""
     fault = list_disagreement(question.state)
     return Objection(fault.reason, fault.remedy, "unclear") if fault else None
 
 
 def corruption(question: Question) -> Objection | None:
-    """A CORRUPT alarm is raised, or the alarms are unknown. The corrupt member itself may leave: that is its repair."""
+    """Return an objection if a CORRUPT alarm is raised, or the alarms are unknown.
+
+    The corrupt member itself may be wiped or removed, because that is how it is repaired.
+    """
     state = question.state
     endpoints = state.observation.endpoints.values()
     if all(isinstance(endpoint.alarms, Unknown) for endpoint in endpoints):
@@ -78,19 +92,19 @@ def corruption(question: Question) -> Objection | None:
 
 
 def unfinished_join(question: Question) -> Objection | None:
-    """Another member is joining, and may become a voter or need the others at any moment."""
+    """Return an objection if another member is joining: it may become a voter or need its peers at any moment."""
     own_id = question.entry.id if question.entry else 0
-    others = [info for info in question.state.listed if info.id != own_id]
-    joining = [info for info in others if not info.started or is_joining(info)]
+    peers = [info for info in question.state.listed if info.id != own_id]
+    joining = [info for info in peers if not info.started or is_joining(info)]
     if not joining:
         return None
     names = ", ".join(info.label for info in joining)
     return Objection(
-        f"{names} {'have' if joining[1:] else 'has'} not joined as a voter", _finishing(joining[0], question.state)
+        f"{names} {'have' if joining[1:] else 'has'} not joined as a voter", _join_remedy(joining[0], question.state)
     )
 
 
-def _finishing(info: MemberInfo, state: ClusterState) -> str:
+def _join_remedy(info: MemberInfo, state: ClusterState) -> str:
     """Return what to do with a member that does not vote yet, or has never started."""
     member = state.by_id.get(info.id)
     if not state.cluster.declared:
@@ -102,13 +116,13 @@ def _finishing(info: MemberInfo, state: ClusterState) -> str:
 
 
 def silent_runtime(question: Question) -> Objection | None:
-    """The runtime does not answer, so nothing would prove the restart."""
+    """Return an objection if the runtime does not answer, because the restart could not be verified."""
     fault = runtime_fault(question.member) if question.member else None
     return Objection(fault.reason, fault.remedy) if fault else None
 
 
 def staying(question: Question) -> set[int]:
-    """Return the IDs of the voters that certainly serve while the member does not."""
+    """Return the IDs of the voters that certainly keep serving during the disturbance."""
     state = question.state
     stopping = state.restarting | question.hosts
     member_ids = set()
@@ -133,7 +147,7 @@ def _is_being_stopped(member: MemberState) -> bool:
 
 
 def margin(question: Question) -> Margin:
-    """Return the voters that stay, of all that the cluster has then."""
+    """Return how many voters keep serving during the disturbance, and how many voters the cluster then has."""
     leaves = question.disturbance == "remove" and question.entry is not None and not question.entry.is_learner
     return Margin(staying=len(staying(question)), voters=len(question.state.voters) - leaves)
 
@@ -145,7 +159,7 @@ def needs_downtime(question: Question) -> bool:
 
 
 def lost_quorum(question: Question) -> Objection | None:
-    """Too few voters stay for a quorum."""
+    """Return an objection if too few voters remain for a quorum, unless the operator can and does accept that."""
     remaining = margin(question)
     if remaining.spare >= 0:
         return None
@@ -165,7 +179,7 @@ def lost_quorum(question: Question) -> Objection | None:
 
 
 def _missing_voters(question: Question, remaining: Margin) -> Objection:
-    """Return which members are missing for a quorum. One that was not asked, or cannot be, may still serve."""
+    """Return an objection that names the voters missing for a quorum. It is unclear if a voter was not asked."""
     state = question.state
     absent = {info.id for info in state.voters} - staying(question) - {question.entry.id if question.entry else 0}
     causes = []
@@ -175,7 +189,7 @@ def _missing_voters(question: Question, remaining: Margin) -> Objection:
         if entry.id not in absent:
             continue
         if member is not None:
-            causes.append(f"{member.name} {_absence(member, question)}")
+            causes.append(f"{member.name} {_absence_reason(member, question)}")
             is_unclear |= is_blind(member.endpoint)
         elif entry.healthy is None:
             causes.append(f"{entry.label} was not asked: add it to the inventory or the endpoints")
@@ -189,7 +203,7 @@ def _missing_voters(question: Question, remaining: Margin) -> Objection:
     return Objection(f"{reason}: {', '.join(causes)}", remedy, "unclear" if is_unclear else "certain")
 
 
-def _absence(member: MemberState, question: Question) -> str:
+def _absence_reason(member: MemberState, question: Question) -> str:
     if member.name in question.together:
         return "stops with it"
     return "restarts or stops" if member.name in question.state.healthy else "does not answer"

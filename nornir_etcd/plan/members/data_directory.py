@@ -1,6 +1,6 @@
-"""Checks whether hosts, their data and the live member list match, and who owns the data.
+"""Checks that the hosts, their data directories and the member list agree, and that etcd can read its data.
 
-This module does not change the membership. If something differs, it refuses, and names the runbook to use.
+This module plans no membership changes. A mismatch gets a refusal that names the command to run.
 """
 
 from collections import defaultdict
@@ -30,18 +30,18 @@ REMOVED = f"if others have removed it, remove it from the inventory too; otherwi
 
 
 def member_refusals(state: ClusterState, new: frozenset[str] = frozenset()) -> Iterator[Refusal]:
-    """Yield every reason why this cluster must not be changed, one line each. `new` hosts that join are no reason."""
+    """Yield refusals for mismatches between inventory, member list and data. The joining hosts in `new` are exempt."""
     yield from _list_refusals(state, new)
     yield from unwritable_definitions(state)
     for member in state.members:
         if member.host.error is None and member.name not in new:
-            yield from _remedy_without_quorum(member, state) or data_refusals(member, state)
+            yield from _moved_without_quorum_refusals(member, state) or data_refusals(member, state)
 
 
 def moved_members(state: ClusterState) -> list[Refusal]:
-    """Return the members whose address in the live list differs from the inventory, one line each.
+    """Return a refusal for each member whose address in the member list differs from the inventory.
 
-    If that address belongs to another host, this host has the other host's data.
+    If the listed address belongs to another host, the member has not moved: this host has the other host's data.
     """
     refusals = []
     for member in state.members:
@@ -59,21 +59,21 @@ def _moved_entry(member: MemberState, state: ClusterState) -> MemberInfo | None:
     return entry if entry is not None and not peer_urls & set(entry.peer_urls) else None
 
 
-def _remedy_without_quorum(member: MemberState, state: ClusterState) -> list[Refusal]:
-    """Return what to do if a member's address has changed but no quorum answers; otherwise nothing.
+def _moved_without_quorum_refusals(member: MemberState, state: ClusterState) -> list[Refusal]:
+    """Return a refusal if a member's address has changed while no quorum answers; otherwise an empty list.
 
-    Its peers connect to the old address until a quorum has agreed on a new one.
+    Its peers keep connecting to the old address until a quorum has agreed on the new address.
     """
     path = member.paths.definition
-    former = advertised_address(member.definition or "", member.address)
-    if state.live is not None or not member.has_data or former in {"", member.address}:
+    previous = advertised_address(member.definition or "", member.address)
+    if state.live is not None or not member.has_data or previous in {"", member.address}:
         return []
     if new_addresses(member):
         return [
             Refusal(
                 "member.moved",
                 member.name,
-                f"its host no longer has the address {former}, which is in {path}",
+                f"its host no longer has the address {previous}, which is in {path}",
                 remedy=MEMBERS,
             )
         ]
@@ -81,8 +81,8 @@ def _remedy_without_quorum(member: MemberState, state: ClusterState) -> list[Ref
         Refusal(
             "member.moved",
             member.name,
-            f"etcd_address is {member.address}, but {path} has {former}, and no member can move without a quorum",
-            remedy=f"set it to {former} again, and run `nornir-etcd deploy`",
+            f"etcd_address is {member.address}, but {path} has {previous}, and no member can move without a quorum",
+            remedy=f"set it to {previous} again, and run `nornir-etcd deploy`",
         )
     ]
 
@@ -95,10 +95,10 @@ def contents(data: DataDirectory) -> str:
 
 
 def lacks_log(data: DataDirectory) -> bool:
-    """Whether a data directory has only a database, which no etcd can start with.
+    """Whether a data directory has a database but no WAL, so that etcd cannot start from it.
 
-    etcd creates its database before its log (bootstrap.go of 3.5). So it was just created, for example because somebody
-    has deleted the data of a member that runs, or somebody has removed the log.
+    etcd creates the database before the WAL (bootstrap.go of 3.5). So either etcd has just created the database, for
+    example after somebody deleted a running member's data, or somebody has removed the WAL.
     """
     return data.state == "other" and "member/snap" in data.content and {"member", "member/snap"} >= set(data.content)
 
@@ -141,7 +141,8 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
     elif lacks_log(data) and member.has_definition:
         why = "its first start was interrupted, or its WAL is lost"
         remedy = "see etcd's log, then run the same command again"
-        if member.entry is not None and not never_started(member.entry):  # a kubelet restarts it for ever
+        # The kubelet restarts such a member endlessly.
+        if member.entry is not None and not never_started(member.entry):
             why = "its data is missing" if may_be_unmounted(member) else "it has lost its data"
             remedy = mount_first(member, returning(member.name))
         yield Refusal("data.lost", member.name, f"{directory} has member/snap but no member/wal: {why}", remedy=remedy)
@@ -151,7 +152,7 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
             "data.foreign", member.name, f"{directory} holds files that are not etcd's: {contents(data)}", remedy=remedy
         )
     elif _moved_entry(member, state) is not None:
-        return  # it is the member's own data; the live list has another address for it
+        return  # The data is the member's own; only its address in the member list differs.
     elif data.state == "member":
         yield from list(_foreign_data(member, data, state)) or filter(None, [unclaimed(member)])
     else:
@@ -159,15 +160,15 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
 
 
 def returning(*names: str) -> str:
-    """Return the command that lets hosts join whose data is lost, or must not be used any more."""
+    """Return the advice on how to rejoin hosts whose data is lost or obsolete."""
     command = f"nornir-etcd members apply --hosts {','.join(names)} --accept-no-margin --yes"
     return f"run `{command}`: it renames any data there and adds a new member"
 
 
 def obsolete_data(member: MemberState, cluster_id: int) -> str:
-    """Return why a host that is no member must not use its data any more; empty if it may still be needed, or unclear.
+    """Return why the data on a host that is not a member is obsolete; empty if it may still be needed.
 
-    The data is of a cluster that was replaced, or of a member that was removed: etcd never accepts its ID again.
+    Obsolete data belongs to a replaced cluster, or to a removed member, whose ID etcd never accepts again.
     """
     data = member.data
     if member.replaced_cluster:
@@ -196,10 +197,10 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
         remedy = MOVE_AWAY
         if owner is not None and not any(other.entry == owner for other in state.on(state.healthy)):
             remedy = f"member {owner.label} may need it: {MIXED_UP_REMEDY}"
-        yield _foreign(member, data, f"{expected} cluster {hexadecimal(state.cluster_id)}", remedy)
+        yield _foreign_refusal(member, data, f"{expected} cluster {hexadecimal(state.cluster_id)}", remedy)
 
 
-def _foreign(member: MemberState, data: DataDirectory, expected: str, remedy: str) -> Refusal:
+def _foreign_refusal(member: MemberState, data: DataDirectory, expected: str, remedy: str) -> Refusal:
     return Refusal(
         "data.foreign",
         member.name,
@@ -209,46 +210,49 @@ def _foreign(member: MemberState, data: DataDirectory, expected: str, remedy: st
 
 
 def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState) -> Refusal | None:
-    """Return why data may not be the member's, if no quorum can confirm its IDs; None if nothing speaks against it.
+    """Return a refusal if data may not belong to the member, and no quorum can confirm its IDs; otherwise None.
 
-    The IDs of a bootstrap only prove something if they match. A cluster has other ones if another tool built it, if it
-    has grown, and after a repair, a restore or a recovery. So the hosts are compared with each other. After a disaster,
-    a single host may have the only copy.
+    The data is accepted if it has the IDs that a bootstrap from the inventory would assign. Different IDs prove
+    nothing: they also occur if another tool built the cluster, if it has grown, and after a repair, a restore or a
+    recovery. So the hosts are then compared with each other. After a disaster, a single host may have the only copy.
     """
     cluster_id, member_ids = bootstrap_ids(state.cluster)
     if (data.cluster_id, data.node_id) == (cluster_id, member_ids[member.name]):
         return None
     bootstrapped = f"should have member {hexadecimal(member_ids[member.name])} of cluster {hexadecimal(cluster_id)}"
-    if owners := [name for name, number in member_ids.items() if number == data.node_id and name != member.name]:
-        return _foreign(member, data, bootstrapped, f"{owners[0]} may need it: {MIXED_UP_REMEDY}")
+    if owners := [name for name, member_id in member_ids.items() if member_id == data.node_id and name != member.name]:
+        return _foreign_refusal(member, data, bootstrapped, f"{owners[0]} may need it: {MIXED_UP_REMEDY}")
     hosts = [host for host in state.hosts if host.has_data and not host.replaced_cluster]
     disks = {host.name: host.data for host in hosts if not isinstance(host.data, Unknown)}
     if disagreement := _disagreement(member, disks, state):
         return disagreement
     if all(map(unclaimed, hosts)):
-        ours = f"if it is this cluster's, hand it over: run `touch {member.paths.former}` on the host"
-        remedy = f"{ours}; for a new cluster, set etcd_data_dir to another directory"
-        return _foreign(member, data, f"{bootstrapped}, and has no file of nornir-etcd", remedy)
+        claim = f"if it is this cluster's, hand it over: run `touch {member.paths.former}` on the host"
+        remedy = f"{claim}; for a new cluster, set etcd_data_dir to another directory"
+        return _foreign_refusal(member, data, f"{bootstrapped}, and has no file of nornir-etcd", remedy)
     return None
 
 
 def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state: ClusterState) -> Refusal | None:
-    """Return how a member's data contradicts that on other hosts; None if it does not, or a quorum agrees with it."""
+    """Return a refusal if another host has the same member ID, or a different cluster ID.
+
+    A different cluster ID is ignored if a quorum of the hosts share this member's cluster ID.
+    """
     data = disks[member.name]
     directory = member.settings.etcd_data_dir
     by_cluster: dict[int, list[str]] = defaultdict(list)
     for name, disk in disks.items():
         by_cluster[disk.cluster_id].append(name)
-    alike = by_cluster.pop(data.cluster_id)
-    if twins := [name for name in alike if disks[name].node_id == data.node_id and name != member.name]:
+    same_cluster = by_cluster.pop(data.cluster_id)
+    if twins := [name for name in same_cluster if disks[name].node_id == data.node_id and name != member.name]:
         fault = f"{directory} holds foreign data here or on {twins[0]}: both have {contents(data)}"
         return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {UNPROVEN}")
-    if not by_cluster or len(alike) >= state.cluster.quorum:
+    if not by_cluster or len(same_cluster) >= state.cluster.quorum:
         return None
     other_id, names = max(by_cluster.items(), key=lambda item: len(item[1]))
     other = f"of cluster {hexadecimal(other_id)}"
     if len(names) >= state.cluster.quorum:
-        return _foreign(member, data, f"should have data {other}, as on {', '.join(names)}", UNPROVEN)
+        return _foreign_refusal(member, data, f"should have data {other}, as on {', '.join(names)}", UNPROVEN)
     fault = f"{directory} holds {contents(data)}, but {', '.join(names)} {'have' if names[1:] else 'has'} data {other}"
     return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {UNPROVEN}")
 
@@ -289,16 +293,17 @@ def ownership_refusals(state: ClusterState, definitions: Mapping[str, str]) -> I
     """
     for member in state.on(definitions):
         owners = member.host.data_owners
-        if not member.form.is_watched or isinstance(owners, Unknown):  # otherwise, each start sets the data's owner
+        # In the other deploy modes, each start sets the owner of the data.
+        if not member.form.is_watched or isinstance(owners, Unknown):
             continue
-        user, reads_all = _user(definitions[member.name])
+        user, reads_all = _etcd_user(definitions[member.name])
         if not reads_all and (other_users := sorted(owners - {user})):
             fault = f"user ID {', '.join(map(str, other_users))} owns files that etcd could not read as user ID {user}"
             remedy = f"add DAC_OVERRIDE to the capabilities in {TEMPLATE}"
             yield Refusal("data.owner", member.name, f"{member.settings.etcd_data_dir}: {fault}", remedy=remedy)
 
 
-def _user(manifest: str) -> tuple[int, bool]:
+def _etcd_user(manifest: str) -> tuple[int, bool]:
     """Return the user ID for etcd in a manifest, and whether that user can read the files of all users."""
     content = pod(manifest)
     etcd = container(content, "etcd")

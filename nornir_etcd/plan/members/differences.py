@@ -1,7 +1,20 @@
-"""Finds the differences between the inventory and the live members, as a list of changes.
+"""Finds the membership changes that turn the live member list into the inventory's members.
 
-etcd calls this runtime reconfiguration (https://etcd.io/docs/v3.5/op-guide/runtime-configuration/). A member is
-identified by the member and cluster ID in its host's data, otherwise by its exact peer URL, but never by its name.
+etcd calls this runtime reconfiguration (https://etcd.io/docs/v3.5/op-guide/runtime-configuration/). The hard part is to
+tell which host is which member, because addresses change, disks are lost or copied, and names are reused. A member is
+identified by the member and cluster ID in its host's data, otherwise by its exact peer URL, but never by its name. A
+member that has lost its data never starts again under its old ID, because it has forgotten its votes.
+
+For example, the member list has member 1a at 10.0.0.1. The result for a host depends on its address and its data:
+
+    address     data               result
+    10.0.0.1    member 1a          no change
+    10.0.0.9    member 1a          update the peer URL of 1a
+    10.0.0.1    none, 1a is down   remove 1a, and add the host as a new member (a repair)
+    10.0.0.9    none               add the host as a new member
+    10.0.0.9    another cluster    refuse
+
+A member that no host matches is removed only if the operator names it as a failed join. `order.py` sorts the changes.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -32,31 +45,40 @@ from nornir_etcd.unknown import Unknown
 LOST = "it counts as down for the quorum"
 
 Kind = Literal["remove", "add", "resume", "update", "settle", "clear"]
-"""add: add a learner and promote it. resume: start and promote an existing learner. update: change the peer URL.
-settle: run a member with its own manifest, at its address in the live list. clear: clear the host of a removed
-member, or only rename its data if the host joins again."""
+"""The kind of a membership change.
+
+- remove: remove a member from the member list.
+- add: add a learner, start it and promote it.
+- resume: start and promote an existing learner.
+- update: change a member's peer URL.
+- settle: start a member with its own manifest, at its address in the member list.
+- clear: clear the host of a removed member, or only rename its data if the host joins again.
+"""
 
 Purpose = Literal["add", "remove", "repair", "re-address", "start", "failed join"]
-"""The purpose of a change, from the inventory or the state of a host. The operator names a member for `failed join`."""
+"""The reason for a membership change. It follows from the inventory or the state of a host.
+
+The exception is "failed join", for which the operator names the member.
+"""
 
 
 class Change(NamedTuple):
     """A membership change.
 
     Attributes:
-        kind: the type of change.
-        purpose: its purpose.
-        name: host in the inventory; for a member that leaves, its label.
-        id: ID of the member in the live list; 0 if it is not in the list yet.
-        peer_url: its new peer URLs, or those that it gives up, separated by commas.
+        kind: what is done.
+        purpose: why it is done.
+        name: the host's name in the inventory; for an unlisted member, its hexadecimal ID.
+        id: the member's ID in the member list; 0 if it is not in the list yet.
+        peer_url: the member's new peer URLs, or the URLs that it gives up, separated by commas.
         votes: whether the member is or becomes a voter.
-        healthy: whether the member is healthy before the change; None: unknown.
-        takes: names, peer URLs and IDs that must be free before the change.
-        frees: names, peer URLs and IDs that are free after it.
+        healthy: whether the member is healthy before the change; None if that is unknown.
+        takes: the names, peer URLs and IDs that must be free before the change.
+        frees: the names, peer URLs and IDs that are free after the change.
         clears: for a member that leaves, whether its host is cleared afterwards; for a repair, whether there is old
             data to rename first.
         runs: whether an existing learner runs, or a member already listens at its new peer URL.
-        damage: for a repair, the evidence that its data is corrupt; empty if the data is lost.
+        damage: for a repair, the evidence that the member's data is corrupt; empty if the data is lost.
     """
 
     kind: Kind
@@ -74,13 +96,13 @@ class Change(NamedTuple):
 
     @property
     def removes_learner(self) -> bool:
-        """Whether it removes a member without a vote."""
+        """Whether the change removes a learner."""
         return self.kind == "remove" and not self.votes
 
 
 @dataclass
 class Differences:
-    """The differences, not ordered yet. If there are refusals, nothing is changed."""
+    """The unordered membership changes, with refusals and notes. If there are refusals, nothing is changed."""
 
     changes: list[Change] = field(default_factory=list)
     refusals: list[Refusal] = field(default_factory=list)
@@ -104,38 +126,42 @@ def member_differences(
         given_up: hexadecimal IDs of unlisted members whose join has failed.
     """
     differences = Differences()
-    with_data = _by_data(hosts, entries, cluster_id, differences)
-    free = [entry for entry in entries if entry not in with_data.values()]
+    with_data = _match_by_data(hosts, entries, cluster_id, differences)
+    unmatched = [entry for entry in entries if entry not in with_data.values()]
     for host in hosts:
-        entry = with_data.get(host.name) or next((entry for entry in free if host.peer_url in entry.peer_urls), None)
-        if entry in free:
-            free.remove(entry)
+        entry = with_data.get(host.name) or next(
+            (entry for entry in unmatched if host.peer_url in entry.peer_urls), None
+        )
+        if entry in unmatched:
+            unmatched.remove(entry)
         if host.settings.etcd_member == "absent":
-            _leaves(host, entry, cluster_id, differences)
+            _evaluate_leaving(host, entry, cluster_id, differences)
         elif entry is None and obsolete_data(host, cluster_id):
             aside = Change("clear", "repair", host.name, 0, host.peer_url, votes=False)
-            differences.changes += aside, _add(host, "add")
-        elif entry is None and (unfit := _unfit(host)):
+            differences.changes += aside, _add_change(host, "add")
+        elif entry is None and (unfit := _new_member_refusal(host)):
             differences.refusals.append(unfit)
         elif entry is None:
-            differences.changes.append(_add(host, "add"))
+            differences.changes.append(_add_change(host, "add"))
         elif host.name not in with_data and never_started(entry) and obsolete_data(host, cluster_id):
-            differences.changes += _repair(host, entry)  # others have removed and added it
+            differences.changes += _repair_changes(
+                host, entry
+            )  # Someone else has removed the member and added it again.
         elif host.name in corrupt:
-            differences.changes += _repair(host, entry, corrupt[host.name])
+            differences.changes += _repair_changes(host, entry, corrupt[host.name])
         elif host.name in with_data:
-            _with_data(host, entry, differences)
+            _evaluate_with_data(host, entry, differences)
         else:
-            _without_data(host, entry, differences)
-    _unlisted(free, differences, given_up)
-    differences.refusals += _taken(differences.changes, entries)
-    differences.refusals += _unbindable(differences.changes, hosts)
-    differences.notes += _given_up_addresses(differences.changes, hosts)
+            _evaluate_without_data(host, entry, differences)
+    _evaluate_unlisted(unmatched, differences, given_up)
+    differences.refusals += _name_conflicts(differences.changes, entries)
+    differences.refusals += _missing_address_refusals(differences.changes, hosts)
+    differences.notes += _lost_address_notes(differences.changes, hosts)
     return differences
 
 
-def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator[Refusal]:
-    """Yield hosts that need the name or the peer URL of another member that stays.
+def _name_conflicts(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator[Refusal]:
+    """Yield a refusal for each host that needs the name or peer URL of a member that stays.
 
     In --initial-cluster, two members with the same name count as one member with two peer URLs. etcd refuses to start
     with that (VerifyBootstrap in server/config/config.go).
@@ -153,8 +179,8 @@ def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator
                 )
 
 
-def _unbindable(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[Refusal]:
-    """Yield hosts that join, and lack one of their further addresses for peers: etcd would not start there."""
+def _missing_address_refusals(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[Refusal]:
+    """Yield a refusal for each joining host that lacks one of its additional peer addresses: etcd would not start."""
     joining = {change.name for change in changes if change.kind == "add"}
     for host in hosts:
         further = set(addresses_in(own_flags(host), [LISTEN_PEER_URLS])) - {host.address}
@@ -169,8 +195,8 @@ def _unbindable(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iter
             )
 
 
-def _given_up_addresses(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[str]:
-    """Yield members that move from several addresses to one."""
+def _lost_address_notes(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[str]:
+    """Yield a note for each member that moves from several addresses to a single address."""
     moving = {change.name for change in changes if change.kind == "update"}
     for host in hosts:
         if host.name in moving and len(lost := lost_addresses(host)) > 1:
@@ -178,10 +204,10 @@ def _given_up_addresses(changes: Sequence[Change], hosts: Sequence[MemberState])
             yield f"{host.name}: {host.address} replaces all of {', '.join(lost)}, which its host has lost; {remedy}"
 
 
-def _by_data(
+def _match_by_data(
     hosts: Sequence[MemberState], entries: Sequence[LiveMember], cluster_id: int, differences: Differences
 ) -> dict[str, LiveMember]:
-    """Return the entry of each host that holds the data of a live member."""
+    """Return the member list entry for each host that holds a member's data. Copies add a refusal to `differences`."""
     by_id = {entry.id: entry for entry in entries}
     with_data: dict[str, LiveMember] = {}
     holders: dict[int, str] = {}
@@ -199,8 +225,8 @@ def _by_data(
     return with_data
 
 
-def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -> None:
-    """Evaluate a member whose data is on its own host."""
+def _evaluate_with_data(host: MemberState, entry: LiveMember, differences: Differences) -> None:
+    """Add to `differences` what is needed for a member whose data is on `host`."""
     has_moved = host.peer_url not in entry.peer_urls
     member = f"member {hexadecimal(entry.id)}"
     if has_moved and entry.runs and host.host.is_idle:
@@ -211,37 +237,39 @@ def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -
     elif entry.is_learner:
         # etcd's update turns a learner's entry into a voter's (UpdateMember in server/etcdserver/api/v3rpc/member.go).
         # So remove the learner and add it again: it has no vote, and its data is only a copy.
-        differences.changes += _repair(host, entry) if has_moved else (_resume(host, entry),)
+        differences.changes += _repair_changes(host, entry) if has_moved else (_resume_change(host, entry),)
     elif has_moved:
         frees = frozenset(entry.peer_urls)
         takes = _expected_urls(host) - frees
-        runs = advertises(host)  # it was started there while no quorum answered
-        change = _settle(host, entry, "re-address")
+        runs = advertises(host)  # The member may have been started at its new address while no quorum answered.
+        change = _settle_change(host, entry, "re-address")
         differences.changes.append(change._replace(kind="update", takes=takes, frees=frees, runs=runs))
     elif runs_elsewhere(host):
-        differences.changes.append(_settle(host, entry, "re-address"))
+        differences.changes.append(_settle_change(host, entry, "re-address"))
     elif entry.healthy is False and host.lacks_definition:
         # If a repair was interrupted after it removed the manifest and before it renamed the data, the damage may
         # become visible only when the member runs again.
-        differences.changes.append(_settle(host, entry, "start"))
+        differences.changes.append(_settle_change(host, entry, "start"))
     elif entry.healthy is False:
         note = f"{member} has its data, but is not healthy: {LOST}; `nornir-etcd verify` shows why, and what to do"
         differences.notes.append(f"{host.name}: {note}")
 
 
-def _settle(host: MemberState, entry: LiveMember, purpose: Purpose) -> Change:
+def _settle_change(host: MemberState, entry: LiveMember, purpose: Purpose) -> Change:
     return Change("settle", purpose, host.name, entry.id, ",".join(peer_urls(host)), healthy=entry.healthy)
 
 
-def _leaves(host: MemberState, entry: LiveMember | None, cluster_id: int, differences: Differences) -> None:
-    """Evaluate a host that must no longer be a member."""
+def _evaluate_leaving(host: MemberState, entry: LiveMember | None, cluster_id: int, differences: Differences) -> None:
+    """Add to `differences` what is needed for a host with `etcd_member: absent`."""
     data = host.data
     has_files = host.has_definition or (not host.paths.foreign and host.host.has(host.paths.etcd))
     if entry is not None:
         clears = not isinstance(data, Unknown)
-        differences.changes.append(_remove(entry, "remove", host.name)._replace(clears=clears))
+        differences.changes.append(_remove_change(entry, "remove", host.name)._replace(clears=clears))
     if isinstance(data, Unknown):
-        differences.notes.append(f"{host.name}: its host could not be read, and is not cleared: {_unread(host, data)}")
+        differences.notes.append(
+            f"{host.name}: its host could not be read, and is not cleared: {_unread_reason(host, data)}"
+        )
         return
     is_foreign = data.state == "member" and data.cluster_id != cluster_id and not host.replaced_cluster
     if data.state == "other" or is_foreign:
@@ -258,18 +286,19 @@ def _leaves(host: MemberState, entry: LiveMember | None, cluster_id: int, differ
         differences.changes.append(clear)
 
 
-def _unlisted(entries: Sequence[LiveMember], differences: Differences, given_up: Collection[str]) -> None:
-    """Evaluate live members that the inventory does not name.
+def _evaluate_unlisted(entries: Sequence[LiveMember], differences: Differences, given_up: Collection[str]) -> None:
+    """Add to `differences` what is needed for members that are not in the inventory.
 
-    Others have added them, so none is removed, unless the operator has given up its join.
+    Someone else has added these members, so they are only removed if the operator declares that their join has failed.
     """
     kinds = {change.kind for change in differences.changes}
     for entry in entries:
         member = f"member {entry.label} ({', '.join(entry.peer_urls)}) is live and not in the inventory"
         if hexadecimal(entry.id) in given_up and is_joining(entry):
-            differences.changes.append(_remove(entry, "failed join", hexadecimal(entry.id)))
+            differences.changes.append(_remove_change(entry, "failed join", hexadecimal(entry.id)))
         elif never_started(entry) and kinds & {"add", "remove", "update"}:
-            # Its --initial-cluster is the list of when it was added: etcd does not start with another one.
+            # This member's --initial-cluster has the member list from when it was added. It would not start if the list
+            # changed.
             differences.refusals.append(
                 Refusal("member.unlisted", "", f"{member}, and has not started yet", remedy=unlisted_remedy(entry))
             )
@@ -286,21 +315,21 @@ def _unlisted(entries: Sequence[LiveMember], differences: Differences, given_up:
             differences.notes.append(f"{member}; it is left unchanged; {unlisted_remedy(entry)}")
 
 
-def _resume(host: MemberState, entry: LiveMember) -> Change:
-    # A learner that runs without its own manifest is about to be stopped, as after a withdrawal. It must not vote.
+def _resume_change(host: MemberState, entry: LiveMember) -> Change:
+    # A learner that runs without its own manifest is about to stop, as after a failed join. It must not be promoted.
     stays = not host.lacks_definition and not runs_elsewhere(host)
     runs = stays and entry.runs and not never_started(entry) and not host.has_just_crashed
     return Change("resume", "add", host.name, entry.id, host.peer_url, healthy=entry.healthy, runs=runs)
 
 
 def _lists_other_urls(host: MemberState, entry: LiveMember) -> bool:
-    """Whether a learner could not start with its host's text: etcd expects exactly the peer URLs of its entry."""
+    """Whether a learner's listed peer URLs differ from those in its definition. etcd needs an exact match to start."""
     if not host.paths.foreign or not own_flags(host):
         return has_only_listed_urls(host)
     return set(entry.spelled_peer_urls) != set(peer_urls(host))
 
 
-def _add(host: MemberState, purpose: Purpose) -> Change:
+def _add_change(host: MemberState, purpose: Purpose) -> Change:
     return Change(
         "add", purpose, host.name, 0, ",".join(peer_urls(host)), takes=_expected_urls(host) | {host.etcd_name}
     )
@@ -310,20 +339,21 @@ def _expected_urls(host: MemberState) -> frozenset[str]:
     return frozenset(map(normal_url, peer_urls(host)))
 
 
-def _repair(host: MemberState, entry: LiveMember, damage: str = "") -> tuple[Change, Change]:
+def _repair_changes(host: MemberState, entry: LiveMember, damage: str = "") -> tuple[Change, Change]:
     """Return the changes that remove a member and add it again. Its data is renamed first.
 
-    Otherwise, an interrupted run would leave a former member's data, which looks like another cluster's.
+    Otherwise, an interrupted run would leave the data of a removed member, which looks like another cluster's.
     """
     is_empty = not isinstance(host.data, Unknown) and host.data.state in {"absent", "empty", "guard"}
-    removal = _remove(entry, "repair", host.name)
-    is_cleared = is_empty and host.lacks_definition and not has_only_listed_urls(host)  # that step also keeps its URLs
+    removal = _remove_change(entry, "repair", host.name)
+    # The step that sets the data aside also saves the member's URLs, so it may be needed even without data.
+    is_cleared = is_empty and host.lacks_definition and not has_only_listed_urls(host)
     removal = removal._replace(damage=damage, clears=not is_cleared)
-    addition = _add(host, "repair")
+    addition = _add_change(host, "repair")
     return removal, addition._replace(damage=damage, takes=addition.takes | {hexadecimal(entry.id)})
 
 
-def _remove(entry: LiveMember, purpose: Purpose, name: str) -> Change:
+def _remove_change(entry: LiveMember, purpose: Purpose, name: str) -> Change:
     frees = frozenset({entry.label, hexadecimal(entry.id), *entry.peer_urls})
     urls = ",".join(entry.peer_urls)
     return Change(
@@ -331,13 +361,13 @@ def _remove(entry: LiveMember, purpose: Purpose, name: str) -> Change:
     )
 
 
-def _unread(host: MemberState, data: Unknown) -> str:
+def _unread_reason(host: MemberState, data: Unknown) -> str:
     """Return why a host's data is unknown, for a note. A finding shows why a host was not reached."""
     return f"{host.name} was not reached" if host.host.error else data.reason
 
 
-def _unfit(host: MemberState) -> Refusal | None:
-    """Return why a member must not start on a host; None if its data directory is missing or empty."""
+def _new_member_refusal(host: MemberState) -> Refusal | None:
+    """Return a refusal if a new member must not start on a host; None if its data directory is missing or empty."""
     if unmounted := unmounted_data(host):
         return unmounted.refusal("data.unmounted", host.name)
     data = host.data
@@ -351,8 +381,8 @@ def _unfit(host: MemberState) -> Refusal | None:
     return None
 
 
-def _without_data(host: MemberState, entry: LiveMember, differences: Differences) -> None:
-    """Evaluate a member, identified by its peer URL, whose data is not on its host."""
+def _evaluate_without_data(host: MemberState, entry: LiveMember, differences: Differences) -> None:
+    """Add to `differences` what is needed for a member that has the peer URL of `host`, but no known data there."""
     member = f"member {hexadecimal(entry.id)}"
     remedy = "set etcd_data_dir to the directory with its data"
     data = host.data
@@ -360,18 +390,20 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
     is_mounted = unmounted_data(host) is None
     if isinstance(data, Unknown) and entry.healthy:
         if entry.is_learner:
-            differences.changes.append(_resume(host, entry))
+            differences.changes.append(_resume_change(host, entry))
     elif isinstance(data, Unknown) and not entry.is_learner:
         replace = "set `etcd_member: absent` on this host, and add another one to the inventory"
         remedy = f"make its host readable; only if it is lost for good, {replace}"
-        fault = f"is not known to be healthy, and its host could not be read: {_unread(host, data)}"
+        fault = f"is not known to be healthy, and its host could not be read: {_unread_reason(host, data)}"
         differences.notes.append(f"{host.name}: {member} {fault}; {LOST}; {remedy}")
     elif not entry.healthy and has_started and not isinstance(data, Unknown) and lacks_log(data) and is_mounted:
-        differences.changes += _repair(host, entry)
-    elif unfit := _unfit(host):
+        differences.changes += _repair_changes(host, entry)
+    elif unfit := _new_member_refusal(host):
         differences.refusals.append(unfit)
     elif entry.is_learner and not has_started:
-        differences.changes += _repair(host, entry) if _lists_other_urls(host, entry) else (_resume(host, entry),)
+        differences.changes += (
+            _repair_changes(host, entry) if _lists_other_urls(host, entry) else (_resume_change(host, entry),)
+        )
     elif not entry.is_learner and entry.name and not has_started and host.is_prepared:
         differences.notes.append(f"{host.name}: {member} is prepared for its first start; run `nornir-etcd deploy`")
     elif entry.healthy:
@@ -389,4 +421,4 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
             Refusal("data.elsewhere", host.name, f"{member} has no data in etcd_data_dir, and {silent}", remedy=remedy)
         )
     else:
-        differences.changes += _repair(host, entry)
+        differences.changes += _repair_changes(host, entry)

@@ -13,24 +13,25 @@ from nornir_etcd.plan.step import Plan, Step
 
 
 class Leaders(NamedTuple):
-    """Why a host should lead its cluster, by its name."""
+    """The hosts that should lead their clusters: the reason for each choice, by host name."""
 
     reasons: Mapping[str, str] = {}
 
 
 def spread(candidates: Mapping[str, list[str]], machines: Mapping[str, Hashable]) -> list[str]:
-    """Return a leader for each cluster, so that none could move to a machine with two leaders fewer than its own.
+    """Return a leader for each cluster, chosen to spread the leaders evenly over the machines.
 
-    A leader does the most work: it sends every write to the others, and takes part in every linearizable read.
+    A leader does the most work: it sends every write to the followers, and takes part in every linearizable read. A
+    leadership only moves to a machine that has at least two leaders fewer than its current machine.
 
     Args:
-        candidates: the hosts that may lead each cluster, by its present leader.
+        candidates: the hosts that may lead each cluster, by the cluster's current leader.
         machines: the machine of each host.
     """
     leaders = {leader: leader for leader in candidates}
     load = Counter(machines[leader] for leader in leaders)
     is_settled = False
-    while not is_settled:  # it ends, because each move makes the load more even
+    while not is_settled:  # The loop ends, because each move makes the load more even.
         is_settled = True
         for first, leader in leaders.items():
             best = min(candidates[first], key=lambda host: load[machines[host]], default=leader)
@@ -42,10 +43,10 @@ def spread(candidates: Mapping[str, list[str]], machines: Mapping[str, Hashable]
 
 
 def leader_steps(desired: Desired, state: ClusterState, *, is_moved: bool = False) -> list[Step]:
-    """Return the step that makes the expected member the leader, if there is one and it does not lead.
+    """Return the step that makes the chosen member the leader; none if no member is chosen, or it leads already.
 
     Args:
-        desired: has the hosts that should lead.
+        desired: the expected state, which names the hosts that should lead.
         state: the cluster's state.
         is_moved: whether an earlier step transfers the leadership.
     """
@@ -58,7 +59,7 @@ def leader_steps(desired: Desired, state: ClusterState, *, is_moved: bool = Fals
 
 
 def plan_leader(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
-    """Plan to transfer the leadership. A quorum is enough: it may be the way to relieve a host that is not well."""
+    """Plan a leadership transfer. It only needs a quorum, because its purpose may be to relieve an unhealthy host."""
     if state.live is None:
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     return Plan(tuple((step,) for step in leader_steps(desired, state)))

@@ -1,4 +1,4 @@
-"""What brings a quorum back.
+"""Chooses the advice for getting a lost quorum back.
 
 A recovery may lose writes, so it is only advised if too few members are known to have their data.
 """
@@ -22,26 +22,26 @@ def quorum_remedy(state: ClusterState) -> str:
     unmounted = [member.name for member in state.members if unmounted_data(member)]
     if len(intact) >= needed or unmounted:
         mounting = f"mount the disk with the data on {', '.join(unmounted)}, and start etcd there"
-        return _starting(intact, needed) if len(intact) >= needed else mounting
+        return _start_remedy(intact, needed) if len(intact) >= needed else mounting
     if len(intact) + len(unread) < needed:
-        return RECOVER if unread or any(member.has_data for member in state.members) else _without_data(state)
+        return RECOVER if unread or any(member.has_data for member in state.members) else _no_data_remedy(state)
     silent = [member.name for member in unread if _is_silent(member)]
     if len(silent) == len(state.members):
         return "start the hosts, or repair the network to them"
-    if len(state.members) - len(silent) - _lost(state) >= needed:
+    if len(state.members) - len(silent) - _lost_member_count(state) >= needed:
         names = ", ".join(member.name for member in unread)
         return f"the data of {names} could not be read, and may be intact; read etcd's log there"
     command = f"`nornir-etcd recover --lost {','.join(silent)}`"
     return f"start {', '.join(silent)}; only if the disks of {', '.join(silent)} are gone for good, run {command}"
 
 
-def _without_data(state: ClusterState) -> str:
+def _no_data_remedy(state: ClusterState) -> str:
     if all(member.is_prepared for member in state.members):
         return "the members are prepared for their first start: run `nornir-etcd deploy`"
     return "no member has data; if the cluster had some, restore a backup with `nornir-etcd restore`"
 
 
-def _starting(intact: list[MemberState], needed: int) -> str:
+def _start_remedy(intact: list[MemberState], needed: int) -> str:
     """Return what to do if enough members for a quorum have their data."""
     stopped = [member.name for member in intact if member.is_surely_down]
     if len(intact) - len(stopped) >= needed:
@@ -55,13 +55,13 @@ def _is_intact(member: MemberState, state: ClusterState) -> bool:
     return member.has_data and not member.replaced_cluster and (isinstance(lines, Unknown) or not damage(lines))
 
 
-def _lost(state: ClusterState) -> int:
+def _lost_member_count(state: ClusterState) -> int:
     """Return how many members certainly cannot start with their data."""
     return sum(not isinstance(member.data, Unknown) and not _is_intact(member, state) for member in state.members)
 
 
 def _is_silent(member: MemberState) -> bool:
-    """Whether nothing shows that a member's host is there. One that refuses a login is, and so is one with an etcd."""
+    """Whether a member's host shows no sign of life. A refused login or an open etcd port is such a sign."""
     host = member.host
     endpoint = member.endpoint
     return host.error is not None and host.refusal is None and True not in (endpoint.client_port, endpoint.peer_port)

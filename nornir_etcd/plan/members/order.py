@@ -1,9 +1,23 @@
-"""Orders membership changes, splits them into steps, and computes the quorum margin of each.
+"""Orders membership changes, splits them into steps, and computes the quorum margin of each step.
 
-Changes that cost no margin come first: remove dead members, promote learners, restore members at a new peer URL, add
-new members. Changes that cost margin come when it is largest: move healthy members to a new peer URL, and finally
-remove members. A new healthy voter never reduces the margin, nor does the removal of a dead one. So no other order has
-a larger minimum margin (tests/unit/plan/membership/test_order.py tries all orders).
+The margin is the number of further voters that may fail before the quorum is lost. The same changes can be safe in one
+order and stop the cluster in another. The order chosen here keeps the smallest margin as large as possible
+(tests/unit/plan/membership/test_order.py tries all orders).
+
+Adding a healthy voter never reduces the margin, nor does removing a dead voter. So these changes come first: remove
+dead members, promote learners, bring back members at a new peer URL, add new members. The changes that cost margin
+follow when it is largest: move healthy members to a new peer URL, and finally remove healthy members.
+
+For example, d replaces c. A healthy c leaves after d has joined, but a dead c leaves first:
+
+>>> from nornir_etcd.plan.members.differences import Change
+>>> from nornir_etcd.plan.members.order import in_safe_order
+>>> add = Change("add", "add", "d", 0, "https://d:2380")
+>>> remove = Change("remove", "remove", "c", 3, "https://c:2380", healthy=True)
+>>> [change.kind for change in in_safe_order([remove, add])[0]]
+['add', 'remove']
+>>> [change.kind for change in in_safe_order([add, remove._replace(healthy=False)])[0]]
+['remove', 'add']
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -43,7 +57,7 @@ def actions(change: Change) -> tuple[Action, ...]:
 
 
 class Stage(NamedTuple):
-    """One step in a sequence, with the voters before, during and after it."""
+    """One simulated action of a membership change, with the quorum margin before, during and after it."""
 
     action: Action
     change: Change
@@ -58,14 +72,17 @@ class Stage(NamedTuple):
 
     @property
     def needs_acknowledgement(self) -> bool:
-        """Whether one more failure during this step would stop the cluster, and it would not without the step."""
+        """Whether the operator must confirm this step, because one more failure during it would stop the cluster.
+
+        Steps that affect only one host, or that bring a member back, add no risk and need no confirmation.
+        """
         helps = self.change.kind in {"update", "settle"} and (self.change.healthy is False or self.change.runs)
         alone = self.action in ON_ONE_HOST or self.change.kind == "clear"
         return self.least.spare == 0 and not alone and not helps
 
     @property
     def stops(self) -> bool:
-        """Whether it stops or disconnects a voter that serves, or may serve."""
+        """Whether this step stops or disconnects a voter that serves, or may serve."""
         change = self.change
         removes = self.action == Action.REMOVE_MEMBER and change.purpose != "repair"
         moves = self.action in {Action.UPDATE_PEER_URL, Action.READDRESS_MEMBER} and not change.runs
@@ -74,7 +91,7 @@ class Stage(NamedTuple):
 
     @property
     def refusal(self) -> Refusal | None:
-        """Why the step is not allowed; None if it is."""
+        """The refusal if this step lacks a quorum, loses the quorum or removes the last member; otherwise None."""
         if self.action in ON_ONE_HOST:
             return None
         if not self.after.voters:
@@ -99,14 +116,14 @@ def in_safe_order(changes: Sequence[Change]) -> tuple[tuple[Change, ...], tuple[
     """Return the changes in the safest order, and those that cannot be ordered because they wait for each other."""
     pending = list(changes)
     in_order = []
-    while ready := [change for change in pending if not _waits(change, pending)]:
-        first = min(ready, key=lambda change: (_rank(change), _unlocks(change, pending)))
+    while ready := [change for change in pending if not _must_wait(change, pending)]:
+        first = min(ready, key=lambda change: (_rank(change), _unblocking_rank(change, pending)))
         pending.remove(first)
         in_order.append(first)
     return tuple(in_order), tuple(pending)
 
 
-def _waits(change: Change, pending: Collection[Change]) -> bool:
+def _must_wait(change: Change, pending: Collection[Change]) -> bool:
     """Whether another change must come first, because it frees a name or a peer URL that this one needs."""
     return any(change.takes & other.frees for other in pending if other is not change)
 
@@ -121,11 +138,15 @@ def _rank(change: Change) -> int:
     removes = change.kind == "remove"
     # Removing a dead member increases the margin at once, but not if its data must be renamed first.
     widens = removes and actions(change)[0] == Action.REMOVE_MEMBER
-    return {False: 0 if widens else 2, None: 5, True: 7 if removes else 6}[change.healthy]
+    if change.healthy is None:
+        return 5
+    if change.healthy:
+        return 7 if removes else 6
+    return 0 if widens else 2
 
 
-def _unlocks(change: Change, pending: Collection[Change]) -> int:
-    """Return a rank for changes that others wait for: new members first, then members that move."""
+def _unblocking_rank(change: Change, pending: Collection[Change]) -> int:
+    """Return a tie-breaking rank: 0 if the change unblocks an addition, 1 if it unblocks another change, else 2."""
     waiting = {other.kind for other in pending if other is not change and other.takes & change.frees}
     if "add" in waiting:
         return 0
@@ -133,11 +154,11 @@ def _unlocks(change: Change, pending: Collection[Change]) -> int:
 
 
 def stages(changes: Sequence[Change], start: Margin) -> tuple[Stage, ...]:
-    """Simulate changes in order.
+    """Simulate the changes in order, and return each action with its quorum margins.
 
     Args:
-        changes: the output of `ordered`.
-        start: the number of voters, and of those that are certainly healthy.
+        changes: the changes as sorted by `in_safe_order`.
+        start: the initial number of voters, and of voters that are certainly healthy.
     """
     sequence: list[Stage] = []
     margin = start
@@ -158,13 +179,14 @@ def _effect(action: Action, change: Change, before: Margin) -> tuple[Margin, Mar
         return before, before
     without = Margin(before.staying - (change.healthy is True), before.voters)
     if action == Action.REMOVE_MEMBER:
-        staying = before.staying if change.purpose == "repair" else without.staying  # its data was already renamed
+        # In a repair, the member already stopped when its data was renamed.
+        staying = before.staying if change.purpose == "repair" else without.staying
         after = Margin(staying, before.voters - 1)
         return after, after
-    if action == Action.READDRESS_MEMBER:  # its peers have been unable to reach it since its URL changed
+    if action == Action.READDRESS_MEMBER:  # After an update of its URL, the member already counts as unreachable.
         during = before if change.kind == "update" else without
         return during, Margin(during.staying + 1, before.voters)
-    return without, without  # update-peer-url, set-data-aside
+    return without, without  # The action is update-peer-url or set-data-aside.
 
 
 PURPOSES = {
@@ -179,7 +201,7 @@ LATER = {
     Action.START_LEARNER: "it gets the data of the others",
     Action.PROMOTE_MEMBER: "it votes when it has caught up",
 }
-"""Reasons for the steps that follow from the first one, so that its reason is not repeated."""
+"""The reasons shown for the later steps of a join, so that the plan does not repeat the reason of the first step."""
 
 
 def steps_of(stage: Stage, leader: int) -> Iterator[Step]:
@@ -195,15 +217,15 @@ def steps_of(stage: Stage, leader: int) -> Iterator[Step]:
     if stage.stops and change.id == leader and not has_moved_leader:
         reason = "the leader is stopped next: another member takes over, which avoids an election"
         yield Step(change.name, Action.MOVE_LEADER, reason, member_id=change.id)
-    reason = f"{change.purpose}{_about(change, action)}"
+    reason = f"{change.purpose}{_reason_details(change, action)}"
     margin = str(stage.least)
     yield Step(change.name, action, reason, stage.stops, margin, member_id=change.id, peer_url=change.peer_url)
     if action == Action.PROMOTE_MEMBER:
         yield Step(change.name, Action.AWAIT_MEMBER, "it votes from now on")
 
 
-def _about(change: Change, action: Action) -> str:
-    """Return the member that a step is about, and the reason."""
+def _reason_details(change: Change, action: Action) -> str:
+    """Return the end of a step's reason: the member's ID and URL if needed, and why the step runs."""
     if action in LATER:
         return f": {LATER[action]}"
     if change.purpose == "repair" and action != Action.SET_DATA_ASIDE:

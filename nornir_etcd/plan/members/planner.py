@@ -1,4 +1,4 @@
-"""Plans all changes from the live members to the inventory's, with their order and quorum margin. Pure.
+"""Plans the changes that turn the live members into the inventory's, with their order and quorum margin.
 
 The plan contains every step, simulated, but a run carries it out only up to the next membership change. Then it
 observes and plans again. So quorum is checked again before each change, and an interrupted run needs no journal.
@@ -32,7 +32,7 @@ UNDONE = "the learner did not come up as a voter"
 
 
 class Removal(NamedTuple):
-    """What the operator has asked for about members that leave.
+    """The operator's options for removing members.
 
     Attributes:
         given_up: hexadecimal IDs of members that are not in the inventory and whose join has failed. They are removed.
@@ -44,7 +44,7 @@ class Removal(NamedTuple):
 
 
 def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
-    """Plan all changes from the live members to the inventory's. Simulates them before the first step.
+    """Plan the changes that turn the live members into the inventory's, and simulate their effect on the quorum.
 
     Steps that can fail without affecting the membership come first, for all new hosts: certificates, image, files.
 
@@ -54,15 +54,15 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
         store: content of the controller's folder.
     """
     if state.live is None:
-        return _at_new_addresses(desired, state, store)
+        return _plan_at_new_addresses(desired, state, store)
     entries = live.entries_of(state)
-    selected = in_scope(state, _differing(state, entries, desired.get(Removal).given_up), desired.scope)
+    selected = in_scope(state, _find_differences(state, entries, desired.get(Removal).given_up), desired.scope)
     order, stuck = in_safe_order(selected.changes)
     # After an interrupted run, a kubelet may still have to act on a member's new manifest.
     voters = {member.name for member in state.members if member.has_data and member.entry in state.voters}
     awaiting = tuple(rolling_restart.awaits(state, desired.scope & voters - {change.name for change in order}))
     awaited = {step.host for step in awaiting}
-    margin = live.margin(entries, [number for number, host in state.by_id.items() if host.name in awaited])
+    margin = live.margin(entries, [member_id for member_id, host in state.by_id.items() if host.name in awaited])
     sequence = stages(order, margin)
     refusals = [*selected.refusals, *(stage.refusal for stage in sequence if stage.refusal)]
     if stuck:
@@ -75,7 +75,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
                 remedy="give one of them another address first",
             )
         )
-    preparing, unprepared = _preparing(desired, state, store, order)
+    preparing, unprepared = _preparation_waves(desired, state, store, order)
     changed = {change.name for change in order if change.kind != "remove" or change.clears}
     refusals += [*unprepared, *filter(None, (login_refusal(host) for host in state.hosts if host.name in changed))]
     refusals += origin.unclaimed_among(state, {change.name for change in order if change.purpose == "start"})
@@ -85,7 +85,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     narrow = ", ".join(f"{stage.action} on {stage.change.name}" for stage in sequence if stage.needs_acknowledgement)
     if narrow:
         notes.append(f"{state.name}: needs confirmation: one more failure would stop the cluster during {narrow}")
-    first = [wave for wave in (_disarming(state), awaiting) if wave]
+    first = [wave for wave in (_disarm_steps(state), awaiting) if wave]
     leader = live.leader_of(state)
     steps = [tuple(steps_of(stage, leader)) for stage in sequence]
     clients = plan_clients(state, followers(desired, state), all_members=desired.get(EndpointOptions).all_members)
@@ -99,21 +99,21 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     )
 
 
-def _at_new_addresses(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
-    """Plan to start members whose hosts have other addresses, if no quorum answers. Their peer URLs are updated later.
+def _plan_at_new_addresses(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+    """Plan to regain a quorum by starting members whose hosts have new addresses. Peer URLs are updated later.
 
-    A member that starts connects to its peers itself, and they answer over these connections (rafthttp in etcd's
-    server). Two members that have both moved do not find each other. So only as many start as a quorum lacks: then the
-    leader is connected to all of them.
+    A starting member connects to its peers itself, and they answer over these connections (rafthttp in etcd's server).
+    Two members that have both moved cannot find each other. So only as many moved members start as the quorum needs,
+    which ensures that the leader is connected to all of them.
     """
     moving = [member for member in state.members if member.has_data and lost_addresses(member)]
     staying = [member for member in state.members if member not in moving]
     if not moving or any(member.host.error is not None or is_blind(member.endpoint) for member in staying):
         return Plan(refusals=(no_quorum(state, REMEDY),))
     if not staying and len(moving) > 1:
-        (former, *_) = lost_addresses(moving[0])
+        (previous, *_) = lost_addresses(moving[0])
         first = moving[0].name
-        command = f"`ip address add {former} dev INTERFACE`, also in the inventory"
+        command = f"`ip address add {previous} dev INTERFACE`, also in the inventory"
         fault = "all hosts have other addresses, so no member finds another"
         return Plan(
             refusals=(
@@ -148,18 +148,20 @@ def joins(state: ClusterState, scope: frozenset[str] | None = None) -> frozenset
     """Return the hosts that are new to a live cluster; none if there are other membership differences in the scope."""
     if state.live is None:
         return frozenset()
-    differences = _differing(state, live.entries_of(state))
+    differences = _find_differences(state, live.entries_of(state))
     if scope is not None:
         differences = in_scope(state, differences, scope)
     # A member that is not running is started in the same way as a member whose manifest differs.
     changes = [change for change in differences.changes if change.purpose != "start"]
-    # If a learner has lost its data, its withdrawal was interrupted.
+    # If a learner has lost its data, the rollback of its failed join was interrupted.
     withdrawn = {change.name for change in changes if change.removes_learner and change.purpose == "repair"}
     unrelated = [change for change in changes if change.purpose != "add" and change.name not in withdrawn]
     return frozenset() if differences.refusals or unrelated else frozenset(change.name for change in changes)
 
 
-def _differing(state: ClusterState, entries: Sequence[live.LiveMember], given_up: Collection[str] = ()) -> Differences:
+def _find_differences(
+    state: ClusterState, entries: Sequence[live.LiveMember], given_up: Collection[str] = ()
+) -> Differences:
     """Return the differences between the inventory's members and the live ones, which are in `entries`."""
     differences = member_differences(state.hosts, entries, state.cluster_id, corruption.damages(state), given_up)
     differences.notes += corruption.doubts(state)
@@ -167,23 +169,23 @@ def _differing(state: ClusterState, entries: Sequence[live.LiveMember], given_up
 
 
 def in_scope(state: ClusterState, differences: Differences, scope: frozenset[str]) -> Differences:
-    """Omit the changes for hosts that are not selected."""
+    """Return the differences without the changes for hosts that are not selected."""
     silent = {host.name for host in state.hosts if host.host.error is not None} - scope
     refusals = [refusal for refusal in differences.refusals if refusal.host not in silent]
     chosen = [change for change in differences.changes if change.name in scope or change.purpose == "failed join"]
     notes = differences.notes
-    if left_out := [change for change in differences.changes if change not in chosen]:
-        refusals += _unselected_dependencies(chosen, left_out)
-        names = dict.fromkeys(change.name for change in left_out)
+    if skipped := [change for change in differences.changes if change not in chosen]:
+        refusals += _unselected_dependencies(chosen, skipped)
+        names = dict.fromkeys(change.name for change in skipped)
         notes = [*notes, f"left out by the selection: {', '.join(names)}"]
     return Differences(chosen, refusals, notes)
 
 
-def _unselected_dependencies(chosen: Sequence[Change], left_out: Sequence[Change]) -> Iterator[Refusal]:
-    """Yield changes that depend on another one that is not selected."""
-    learner = next((change for change in left_out if change.kind == "resume" or change.removes_learner), None)
+def _unselected_dependencies(chosen: Sequence[Change], skipped: Sequence[Change]) -> Iterator[Refusal]:
+    """Yield a refusal for each selected change that depends on a change that is not selected."""
+    learner = next((change for change in skipped if change.kind == "resume" or change.removes_learner), None)
     for change in chosen:
-        frees = next((other for other in left_out if change.takes & other.frees), None)
+        frees = next((other for other in skipped if change.takes & other.frees), None)
         if frees is not None:
             why = f"takes the name or the peer URL of {frees.name}, which is not selected"
             yield Refusal("selection.partial", change.name, why, remedy="select both")
@@ -192,7 +194,7 @@ def _unselected_dependencies(chosen: Sequence[Change], left_out: Sequence[Change
             yield Refusal("selection.partial", change.name, f"not added while {why}", remedy="select both")
 
 
-def _disarming(state: ClusterState) -> tuple[Step, ...]:
+def _disarm_steps(state: ClusterState) -> tuple[Step, ...]:
     """Return the step that disarms the alarms of removed members. Until then, etcd refuses writes.
 
     A CORRUPT alarm without a member (ID 0) is disarmed if all voters certainly have the same data.
@@ -205,17 +207,19 @@ def _disarming(state: ClusterState) -> tuple[Step, ...]:
         stray = [alarm for alarm in stray if alarm != (0, "CORRUPT")]
     if not stray:
         return ()
-    number, kind = min(stray)
+    member_id, kind = min(stray)
     reason = (
-        f"is for member {hexadecimal(number)}, which was removed" if number else "names no member, and all hashes match"
+        f"is for member {hexadecimal(member_id)}, which was removed"
+        if member_id
+        else "names no member, and all hashes match"
     )
-    return (Step(state.members[0].name, Action.DISARM_ALARM, f"the alarm {kind} {reason}", member_id=number),)
+    return (Step(state.members[0].name, Action.DISARM_ALARM, f"the alarm {kind} {reason}", member_id=member_id),)
 
 
-def _preparing(
+def _preparation_waves(
     desired: Desired, state: ClusterState, store: StoreContent, changes: Sequence[Change]
 ) -> tuple[Waves, list[Refusal]]:
-    """Return the steps before the first membership change, and the reasons why they are impossible."""
+    """Return the waves that prepare hosts before the first membership change, and any refusals that prevent them."""
     moves = frozenset(change.name for change in changes if change.kind in {"update", "settle"})
     joining = frozenset(change.name for change in changes if change.kind in {"add", "resume"} and not change.runs)
     if not joining | moves:
@@ -262,7 +266,7 @@ def member_lines(state: ClusterState) -> Iterator[str]:
         if member.entry is None:
             yield f"expected: {member.name}, {member.peer_url}: not in the live list"
     yield f"margin: {live.margin(entries)}"
-    differences = _differing(state, entries)
+    differences = _find_differences(state, entries)
     lines = (*differences.refusals, *differences.notes, *live.unasked(entries, state))
     yield from (f"{state.name}: {line}" for line in lines)
     order, stuck = in_safe_order(differences.changes)

@@ -1,6 +1,9 @@
-"""Stops a member for work on its data, and starts it again as it was. No file of it is edited.
+"""Builds the scripts that stop a member for work on its data, and start it again unchanged.
 
-There is one module for each thing that starts etcd, whatever the form of its files: the kubelet, and systemd.
+The scripts edit none of the member's files, so they also work if nornir-etcd cannot edit its definition. For example, a
+static Pod is stopped by moving its manifest out of the kubelet's folder, and started by moving it back.
+
+Begin with the interface in `base.py`. `static_pod.py` implements it for the kubelet, and `service.py` for systemd.
 """
 
 from nornir_etcd.model.member_state import MemberState
@@ -10,5 +13,5 @@ from nornir_etcd.plan.stop_start.static_pod import OfflinePod
 
 
 def offline_of(member: MemberState) -> Offline:
-    """Return how a member is stopped and started again. Its form must have `can_start`."""
+    """Return the builder of a member's stop and start scripts. Its deploy mode must have `can_start`."""
     return OfflinePod() if member.form.is_watched else OfflineService()

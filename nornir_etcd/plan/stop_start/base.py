@@ -1,4 +1,4 @@
-"""The interface with which a member of each form is stopped and started."""
+"""The interface for stopping and starting a member, in any deploy mode."""
 
 from __future__ import annotations
 
@@ -13,31 +13,31 @@ if TYPE_CHECKING:
 
 
 class Offline(Protocol):
-    """Stops and starts a member of one form. Scripts are POSIX sh."""
+    """A builder of POSIX sh scripts that stop a member, run etcd's tool (etcdutl or etcdctl), and start the member."""
 
     def reading(self, member: MemberState, release: Version) -> str:
-        """Return the function `find_tool` for read.sh. It changes nothing."""
+        """Return the shell function `find_tool` for read.sh. It looks for etcd's tool, and changes nothing."""
 
     def tool_fault(self, member: MemberState, release: Version) -> Fault:
-        """Return that the host has no tool of this release, and how it gets one."""
+        """Return the fault for a host that lacks etcd's tool for this release, with advice on how to get it."""
 
     def can_get_tool(self, member: MemberState) -> bool:
-        """Whether the controller has programs for the host."""
+        """Whether the controller can install etcd's tool on the host."""
 
     def tool(self, member: MemberState, reading: Rows, name: str, folder: str, *arguments: str) -> str:
-        """Return the command that runs the tool that was found on a folder. `name` is for its container."""
+        """Return the command that runs the tool from `reading` on `folder`. `name` names its container, if any."""
 
     def stop(self, member: MemberState) -> str:
         """Return the script that stops the member, and keeps it stopped. It needs ssh/failing.sh."""
 
     def start(self, member: MemberState) -> str:
-        """Return the script that starts it again, and does not wait. It does nothing to a member that runs."""
+        """Return the script that starts the member without waiting for it. A running member is not affected."""
 
 
 def tools_of(release: Version) -> tuple[str, ...]:
-    """Return the programs that can restore a snapshot or defragment a data directory, the preferred one first.
+    """Return the binaries that can restore a snapshot or defragment a data directory, in order of preference.
 
-    Some images of 3.5 have no etcdutl. Its etcdctl calls the same function; 3.6 removed that (etcd#13793).
+    Some images of 3.5 have no etcdutl. The etcdctl of 3.5 calls the same function; 3.6 removed that (etcd#13793).
     """
     if not has_feature(release, ETCDUTL):
         return ("etcdctl",)

@@ -1,7 +1,8 @@
 # shellcheck shell=sh
 # Finds the processes that use a database.
 
-# holders FILE: prints the IDs of the processes that have it open as `db`. A container may have it under another path.
+# holders FILE: prints the IDs of the processes that have FILE open under the name `db`. In a container, its path may be
+# different.
 # shellcheck disable=SC2012,SC3013 # one process for all links; dash and busybox have -ef
 holders() (
     set +f

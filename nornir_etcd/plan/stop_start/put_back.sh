@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Puts a manifest that was taken out back in its place, unless somebody has written another one since.
+# Moves a manifest back from `out`. If somebody has written a new manifest since, the old manifest goes to `next`.
 : "${manifest?}" "${next?}" "${out?}"
 
 [ -e "$out" ] || exit 0

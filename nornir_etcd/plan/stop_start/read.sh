@@ -1,14 +1,16 @@
 # shellcheck shell=sh
-# Finds the first of `tools` that has the `release` of the etcd that uses `database`. It needs identity.sh, and the form
-# provides `find_tool`. Each line has a kind and a value:
-#   pid ID: the process that holds the database         link PATH: the database is not a file in its folder
-#   tool PROGRAM: on the host, or in the image of the line `image`
+# Finds the etcd process that uses `database`, and the first of `tools` whose version is `release`. This script needs
+# identity.sh, and `find_tool` from service.sh or static_pod.sh. Each output line has a kind and a value:
+#   pid ID: the process that has the database open
+#   link PATH: the database is a symlink
+#   tool BINARY: the tool, on the host or in the image
+#   image ID: the image that contains the tool, if the tool is not on the host
 : "${database?}" "${release?}" "${tools?}"
 
 is_contained() { ! has_host_files "$pid"; }
 has_release() { grep -q "ersion: $release\$"; }
 
-# tool_in IMAGE FUNCTION: finds the tool in an image. `FUNCTION NAME` runs the command `version` of a program in it.
+# tool_in IMAGE FUNCTION: finds the tool in an image. `FUNCTION NAME` must run `NAME version` in that image.
 tool_in() {
     for name in $tools; do
         "$2" "$name" 2>/dev/null </dev/null | has_release || continue

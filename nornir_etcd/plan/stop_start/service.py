@@ -1,4 +1,4 @@
-"""Stops and starts a service. systemd is asked about it, so its unit need not be one that can be read or edited."""
+"""Stops and starts a systemd service through systemctl, so that its unit need not be readable or editable."""
 
 from __future__ import annotations
 
@@ -17,35 +17,42 @@ if TYPE_CHECKING:
 
 
 class OfflineService(Offline):
-    """A service, which may run etcd in a container."""
+    """The stop and start scripts for a systemd service, which may run etcd in a container."""
 
     def reading(self, member: MemberState, release: Version) -> str:  # noqa: ARG002 - as in Offline
-        """Return the function that looks for the tool on the host."""
+        """Return the shell function that looks for etcd's tool on the host."""
         return load_scripts("plan/stop_start/service.sh", releases=PROGRAMS)
 
     def tool_fault(self, member: MemberState, release: Version) -> Fault:  # noqa: ARG002
-        """A package may have the tools in another one, as Debian's etcd-client."""
+        """Return the fault for a missing tool. It may be in a separate package, such as Debian's etcd-client."""
         tool = tools_of(release)[0]
         remedy = f"install it there or copy it to {PROGRAMS}/{release}/, or set etcd_programs to that release's archive"
         return Fault(f"the host has no {tool} of {release}", remedy)
 
     def can_get_tool(self, member: MemberState) -> bool:
-        """Whether the inventory names programs."""
+        """Whether the inventory has a source for etcd's binaries in etcd_programs."""
         return bool(member.settings.etcd_programs)
 
     def tool(self, member: MemberState, reading: Rows, name: str, folder: str, *arguments: str) -> str:  # noqa: ARG002
-        """Return the command for a program of the host, or of the image that the service runs."""
+        """Return the command that runs etcd's tool from the host, or from the image that the service runs."""
         if image := reading.first("image"):
             return runtime("docker").run(image, name, [folder], reading.first("tool"), *arguments, isolated=True)
         return shell_call("env", "ETCDCTL_API=3", reading.first("tool"), *arguments)
 
     def stop(self, member: MemberState) -> str:
-        """Units that require it, such as an API server or Patroni, would stop too, and not start with it again."""
+        """Return the script that stops only etcd's unit.
+
+        Dependencies are ignored. Otherwise, units that require etcd, such as an API server or Patroni, would stop too,
+        and would not start again with it.
+        """
         unit = member.form.unit
         return shell_call("attempt", unit, "systemctl", "--job-mode=ignore-dependencies", "stop", unit)
 
     def start(self, member: MemberState) -> str:
-        """Load the files that the gate has judged. A service of Type=notify needs a quorum, so this does not wait."""
+        """Return the script that reloads the unit files, which the gate has checked, and starts the service.
+
+        The script does not wait, because a service of Type=notify only becomes ready with a quorum.
+        """
         unit = member.form.unit
         forget_failures = shell_call("systemctl", "reset-failed", unit)
         start = shell_call("systemctl", "--no-block", "start", unit)

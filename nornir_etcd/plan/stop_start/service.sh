@@ -1,9 +1,10 @@
 # shellcheck shell=sh
-# The function of read.sh for a service, which may run Docker. `releases` is the folder with the programs of each release.
+# Defines `find_tool` of read.sh for a service, which may run etcd in Docker. `releases` is the folder with the binaries
+# of each release.
 : "${releases?}" "${pid=}" "${release?}" "${tools?}"
 
 is_binary() { head -c 4 "$1" 2>/dev/null | grep -q ELF; }
-# container: prints the ID of the image, if Docker runs the process, perhaps below an init process.
+# container: prints the image ID if Docker runs the etcd process, directly or below an init process.
 container() {
     ids=$(docker ps -q 2>/dev/null) && [ -n "$ids" ] || return 0
     parent=$(awk '$1 == "PPid:" { print $2 }' "/proc/$pid/status")
@@ -13,7 +14,7 @@ container() {
 }
 
 in_docker() { docker run --rm --network=none --entrypoint="$1" "$image" version; }
-# A script that starts a container is never run.
+# Only ELF binaries on the host are tried, because a wrapper script might start a container.
 find_tool() {
     for name in $tools; do
         beside=$(is_contained || beside_program "$pid" "$name")

@@ -1,4 +1,4 @@
-"""Stops a static Pod by taking its manifest out, and starts it by putting that back."""
+"""Stops a static Pod by moving its manifest out of the kubelet's folder, and starts it by moving the manifest back."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ if TYPE_CHECKING:
 
 
 class OfflinePod(Offline):
-    """A static Pod. Its tool is that of the image that runs."""
+    """The stop and start scripts for a static Pod. etcd's tool comes from the Pod's image."""
 
     def reading(self, member: MemberState, release: Version) -> str:  # noqa: ARG002 - as in Offline
-        """Return the functions that look into the container's image."""
+        """Return the shell functions that look for etcd's tool in the container's image."""
         image = member.host.container.image_id if member.host.container else ""
         name = f"etcd-PROGRAM-{secrets.token_hex(4)}"
         ask = member.form.runtime.run(image, name, (), "PROGRAM", "version", isolated=True)
         return load_scripts("plan/stop_start/static_pod.sh", ask=ask, image=image)
 
     def tool_fault(self, member: MemberState, release: Version) -> Fault:
-        """The runtime's own client runs the image, because crictl cannot."""
+        """Return the fault for a missing tool. It names the runtime's own client, because crictl cannot run images."""
         tools = " or ".join(tools_of(release))
         image = image_of(member.definition or "")
         client = member.form.runtime.run("", "", (), "").split()[0]
@@ -36,11 +36,11 @@ class OfflinePod(Offline):
         return Fault(f"no {tools} of {release} could be run from {image}", remedy)
 
     def can_get_tool(self, member: MemberState) -> bool:  # noqa: ARG002
-        """Only its image has them."""
+        """Return False, because a static Pod only uses the tool in its image."""
         return False
 
     def tool(self, member: MemberState, reading: Rows, name: str, folder: str, *arguments: str) -> str:
-        """Return the command for a program of the image."""
+        """Return the command that runs etcd's tool from the image."""
         words = (reading.first("tool"), *arguments)
         return member.form.runtime.run(reading.first("image"), name, [folder], *words, isolated=True)
 

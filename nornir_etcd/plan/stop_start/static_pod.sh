@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# The function of read.sh for a static Pod. The command `ask` runs the command `version` of the program PROGRAM in the
-# `image` of its container.
+# Defines `find_tool` of read.sh for a static Pod. `ask` is a command that runs `PROGRAM version` in `image`, with
+# PROGRAM as a placeholder for the name of the tool.
 : "${ask?}" "${image?}"
 
 in_image() { eval "$(printf %s "$ask" | sed "s/PROGRAM/$1/g")"; }

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Takes the manifest of a static Pod out to `out`, and waits with the script `await_stop` until the Pod has gone.
+# Moves the manifest of a static Pod to `out`, and runs the script `await_stop` to wait until the Pod has gone.
 # end_watches.sh provides `listeners` and `end_watches`.
 : "${manifest?}" "${out?}" "${pause?}" "${await_stop?}"
 

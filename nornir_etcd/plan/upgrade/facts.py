@@ -1,7 +1,7 @@
-"""A version change: its kind, its path over several minor versions, and the cluster's state that matters to it.
+"""Describes a version change: its kind, its path over several minor versions, and the relevant cluster state.
 
-Pure: no I/O. etcd upgrades one minor version at a time (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/). Before the
-next minor version joins the cluster, all members need a minimum patch release of the old one.
+etcd upgrades one minor version at a time (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/). Before the next minor
+version joins the cluster, all members need a minimum patch release of the old one.
 """
 
 from collections import defaultdict
@@ -21,34 +21,38 @@ from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 T = TypeVar("T")
 
 Line = tuple[int, int]
-"""A minor version, as major and minor number."""
+"""A release series, such as (3, 5)."""
 
 Kind = Literal["none", "patch", "minor", "downgrade-patch", "downgrade-minor", "rollback", "unclear"]
-"""rollback: undoes an unfinished step to the next minor version. This does not need `downgrade enable`, but
-downgrade-minor does. unclear: no version is known, or the versions are too far apart for one cluster."""
+"""The kind of a version change.
+
+"rollback" undoes an unfinished upgrade to the next minor version. Unlike "downgrade-minor", it does not need `downgrade
+enable`. "unclear" means that no version is known, or that the versions are too far apart for one cluster.
+"""
 
 
 @dataclass(frozen=True)
 class Facts:
-    """An observed cluster's state besides its members' versions. Mappings are by member."""
+    """The cluster state that the upgrade rules need besides the members' versions. Mappings are by host name."""
 
-    expected_flags: Mapping[str, Mapping[str, str]]  # flags in the new manifest, unless the member runs with it
-    auth: Maybe[bool] = NOT_READ  # authentication by user and role is on
+    expected_flags: Mapping[str, Mapping[str, str]]  # the flags of each new definition that is not running yet
+    auth: Maybe[bool] = NOT_READ  # whether authentication by user and role is on
     cluster_version: Maybe[Version] = NOT_READ  # etcdcluster in /version: the minor version of the cluster's protocol
     downgrade: Maybe[Version | None] = NOT_READ  # the enabled downgrade; reported by 3.6 and later
     storage: Mapping[str, Maybe[Version]] = field(default_factory=dict)  # storageVersion; reported by 3.6 and later
-    present_flags: Mapping[str, Maybe[Mapping[str, str]]] = field(default_factory=dict)  # in the manifest on the host
+    # the flags in each member's current definition
+    present_flags: Mapping[str, Maybe[Mapping[str, str]]] = field(default_factory=dict)
     v2_clean: Mapping[str, Maybe[bool]] = field(default_factory=dict)  # whether `etcdutl check v2store` found nothing
 
 
 class VersionChange(NamedTuple):
     """The version change to evaluate."""
 
-    running: Mapping[str, Version]  # by member, if known
-    unread: Mapping[str, Unknown]  # the other members
+    running: Mapping[str, Version]  # the version of each member that reports it
+    unread: Mapping[str, Unknown]  # the members whose version is unknown, with the reason
     expected: Version
     facts: Facts
-    available: tuple[Version, ...]  # releases, for example from images on the hosts
+    available: tuple[Version, ...]  # the available releases, for example from images on the hosts
 
     @property
     def minors(self) -> list[Line]:
@@ -72,7 +76,7 @@ class VersionChange(NamedTuple):
 
     @property
     def origin(self) -> Version | None:
-        """The version of the members that do not have the expected release yet; of several, the farthest from it."""
+        """The version that the change starts from. If members differ, it is the farthest from the expected release."""
         if not self._unchanged or self.kind == "unclear":
             return None
         return min(self._unchanged) if self.kind in ("minor", "patch") else max(self._unchanged)
@@ -83,9 +87,9 @@ class VersionChange(NamedTuple):
 
     @property
     def borders(self) -> list[Line]:
-        """The upper minor version of each pair of neighbouring versions that members cross."""
-        lines = [*self.minors, self.expected.line]
-        return [line for line in versions.SUPPORTED if min(lines) < line <= max(lines)]
+        """The higher release series of each boundary that the change crosses: 3.5 and 3.6 for 3.4 to 3.6."""
+        all_series = [*self.minors, self.expected.line]
+        return [series for series in versions.SUPPORTED if min(all_series) < series <= max(all_series)]
 
     @property
     def stages(self) -> tuple[Version, ...]:
@@ -111,7 +115,7 @@ class VersionChange(NamedTuple):
         return [name for name, version in self.running.items() if version.line < versions.WITHOUT_V2]
 
     def by_version(self, names: Iterable[str]) -> dict[Version, str]:
-        """Return the members as text, by their version."""
+        """Return the members' names, grouped by their version and joined with commas."""
         members: dict[Version, list[str]] = defaultdict(list)
         for name in names:
             members[self.running[name]].append(name)
@@ -121,13 +125,13 @@ class VersionChange(NamedTuple):
 def upgrade_path(from_: Version, to: Version, available: Iterable[Version] = ()) -> tuple[Version, ...]:
     """Return the releases from the current to the expected one, including both; empty if there is no path.
 
-    Each stage is a separate upgrade. For each minor version in between, it selects the newest of the `known` releases
+    Each stage is a separate upgrade. For each minor version in between, it selects the newest `available` release
     that can run beside the next minor version and has no known serious bug. If there is none, it selects the newest
     release of that minor version (versions.NEWEST). If the current release cannot run beside the next minor version, it
     is first upgraded within its own.
 
     There is no path down if etcd does not support it (versions.DOWNGRADES).
-    `policy.judge_change` checks whether the last release is a good one.
+    `policy.evaluate_change` checks whether the last release is a good one.
 
     Args:
         from_: the current release.
@@ -137,17 +141,17 @@ def upgrade_path(from_: Version, to: Version, available: Iterable[Version] = ())
     if from_.line not in versions.SUPPORTED or to.line not in versions.SUPPORTED:
         return ()
     # For each step between minor versions, the lower one: its members run beside those of the next one.
-    lower = [line for line in versions.SUPPORTED if min(from_.line, to.line) <= line < max(from_.line, to.line)]
+    lower = [series for series in versions.SUPPORTED if min(from_.line, to.line) <= series < max(from_.line, to.line)]
     if from_.line > to.line:
         if any((major, minor + 1) not in versions.DOWNGRADES for major, minor in lower):
             return ()
-        lower = [line for line in reversed(lower) if line != to.line]
+        lower = [series for series in reversed(lower) if series != to.line]
     stages = [from_]
-    for line in lower:
-        if line != stages[-1].line or versions.missed_floors(stages[-1]):
-            fit = [version for version in available if version.line == line and not versions.missed_floors(version)]
+    for series in lower:
+        if series != stages[-1].line or versions.missed_floors(stages[-1]):
+            fit = [version for version in available if version.line == series and not versions.missed_floors(version)]
             fit = [version for version in fit if versions.known_bad(version) is None]
-            stages.append(max(fit or [version for version in versions.NEWEST if version.line == line]))
+            stages.append(max(fit or [version for version in versions.NEWEST if version.line == series]))
     return (*stages, to) if stages[-1] != to else tuple(stages)
 
 
@@ -169,28 +173,35 @@ def facts(state: ClusterState, definitions: Mapping[str, str]) -> Facts:
     reported = {
         name: reported_release(name, "cluster version", endpoint.cluster_version) for name, endpoint in endpoints
     }
-    proven = {member.name for member in state.members if _already_runs(member, definitions.get(member.name))}
-    # A member that this program cannot start has no text.
-    untried = {name: text for name, text in definitions.items() if text and name not in proven}
+    already_running = {member.name for member in state.members if _already_runs(member, definitions.get(member.name))}
+    # A member that nornir-etcd cannot start has an empty definition.
+    untried = {
+        name: definition for name, definition in definitions.items() if definition and name not in already_running
+    }
     return Facts(
-        expected_flags={name: command_flags(text) for name, text in untried.items() if not hidden_by(text)},
-        auth=_agreed({name: endpoint.auth for name, endpoint in endpoints}),
-        cluster_version=_agreed(reported),
-        downgrade=_agreed({name: _downgrade(name, endpoint.status) for name, endpoint in endpoints}),
-        storage={name: _storage(name, endpoint.status) for name, endpoint in endpoints},
+        expected_flags={
+            name: command_flags(definition) for name, definition in untried.items() if not hidden_by(definition)
+        },
+        auth=_agreed_value({name: endpoint.auth for name, endpoint in endpoints}),
+        cluster_version=_agreed_value(reported),
+        downgrade=_agreed_value({name: _enabled_downgrade(name, endpoint.status) for name, endpoint in endpoints}),
+        storage={name: _storage_version(name, endpoint.status) for name, endpoint in endpoints},
         present_flags={member.name: member.written_flags for member in state.members},
         v2_clean=state.observation.v2_clean,
     )
 
 
-def _already_runs(member: MemberState, text: str | None) -> bool:
-    """Whether a member runs the expected release with this text. etcd ignores variables that it does not know."""
+def _already_runs(member: MemberState, definition: str | None) -> bool:
+    """Whether a member already runs the expected release with this definition.
+
+    Its flags then need no check. They might fail the check, because etcd ignores unknown environment variables.
+    """
     running = version_or_none(member.status.version) if member.status else None
     is_expected = running == parse_version(member.settings.etcd_version)
-    return is_expected and text == member.definition and not member.awaits_start
+    return is_expected and definition == member.definition and not member.awaits_start
 
 
-def _agreed(reports: Mapping[str, Maybe[T]]) -> Maybe[T]:
+def _agreed_value(reports: Mapping[str, Maybe[T]]) -> Maybe[T]:
     """Return the value that members report for their cluster; unknown, with a reason, if none does or they differ."""
     readable = {name: value for name, value in reports.items() if not isinstance(value, Unknown)}
     if len(set(readable.values())) > 1:
@@ -200,7 +211,7 @@ def _agreed(reports: Mapping[str, Maybe[T]]) -> Maybe[T]:
     return next(iter((readable or reports).values()), NOT_READ)
 
 
-def _downgrade(name: str, status: Maybe[MemberStatus]) -> Maybe[Version | None]:
+def _enabled_downgrade(name: str, status: Maybe[MemberStatus]) -> Maybe[Version | None]:
     """Return the enabled downgrade that a member reports; None if there is none."""
     if isinstance(status, Unknown):
         return status
@@ -210,7 +221,7 @@ def _downgrade(name: str, status: Maybe[MemberStatus]) -> Maybe[Version | None]:
     return reported_release(name, "downgrade", status.downgrade) if status.downgrade else None
 
 
-def _storage(name: str, status: Maybe[MemberStatus]) -> Maybe[Version]:
+def _storage_version(name: str, status: Maybe[MemberStatus]) -> Maybe[Version]:
     if isinstance(status, Unknown):
         return status
     if not status.storage_version:

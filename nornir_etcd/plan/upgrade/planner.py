@@ -34,14 +34,14 @@ from nornir_etcd.plan.upgrade.policy import Verdict, judge_change
 from nornir_etcd.unknown import Unknown
 
 OF_THIS_UPGRADE = timedelta(days=1)
-"""A backup or a manifest younger than this counts as part of an upgrade that has already begun."""
+"""The age up to which a backup or a manifest counts as part of an upgrade that has already begun."""
 
 
 def plan_upgrade(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
     """Plan a version change, if the cluster needs no other changes first. Requires a deep observation."""
     # A single-member cluster does not answer during its version change.
     under_way = len(state.members) == 1 and unfinished(desired, state)
-    if state.life != "live" and not under_way:  # all other unknown values follow
+    if state.life != "live" and not under_way:  # Any other refusal would only follow from the missing quorum.
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     if refusals := [*unasked_downgrade(desired, state), *moves.before_upgrade(state, desired.scope)]:
         return Plan(refusals=tuple(refusals))
@@ -72,19 +72,20 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
     diffs = definition_diffs(state, desired.definitions, desired.scope)
     # Differences other than the image are left to deploy.
     differ = [member for member in state.on(diffs.keys() - begun) if member.definition is not None]
-    ahead = {member.name for member in differ if not _has_image(member, desired)}
-    if not begun | ahead:
-        return Plan(notes=_nothing_to_do(state))
-    by_then = replace(state, healthy=state.healthy | begun, restarting=state.restarting - begun)
+    pending = {member.name for member in differ if not _has_image(member, desired)}
+    if not begun | pending:
+        return Plan(notes=_nothing_to_do_notes(state))
+    state_after_finish = replace(state, healthy=state.healthy | begun, restarting=state.restarting - begun)
     # The policy and preflight refuse a member that does not answer and whose change has not begun.
-    serving = {name: diffs[name] for name in ahead & state.healthy}
-    changes, unsafe = rolling_restart.rolling(desired, by_then, serving, Action.UPGRADE_MEMBER)
-    finishing = [_finish(member, state, diffs.get(member.name)) for member in state.on(begun)]
+    serving = {name: diffs[name] for name in pending & state.healthy}
+    changes, unsafe = rolling_restart.rolling(desired, state_after_finish, serving, Action.UPGRADE_MEMBER)
+    finishing = [_finish_step(member, state, diffs.get(member.name)) for member in state.on(begun)]
     refusals = [
-        *(verdict.refusals if state.life == "live" else ()),  # the only member was checked when its change began
-        *_without_definition(desired, state),
+        # Without a quorum, this is a single member, which was checked when its change began.
+        *(verdict.refusals if state.life == "live" else ()),
+        *_missing_definition_refusals(desired, state),
         *unsafe,
-        *rolling_restart.unprovable(state, begun | ahead),
+        *rolling_restart.unprovable(state, begun | pending),
     ]
     stopped = state.on({step.host for step in finishing if step.disruptive})
     refusals += filter(
@@ -92,10 +93,10 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
     )
     waves = [
         images.pulls(state, desired.scope),
-        _backup(desired, state, started=verdict.started or bool(begun)),
-        *(_downgrade(state) if verdict.kind == "downgrade-minor" else ()),
+        _backup_steps(desired, state, started=verdict.started or bool(begun)),
+        *(_downgrade_waves(state) if verdict.kind == "downgrade-minor" else ()),
         *((step,) for step in finishing),
-        *rehearsal.rehearsed(desired, before_restarts(desired, by_then), changes),
+        *rehearsal.rehearsed(desired, before_restarts(desired, state_after_finish), changes),
     ]
     direction = "downgrade" if releases.downgrade_refusal(state) else "upgrade"
     path = (f"{direction} path: {verdict.path}",) if len(verdict.stages) > 1 else ()
@@ -113,12 +114,12 @@ def unasked_downgrade(desired: Desired, state: ClusterState) -> list[Refusal]:
 
 
 def judge_upgrade(desired: Desired, state: ClusterState, begun: Collection[str] = ()) -> Verdict:
-    """Return whether the cluster may change to the version in the inventory, and why not.
+    """Return the verdict on changing the cluster to the version in the inventory.
 
     Args:
         desired: the expected state.
         state: the state from a deep observation.
-        begun: members whose change has begun. It may be finished even if they do not answer.
+        begun: the members whose change has begun. Their change may be finished even if they do not answer.
     """
     versions = releases.running_releases(state)
     for name in [name for name in begun if isinstance(versions[name], Unknown)]:
@@ -148,9 +149,10 @@ def has_arrived(member: MemberState, state: ClusterState) -> bool:
 
 
 def _runs_another_image(member: MemberState) -> bool:
-    """Whether the container certainly has another image. This is the only difference between two builds of one release.
+    """Whether the member's container certainly runs a different image than expected.
 
-    If a kubelet does not apply a new manifest, for example because it is stopped, it also leaves such a container.
+    Only the image distinguishes two builds of one release. The image also differs if the kubelet has not applied a new
+    manifest, for example because it is stopped.
     """
     container = member.host.container
     images = member.host.images
@@ -160,7 +162,7 @@ def _runs_another_image(member: MemberState) -> bool:
     return images[expected] != container.image_id
 
 
-def _without_definition(desired: Desired, state: ClusterState) -> list[Refusal]:
+def _missing_definition_refusals(desired: Desired, state: ClusterState) -> list[Refusal]:
     members = [member for member in state.on(desired.scope) if member.host.error is None and member.definition is None]
     return [
         Refusal(
@@ -173,21 +175,21 @@ def _without_definition(desired: Desired, state: ClusterState) -> list[Refusal]:
     ]
 
 
-def _backup(desired: Desired, state: ClusterState, *, started: bool) -> tuple[Step, ...]:
+def _backup_steps(desired: Desired, state: ClusterState, *, started: bool) -> tuple[Step, ...]:
     """Return the step that saves a backup; none if this upgrade already has one, or no member can send its database."""
     now = desired.now
     # A backup from before the last change of any manifest belongs to an earlier upgrade.
     changed = datetime.fromtimestamp(max(member.written for member in state.members), tz=timezone.utc)
-    young, since = (OF_THIS_UPGRADE, now - OF_THIS_UPGRADE) if started else (FRESH, changed)
+    max_age, since = (OF_THIS_UPGRADE, now - OF_THIS_UPGRADE) if started else (FRESH, changed)
     host = sender(state, {member.name for member in state.members})
     # Ignore backups from the future, which a wrong clock can cause.
     backup_times = desired.get(OwnBackups, default=OwnBackups()).times
-    if not host or any(since <= taken <= now and now - taken < young for taken in backup_times):
+    if not host or any(since <= taken <= now and now - taken < max_age for taken in backup_times):
         return ()
-    return (Step(host, Action.SAVE_BACKUP, why_no_backup_counts(backup_times, now, young)),)
+    return (Step(host, Action.SAVE_BACKUP, why_no_backup_counts(backup_times, now, max_age)),)
 
 
-def _downgrade(state: ClusterState) -> Iterator[tuple[Step, ...]]:
+def _downgrade_waves(state: ClusterState) -> Iterator[tuple[Step, ...]]:
     """Yield the steps after which every member can start with the previous minor version.
 
     The first one enables etcd's downgrade, unless that was done before, since etcd rejects a second request. Then every
@@ -205,7 +207,7 @@ def _downgrade(state: ClusterState) -> Iterator[tuple[Step, ...]]:
         yield tuple(Step(name, Action.ENABLE_DOWNGRADE, reason) for name in hosts)
 
 
-def _finish(member: MemberState, state: ClusterState, diff: str | None) -> Step:
+def _finish_step(member: MemberState, state: ClusterState, diff: str | None) -> Step:
     """Return the step that finishes a member's change, before another member is stopped.
 
     `diff` shows the change to the currently expected manifest; None if the host already has it.
@@ -220,7 +222,7 @@ def _finish(member: MemberState, state: ClusterState, diff: str | None) -> Step:
     return Step(member.name, Action.UPGRADE_MEMBER, reason, disruptive=stops, margin=margin, diff=diff)
 
 
-def _nothing_to_do(state: ClusterState) -> tuple[str, ...]:
+def _nothing_to_do_notes(state: ClusterState) -> tuple[str, ...]:
     """Return what to report if there is nothing to do."""
     expected = state.members[0].settings.etcd_version
     lagging = []

@@ -18,7 +18,7 @@ change is refused if it would be dangerous; otherwise there is a warning:
 - whether a release knows a flag: a warning, because the table of flags is incomplete, and the first member will show
   it.
 
-It looks up no releases online. The newest release is the newest one that is available or in nornir_etcd.etcd.versions.
+Releases are not looked up online. "Newest" refers to the available releases and those in nornir_etcd.etcd.versions.
 """
 
 from collections import defaultdict
@@ -38,13 +38,18 @@ from nornir_etcd.plan.deployment.releases import expected_release
 from nornir_etcd.plan.upgrade.facts import Facts, Kind, VersionChange, path_text
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
-_ASK_AUTH = "run `etcdctl --user=nobody:x get x`: its login fails if it is on (`etcdctl auth status` can crash 3.4)"
-"""How an operator can check whether authentication is on. 3.4 does not know `etcdctl auth status`, and every 3.4 member
-that runs beside a later release crashes permanently because of it (see nornir_etcd.etcd_client.rpc.auth_enabled)."""
-_PUT_TOOL = (
+_CHECK_AUTH_REMEDY = (
+    "run `etcdctl --user=nobody:x get x`: its login fails if it is on (`etcdctl auth status` can crash 3.4)"
+)
+"""The advice on how to check whether authentication is on.
+
+3.4 does not know `etcdctl auth status`. That command permanently crashes every 3.4 member that runs beside a later
+release (see nornir_etcd.etcd_client.rpc.auth_enabled).
+"""
+_INSTALL_ETCDUTL_REMEDY = (
     f"put etcdutl {versions.V2_CHECK} (or a later release of 3.5) into PATH on the host, and run `nornir-etcd upgrade`"
 )
-"""How an operator gets the v2 store checked if the container has no such tool."""
+"""The advice on how to get the v2 store checked if the container has no etcdutl."""
 _SEE_STATUS = "see etcdctl endpoint status -w table"
 _NOT_LOOKED_UP = "nornir-etcd does not check online for later ones"
 
@@ -56,13 +61,13 @@ class Advice(str):
 
 
 class Verdict(NamedTuple):
-    """Whether a cluster may change to a release, and how."""
+    """The decision on a version change: its kind, its refusals and warnings, and its path."""
 
     kind: Kind
-    started: bool  # some members already run the expected release, others do not
+    started: bool  # whether some members already run the expected release, but not all
     refusals: tuple[Refusal, ...]
     warnings: tuple[str, ...]
-    stages: tuple[Version, ...]  # from the members' release to the expected one; empty if there is no path
+    stages: tuple[Version, ...]  # the path from the current to the expected release; empty if there is none
 
     @property
     def path(self) -> str:
@@ -77,7 +82,7 @@ def judge_change(
 
     If the change has already begun, members have different versions. Then only the rest of it is evaluated, starting
     from the release of the members that have not changed yet. etcd members can only run together if their minor
-    versions are neighbours. `running` is by member; `known` has the available releases, for example from images on the
+    versions are neighbours. `running` is by member; `available` lists the releases, for example from images on the
     hosts.
     """
     change = VersionChange(
@@ -87,8 +92,23 @@ def judge_change(
         facts,
         tuple(available),
     )
-    rules = (_unread, _unsupported, _apart, _distance, _offered, _floors, _expected, _present, _cluster, _auth, _v2)
-    lines = [line for rule in (*rules, _downgrade, _protocol, _flags) for line in rule(change)]
+    rules = (
+        _check_versions_known,
+        _check_supported,
+        _check_version_skew,
+        _check_distance,
+        _check_downgrade_support,
+        _check_minimum_patch,
+        _check_target_release,
+        _check_running_releases,
+        _check_cluster_version_known,
+        _check_auth,
+        _check_v2_data,
+        _check_enabled_downgrade,
+        _check_protocol,
+        _check_flags,
+    )
+    lines = [line for rule in rules for line in rule(change)]
     return Verdict(
         kind=change.kind,
         started=change.origin is not None and expected in change.running.values(),
@@ -130,7 +150,7 @@ def _bad_release(version: Version) -> Iterator[Refusal]:
         )
 
 
-def _unread(change: VersionChange) -> Iterator[Refusal]:
+def _check_versions_known(change: VersionChange) -> Iterator[Refusal]:
     for name, unknown in change.unread.items():
         remedy = "make the member answer first"
         yield _refuse("version.unknown", f"its version is not known: {unknown.reason}", remedy).under(name)
@@ -140,7 +160,7 @@ def _unread(change: VersionChange) -> Iterator[Refusal]:
         )
 
 
-def _unsupported(change: VersionChange) -> Iterator[Refusal]:
+def _check_supported(change: VersionChange) -> Iterator[Refusal]:
     minors = ", ".join(f"{major}.{minor}" for major, minor in versions.SUPPORTED)
     for version in sorted({*change.running.values(), change.expected}):
         if version.line not in versions.SUPPORTED:
@@ -148,7 +168,7 @@ def _unsupported(change: VersionChange) -> Iterator[Refusal]:
             yield _refuse("version.unsupported", f"etcd {version} is not supported, only {minors}", remedy)
 
 
-def _apart(change: VersionChange) -> Iterator[Refusal]:
+def _check_version_skew(change: VersionChange) -> Iterator[Refusal]:
     if change.running and change.kind == "unclear":
         actual = "; ".join(f"{version} on {names}" for version, names in change.by_version(change.running).items())
         yield _refuse(
@@ -158,8 +178,8 @@ def _apart(change: VersionChange) -> Iterator[Refusal]:
         )
 
 
-def _distance(change: VersionChange) -> Iterator[Refusal]:
-    """Only one minor version at a time, up or down (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/)."""
+def _check_distance(change: VersionChange) -> Iterator[Refusal]:
+    """Refuse a change of more than one minor version (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/)."""
     if change.kind != "unclear" and len(change.borders) > 1:
         remedy = "restore a snapshot of that minor version"
         if change.stages:
@@ -167,17 +187,17 @@ def _distance(change: VersionChange) -> Iterator[Refusal]:
         yield _refuse("upgrade.too_far", f"{change.origin} to {change.expected} is more than one minor version", remedy)
 
 
-def _offered(change: VersionChange) -> Iterator[Refusal]:
-    """The server must support the downgrade (versions.DOWNGRADES)."""
+def _check_downgrade_support(change: VersionChange) -> Iterator[Refusal]:
+    """Refuse a minor downgrade that the running release does not support (versions.DOWNGRADES)."""
     if change.kind == "downgrade-minor" and change.minors[-1] not in versions.DOWNGRADES:
         yield from filter(None, [may_go_back(max(change.running.values()), change.expected, still_on_old=False)])
 
 
-def _floors(change: VersionChange) -> Iterator[Refusal]:
-    """The minimum patch release of the lower minor version to run beside the next one (versions.STEP_FLOORS).
+def _check_minimum_patch(change: VersionChange) -> Iterator[Refusal]:
+    """Refuse a patch release that is too old to run beside the next minor version (versions.UPGRADE_FLOORS).
 
-    This applies to upgrades and downgrades, because no older release can be upgraded again. It does not apply to a
-    rollback: the members return to the release that the others still run.
+    This also applies to the target of a downgrade, because an older release could not be upgraded again. It does not
+    apply to a rollback, in which members return to the release that their peers still run.
     """
     lower: dict[Version, str] = {}
     verb = "upgrade to"
@@ -196,8 +216,11 @@ def _floors(change: VersionChange) -> Iterator[Refusal]:
             yield refusal.under(names) if change.kind == "minor" else refusal.under("", names)
 
 
-def _expected(change: VersionChange) -> Iterator[Refusal | Advice]:
-    """No release that loses data or may not start, except for a rollback to the members' current release."""
+def _check_target_release(change: VersionChange) -> Iterator[Refusal | Advice]:
+    """Refuse a target release that loses data or may not start, and warn about an outdated target.
+
+    A rollback to a release that members still run is not refused.
+    """
     expected = change.expected
     is_back = change.kind == "rollback" and expected in change.running.values()
     if not is_back and change.kind not in ("none", "unclear"):
@@ -208,27 +231,30 @@ def _expected(change: VersionChange) -> Iterator[Refusal | Advice]:
     if versions.has_ended(expected):
         remedy = f"continue to {versions.SECURITY_FLOOR[0]} or later afterwards"
         yield _advise(f"etcd {expected.major}.{expected.minor} no longer gets fixes", remedy)
-    if newest := _newest(expected, change.available):
+    if newest := _newer_patch(expected, change.available):
         floor = versions.security_floor(expected)
         hole = ", and is open to a denial of service in the TLS handshake" if floor and expected < floor else ""
         problem = f"{expected} is not the newest patch release{hole}"
         yield _advise(problem, f"choose {newest} or later ({_NOT_LOOKED_UP})")
 
 
-def _newest(version: Version, available: Iterable[Version]) -> Version | None:
+def _newer_patch(version: Version, available: Iterable[Version]) -> Version | None:
     """Return the newest known patch of the same minor, if it is newer."""
     newer = [patch for patch in (*available, *versions.NEWEST) if patch.line == version.line and patch > version]
     return max((patch for patch in newer if versions.known_bad(patch) is None), default=None)
 
 
-def _present(change: VersionChange) -> Iterator[Advice]:
-    """Upgrade to the newest patch release first (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/)."""
+def _check_running_releases(change: VersionChange) -> Iterator[Advice]:
+    """Warn if a running release can lose data, or is not the newest patch release before a minor upgrade.
+
+    See https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/.
+    """
     for version, names in change.by_version(change.running).items():
         bad = versions.known_bad(version)
         if bad and bad.fault == "loses data" and version != change.expected:
             remedy = "before and after the upgrade, compare the members' data with `nornir-etcd verify`"
             yield _advise(f"{names}: with {version}, {bad.why} ({bad.source})", remedy)
-        newest = _newest(version, change.available)
+        newest = _newer_patch(version, change.available)
         if newest and change.kind == "minor" and version.line < change.expected.line:
             problem = (
                 f"{names}: {version} is not the newest patch release, which etcd recommends before a minor upgrade"
@@ -236,15 +262,15 @@ def _present(change: VersionChange) -> Iterator[Advice]:
             yield _advise(problem, f"upgrade to {newest} or later first ({_NOT_LOOKED_UP})")
 
 
-def _cluster(change: VersionChange) -> Iterator[Advice]:
+def _check_cluster_version_known(change: VersionChange) -> Iterator[Advice]:
     version = change.facts.cluster_version
     if change.kind == "minor" and isinstance(version, Unknown):
         remedy = "see etcdcluster of /version on a member"
         yield _advise(f"the cluster version is not known: {version.reason}", remedy)
 
 
-def _auth(change: VersionChange) -> Iterator[Refusal | Advice]:
-    """No rolling change between 3.4 and 3.5 with authentication on, in either direction (versions.AUTH_FORMAT)."""
+def _check_auth(change: VersionChange) -> Iterator[Refusal | Advice]:
+    """Refuse a change between 3.4 and 3.5, in either direction, while authentication is on (versions.AUTH_FORMAT)."""
     auth = change.facts.auth
     if versions.AUTH_FORMAT not in change.borders or auth is False:
         return
@@ -254,14 +280,16 @@ def _auth(change: VersionChange) -> Iterator[Refusal | Advice]:
             "upgrade.authentication", f"{rule}, but it is on", "switch it off for the upgrade: etcdctl auth disable"
         )
     elif change.kind != "rollback":
-        yield _refuse("upgrade.authentication", f"{rule}, but its state is not known: {auth.reason}", _ASK_AUTH)
+        yield _refuse(
+            "upgrade.authentication", f"{rule}, but its state is not known: {auth.reason}", _CHECK_AUTH_REMEDY
+        )
     else:
-        remedy = f"{_ASK_AUTH}; 3.4 may then not read what 3.5 has written (etcd#11943)"
+        remedy = f"{_CHECK_AUTH_REMEDY}; 3.4 may then not read what 3.5 has written (etcd#11943)"
         yield _advise(f"it is not known whether authentication is off: {auth.reason}", remedy)
 
 
-def _v2(change: VersionChange) -> Iterator[Refusal | Advice]:
-    """No upgrade to 3.6 with custom data of the v2 API (https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/: V2 store).
+def _check_v2_data(change: VersionChange) -> Iterator[Refusal | Advice]:
+    """Refuse an upgrade to 3.6 with custom v2 data (https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/: V2 store).
 
     The flags do not show whether the v2 API was ever on: kubespray had it on for years, and later off.
     """
@@ -269,7 +297,7 @@ def _v2(change: VersionChange) -> Iterator[Refusal | Advice]:
     for name in change.into_v3_only:
         clean = change.facts.v2_clean.get(name, NOT_READ)
         flags = change.facts.present_flags.get(name, NOT_READ)
-        remedy = _PUT_TOOL
+        remedy = _INSTALL_ETCDUTL_REMEDY
         if clean is True:
             continue
         if not isinstance(clean, Unknown):
@@ -277,7 +305,7 @@ def _v2(change: VersionChange) -> Iterator[Refusal | Advice]:
             remedy = "move it to the v3 API first: https://etcd.io/docs/v3.4/op-guide/v2-migration/"
         elif isinstance(flags, Unknown):
             actual = f"neither the v2 store ({clean.reason}) nor the flags ({flags.reason}) could be checked"
-        elif _v2_on(flags):
+        elif _is_v2_enabled(flags):
             actual = f"the v2 API is on, but its store could not be checked ({clean.reason})"
         else:
             unchecked[clean.reason].append(name)
@@ -288,16 +316,16 @@ def _v2(change: VersionChange) -> Iterator[Refusal | Advice]:
     for reason, names in unchecked.items():
         problem = f"{', '.join(names)}: the v2 store could not be checked ({reason})"
         risk = "the v2 API is off now, but if it was ever on, 3.6 may not start"
-        yield _advise(problem, f"{risk}: {_PUT_TOOL}")
+        yield _advise(problem, f"{risk}: {_INSTALL_ETCDUTL_REMEDY}")
 
 
-def _v2_on(flags: Mapping[str, str]) -> bool:
+def _is_v2_enabled(flags: Mapping[str, str]) -> bool:
     """Return whether flags enable the v2 API."""
     return is_on(flags, "enable-v2") or bool(flags.get("experimental-enable-v2v3"))
 
 
-def _downgrade(change: VersionChange) -> Iterator[Refusal | Advice]:
-    """No change to another minor while a downgrade is enabled (https://etcd.io/docs/v3.6/downgrades/)."""
+def _check_enabled_downgrade(change: VersionChange) -> Iterator[Refusal | Advice]:
+    """Refuse a minor change that conflicts with an enabled downgrade (https://etcd.io/docs/v3.6/downgrades/)."""
     target = change.facts.downgrade
     if not change.reports_downgrade or target is None:
         return
@@ -320,8 +348,8 @@ def _downgrade(change: VersionChange) -> Iterator[Refusal | Advice]:
     yield line if refuses else Advice(line)
 
 
-def _protocol(change: VersionChange) -> Iterator[Refusal | Advice]:
-    """Old binaries need the old protocol and storage. An upgrade requires the cluster to have the previous version."""
+def _check_protocol(change: VersionChange) -> Iterator[Refusal | Advice]:
+    """Refuse a rollback once the cluster or storage version has risen, and an upgrade if the cluster version lags."""
     cluster = change.facts.cluster_version
     expected = change.expected
     if change.kind == "rollback":
@@ -347,8 +375,8 @@ def _protocol(change: VersionChange) -> Iterator[Refusal | Advice]:
         )
 
 
-def _flags(change: VersionChange) -> Iterator[Refusal | Advice]:
-    """No flag that the expected release rejects: 3.7 has no --experimental-*, 3.6 has no v2 flags."""
+def _check_flags(change: VersionChange) -> Iterator[Refusal | Advice]:
+    """Refuse flags that the expected release rejects: 3.7 has no --experimental-*, and 3.6 has no v2 flags."""
     faults: dict[FlagFault, list[str]] = defaultdict(list)
     unknown: dict[str, list[str]] = defaultdict(list)
     for name, flags in change.facts.expected_flags.items() if change.kind != "none" else ():

@@ -1,6 +1,7 @@
-"""Plans to start a release on copies of the members' data before a member gets it.
+"""Plans upgrade rehearsals, which start the new release on a copy of each member's data before the member gets it.
 
-Releases have failed on what was in one member's WAL, which no backup has (etcd#22633, #20809, #20870, #20340, #19557).
+A backup would not do: releases have failed on the content of one member's WAL, which no backup contains (etcd#22633,
+#20809, #20870, #20340, #19557).
 """
 
 import re
@@ -20,21 +21,24 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step, Waves
 from nornir_etcd.plan.upgrade.policy import Verdict
 
-_OF_THE_HOST = (
+_DROPPED_FLAGS = (
     r"urls?$|cert|key-file|ca-file|crl|tls|cipher|allowed|cors|-dir$|^log|discovery|initial-cluster|proxy|tracing"
     r"|auth-token|force-new-cluster|heartbeat-interval|election-timeout|^metrics$|config-file"
 )
-"""Flags about networks, files and logs. A copy has none of these. With its own timeouts, it would only start later."""
+"""The pattern of the flags that a rehearsal drops.
+
+The copy has neither the member's network nor its files and logs, and the member's timeouts would only delay its start.
+"""
 
 
 class Rehearsal(NamedTuple):
-    """Whether an upgrade starts the new release on copies of the data first, does nothing else, or skips that."""
+    """The rehearsal option of an upgrade: rehearse first, only rehearse, or skip the rehearsal."""
 
     mode: Literal["first", "only", "skip"] = "first"
 
 
 def plan_alone(desired: Desired, state: ClusterState, verdict: Verdict) -> Plan:
-    """Plan only the rehearsal, also of the release that the members run already."""
+    """Plan only the rehearsal, even if the members already run the release."""
     if verdict.refusals:
         return Plan(refusals=verdict.refusals)
     if verdict.kind == "downgrade-minor" and not releases.enabled_downgrades(state):
@@ -54,7 +58,7 @@ def plan_alone(desired: Desired, state: ClusterState, verdict: Verdict) -> Plan:
 
 
 def rehearsed(desired: Desired, clients: Waves, changes: Sequence[tuple[Step, ...]]) -> Iterator[tuple[Step, ...]]:
-    """Yield the waves of an upgrade with their rehearsals: on all members first, and again on each when it is next.
+    """Yield the waves of an upgrade with rehearsals: on all members first, and again just before each member's turn.
 
     Args:
         desired: the expected state.
@@ -64,7 +68,8 @@ def rehearsed(desired: Desired, clients: Waves, changes: Sequence[tuple[Step, ..
     hosts = list(dict.fromkeys(step.host for wave in changes for step in wave if desired.get(Rehearsal).mode != "skip"))
     yield tuple(_step(desired, host, Action.REHEARSE_UPGRADE) for host in sorted(hosts))
     yield from clients
-    again = hosts if clients else hosts[1:]  # otherwise, the first member's turn has just come
+    # Unless API servers change in between, the first member's rehearsal is still current.
+    again = hosts if clients else hosts[1:]
     for wave in changes:
         if (host := wave[0].host) in again:
             again.remove(host)
@@ -79,20 +84,21 @@ def _step(desired: Desired, host: str, action: Action) -> Step:
 
 
 def flags_for_copy(definition: str, version: Version, folder: str) -> list[str]:
-    """Return the flags with which etcd starts on a copy: the member's new ones, as far as they work there.
+    """Return the flags for etcd in a rehearsal: the member's new flags, as far as they work on a copy of its data.
 
     Args:
         definition: the member's new manifest or unit.
-        version: its release.
+        version: the new release.
         folder: the data directory of the copy.
     """
-    flags = {name: value or "true" * (value_form(name) is BOOLEAN) for name, value in command_flags(definition).items()}
+    flags = command_flags(definition)
+    flags = flags | {name: "true" for name, value in flags.items() if not value and value_form(name) is BOOLEAN}
     strict = reader_of(definition).strict_flags(definition)
     flags = {name: value for name, value in flags.items() if name in strict or knows_flag(version, name)}
-    is_plain = r"[^/$][^$]*"  # neither empty, nor a path, nor with a variable
-    kept = {name: value for name, value in flags.items() if re.fullmatch(is_plain, value)}
-    kept = {name: value for name, value in kept.items() if not re.search(_OF_THE_HOST, name)}
-    own = {"data-dir": folder, "logger": "zap", "listen-metrics-urls": f"http://127.0.0.1:{METRICS_PORT}"}
-    own |= dict.fromkeys(("listen-client-urls", "advertise-client-urls"), "http://127.0.0.1:2379")
-    own |= {"listen-peer-urls": "http://127.0.0.1:2380"}
-    return [f"--{name}={value}" for name, value in (kept | own).items()]
+    plain_value = r"[^/$][^$]*"  # A plain value is not empty, is not a path, and contains no variable.
+    kept = {name: value for name, value in flags.items() if re.fullmatch(plain_value, value)}
+    kept = {name: value for name, value in kept.items() if not re.search(_DROPPED_FLAGS, name)}
+    overrides = {"data-dir": folder, "logger": "zap", "listen-metrics-urls": f"http://127.0.0.1:{METRICS_PORT}"}
+    overrides |= dict.fromkeys(("listen-client-urls", "advertise-client-urls"), "http://127.0.0.1:2379")
+    overrides |= {"listen-peer-urls": "http://127.0.0.1:2380"}
+    return [f"--{name}={value}" for name, value in (kept | overrides).items()]

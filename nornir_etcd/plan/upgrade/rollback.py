@@ -28,30 +28,30 @@ def undo_definition(state: ClusterState, definitions: Mapping[str, str], host: s
         host: the failed member's host.
     """
     member = state.member(host)
-    if stays := _why_no_rollback(member, state, definitions[host]):
-        return stays
+    if reason := _why_no_rollback(member, state, definitions[host]):
+        return reason
     paths = member.paths
-    former = member.former_definition or ""
+    previous = member.former_definition or ""
     present = member.definition or ""
-    if without_ca_fingerprint(former) == without_ca_fingerprint(present):
+    if without_ca_fingerprint(previous) == without_ca_fingerprint(present):
         return f"not rolled back, since only the trusted CAs differ in its {member.form.noun}; see its log"
     # A manifest that was replaced more than a day ago belongs to an earlier change.
     recent = member.was_replaced and member.host.clock - member.written <= OF_THIS_UPGRADE.total_seconds()
-    if not recent or not _differs(former, present):
+    if not recent or not _may_rollback_help(previous, present):
         why = f"{paths.former} holds no usable {member.form.noun} that was replaced within the last day"
         return f"not rolled back, since {why}; see etcd's log"
-    # One of several members may serve others, even if it does not answer the controller. A single member serves nobody.
-    refused: str | Refusal | None = _outdated(member, state)
+    # In a larger cluster, the member may serve clients without answering the controller. A single member serves nobody.
+    refused: str | Refusal | None = _why_outdated(member, state)
     margin = ""
     if len(state.members) > 1:
         margin = str(margin_without(member, state))
         refused = refused or stop_refusal(member, state)
     if refused:
         return f"not rolled back: {refused}"
-    to = _release_in(former)
+    to = _release_in(previous)
     from_ = _release_in(present)
     failed = f"{from_} did not come up: back to {to}, from" if to != from_ else "it did not come up: back to"
-    diff = definition_diff(present, former, paths.definition)
+    diff = definition_diff(present, previous, paths.definition)
     return Step(host, Action.ROLL_BACK_MEMBER, f"{failed} {paths.former}", margin=margin, diff=diff)
 
 
@@ -63,7 +63,7 @@ def by_hand(state: ClusterState, hosts: Collection[str]) -> str:
         if image_of(member.former_definition or "")
         and without_ca_fingerprint(member.former_definition or "") != without_ca_fingerprint(member.definition or "")
     ]
-    if not members or any(_outdated(member, state) for member in members):
+    if not members or any(_why_outdated(member, state) for member in members):
         return ""
     first = members[0]
     turn = f"on {', '.join(member.name for member in members)}, one at a time and each healthy before the next"
@@ -84,28 +84,28 @@ def _why_no_rollback(member: MemberState, state: ClusterState, expected: str) ->
     return ""
 
 
-def _differs(former: str, present: str) -> bool:
+def _may_rollback_help(previous: str, present: str) -> bool:
     """Whether etcd may start with the previous manifest although it does not start with the current one."""
-    image = image_of(former)
-    is_usable = bool(image) and (image == image_of(present) or _release_in(former) is not None)
-    return is_usable and not starts_alike(former, present)
+    image = image_of(previous)
+    is_usable = bool(image) and (image == image_of(present) or _release_in(previous) is not None)
+    return is_usable and not starts_alike(previous, present)
 
 
-def _outdated(member: MemberState, state: ClusterState) -> str:
+def _why_outdated(member: MemberState, state: ClusterState) -> str:
     """Return why a member can no longer start with its previous manifest; empty if it can."""
-    former = member.former_definition or ""
+    previous = member.former_definition or ""
     entry = member.entry
-    url = command_flags(former).get("initial-advertise-peer-urls", "")
+    url = command_flags(previous).get("initial-advertise-peer-urls", "")
     if entry is not None and url and not set(map(normal_url, urls_in(url))) & set(entry.peer_urls):
         return f"the member is now at {', '.join(entry.peer_urls)}, and the former {member.form.noun} has {url}"
-    if forced := forced_cluster(member, state, former):
+    if forced := forced_cluster(member, state, previous):
         return f"with the former {member.form.noun}, {forced.reason}"
-    if member.has_other_data(former):
+    if member.has_other_data(previous):
         return f"its data is in {member.paths.data}, and the former {member.form.noun} starts etcd on other data"
     from_ = _release_in(member.definition or "")
-    to = _release_in(former)
+    to = _release_in(previous)
     if from_ is None or to is None:
-        return ""  # it has the same image: see _differs
+        return ""  # Both definitions have the same image: see `_may_rollback_help`.
     refusal = may_go_back(from_, to, still_on_old=_keeps_protocol(state, to))
     return str(refusal) if refusal else ""
 
@@ -115,17 +115,17 @@ def _release_in(definition: str) -> Version | None:
     return version_or_none(image_of(definition).rpartition(":")[2])
 
 
-def _keeps_protocol(state: ClusterState, former: Version) -> bool:
-    """Whether the cluster keeps an older minor version's protocol: reported, or proved by a running member.
+def _keeps_protocol(state: ClusterState, previous: Version) -> bool:
+    """Whether the cluster still uses the protocol of an older release, by its reported version or a running member.
 
-    Once every member runs a later one, the leader raises the cluster's version within seconds
+    Once every member runs a later minor version, the leader raises the cluster's version within seconds
     (server/etcdserver/version/monitor.go).
     """
     running = [version_or_none(member.status.version) for member in state.hosts if member.status is not None]
-    if len(running) == len(state.hosts) and all(version and version.line > former.line for version in running):
+    if len(running) == len(state.hosts) and all(version and version.line > previous.line for version in running):
         return False
     reports = [endpoint.cluster_version for endpoint in state.observation.endpoints.values()]
     versions = [version for text in reports if not isinstance(text, Unknown) and (version := version_or_none(text))]
     if versions:
-        return all(version.line <= former.line for version in versions)
-    return any(version is not None and version.line == former.line for version in running)
+        return all(version.line <= previous.line for version in versions)
+    return any(version is not None and version.line == previous.line for version in running)

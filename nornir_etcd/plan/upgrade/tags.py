@@ -1,4 +1,4 @@
-"""Which image a version means that was typed for an upgrade."""
+"""Chooses the image tag for the version that an operator has passed to `upgrade`."""
 
 import re
 from dataclasses import replace
@@ -13,23 +13,24 @@ from nornir_etcd.unknown import Unknown
 
 
 def with_running_tags(cluster: Cluster, observation: ClusterObservation) -> Cluster:
-    """Return the cluster with its version in the form of the tag that it runs: 3.5.30-0 for 3.5.30 beside 3.5.16-0.
+    """Return the cluster with its version in the style of the running tag: 3.5.30 becomes 3.5.30-0 after 3.5.16-0.
 
-    The version stays as it is if it names a build (-1) or a digest, or if a host already has that very image.
+    The version is unchanged if it names a build (-1) or a digest, or if a host already has exactly that image.
     """
     version = cluster.members[0].settings.etcd_version
     expected = {member.settings.etcd_image for member in cluster.members}
     if not re.fullmatch(r"v?[0-9.]+", version) or any("@" in image for image in expected):
         return cluster
     members = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
-    # A service that others have made has no image, only a release.
+    # A service that another tool installed has no image, only a release.
     running = [image for member in members if "/" in (image := image_of(member.present or ""))]
     stored = [
         image for member in members if not isinstance(member.host.images, Unknown) for image in member.host.images
     ]
     if not running or not expected.isdisjoint([*running, *stored]):
         return cluster
-    newest = max(map(image_tag, running), key=lambda tag: version_or_none(tag) or ())  # if an upgrade was interrupted
+    # The running tags differ if an upgrade was interrupted.
+    newest = max(map(image_tag, running), key=lambda tag: version_or_none(tag) or ())
     tag = tag_like(version.removeprefix("v"), newest) or version
     retagged = []
     for member in cluster.members:
