@@ -34,11 +34,12 @@ class AnsibleInventory:
         Raises:
             InventoryError: with every problem in it.
         """
-        # Nornir loads the plugins of every inventory at each start.
+        # Nornir imports all inventory plugins at each start, also in programs that do not use this plugin. So the heavy
+        # packages behind these modules, such as pydantic, are imported late.
         from nornir_etcd.ansible.members import load_members  # noqa: PLC0415
         from nornir_etcd.ansible.nornir_inventory import nornir_inventory  # noqa: PLC0415
 
-        carried = load_members(self._sources, self._playbook, self._group)
-        for line in carried.notes:
-            logger.warning("not taken from Ansible's inventory: %s", line)
-        return nornir_inventory(carried)
+        converted = load_members(self._sources, self._playbook, self._group)
+        for note in converted.notes:
+            logger.warning("not taken from Ansible's inventory: %s", note)
+        return nornir_inventory(converted)

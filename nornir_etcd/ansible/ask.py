@@ -17,61 +17,66 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.util import textfile
 
 SECONDS = 120
-"""Time limit for one command. It takes about one second, or longer if an inventory is fetched."""
+"""Time limit for one Ansible command. A command takes about one second, or longer if it fetches an inventory."""
 DEEPEST = 100
-"""Levels that Ansible is sure to read. It ends at Python's limit of recursion, after some hundred."""
-_ANSWER = r"(?m)^(\S+) \| (SUCCESS|CHANGED|FAILED!|UNREACHABLE!) => "
+"""Nesting depth of groups or values that Ansible can always read. A few hundred exceed Python's recursion limit."""
+_HOST_RESULT = r"(?m)^(\S+) \| (SUCCESS|CHANGED|FAILED!|UNREACHABLE!) => "
 _BEFORE_THE_CAUSE = r"(?s)^.*for '\w+': "
-_OF_A_KEYWORD = r"Error processing keyword '(\w+)': (.*)"
-"""An error in a login variable, which Ansible renders for every task."""
-_UNREAD = r"Unable to parse (.+) as an inventory source"
-_NAMED = rf"(?m){_UNREAD}|^Origin: (/.+?)(?::\d+)*$|File '(/.+)' could not be decoded|config file \((/.+?)\): "
-"""The files that Ansible's errors name."""
-_QUOTED = r",? got: (.+)| '(.+)'"
-"""The part of an error that quotes the file."""
-_YAML = frozenset({".yml", ".yaml", ".json"})
-_REPLACED = "Non UTF-8 encoded data replaced"
+_KEYWORD_ERROR = r"Error processing keyword '(\w+)': (.*)"
+"""Matches Ansible's error about a login variable. Ansible renders these variables for every task."""
+_UNPARSED_SOURCE = r"Unable to parse (.+) as an inventory source"
+_PATH_IN_ERROR = (
+    rf"(?m){_UNPARSED_SOURCE}|^Origin: (/.+?)(?::\d+)*$|File '(/.+)' could not be decoded|config file \((/.+?)\): "
+)
+"""Matches the file paths in Ansible's error messages."""
+_QUOTED_CONTENT = r",? got: (.+)| '(.+)'"
+"""Matches the part of an error message that quotes the content of a file."""
+_YAML_SUFFIXES = frozenset({".yml", ".yaml", ".json"})
+_ENCODING_WARNING = "Non UTF-8 encoded data replaced"
 _ERROR = r"(?m)^(?:\[ERROR\]:|ERROR[!:]) *(.*)"
-_PLAIN = {
+_ENVIRONMENT = {
     "ANSIBLE_NOCOLOR": "1",
     "ANSIBLE_STDOUT_CALLBACK": "minimal",
     "ANSIBLE_CALLBACK_RESULT_FORMAT": "json",
     "ANSIBLE_INVENTORY_UNPARSED_FAILED": "1",
     "ANSIBLE_NO_LOG": "0",
-    "ANSIBLE_LOG_PATH": os.devnull,  # an empty path is the current folder, which 2.17.0 fails to open
+    "ANSIBLE_LOG_PATH": os.devnull,  # An empty path means the current folder, which Ansible 2.17.0 fails to open.
     "ANSIBLE_LOAD_CALLBACK_PLUGINS": "0",
     "LC_ALL": "en_US.UTF-8" if sys.platform == "darwin" else "C.UTF-8",
 }
-"""Overrides ansible.cfg: answers are complete and can be read, and no log or callback gets the passwords in them.
+"""Environment variables that override ansible.cfg, so that Ansible's output is complete and can be parsed.
 
-Ansible only starts if the locale is installed and uses UTF-8."""
+They also keep the passwords in that output away from logs and callbacks. LC_ALL is set because Ansible only starts if
+the locale is installed and uses UTF-8.
+"""
 
 
 class Ansible(NamedTuple):
     """Runs Ansible's commands with an inventory.
 
     Args:
-        inventories: as for `ansible -i`.
-        more: further options that all these commands accept, such as `--playbook-dir` and `-e`.
+        inventories: the inventory files or folders, as for `ansible -i`.
+        options: further options that all these commands accept, such as `--playbook-dir` and `-e`.
     """
 
     inventories: Sequence[Path]
     options: Sequence[str] = ()
 
     def inventory(self, group: str) -> tuple[dict[str, Any], list[str]]:
-        """Return the output of `ansible-inventory --list` for a group's hosts, and what it cannot read, one line each.
+        """Return the output of `ansible-inventory --list` for a group, and a message for each unreadable source.
 
-        Jinja is not rendered and vaults stay encrypted. Other hosts are ignored: their variables may be encrypted.
+        Jinja is not rendered and vaults stay encrypted. Hosts outside the group are ignored, because their variables
+        may be encrypted.
 
         Raises:
-            InventoryError: Ansible cannot read it; the error has Ansible's reason.
+            InventoryError: Ansible cannot read the inventory; the error has Ansible's reason.
         """
-        done = self._run("ansible-inventory", "--list", "--limit", group)
-        if done.returncode:
-            raise InventoryError(*self._reasons(done.stderr))
-        sources = [path for path in self.inventories if _REPLACED in done.stderr and path.is_file()]
-        unread = [f"{path}: Ansible cannot read it" for path in re.findall(_UNREAD, done.stderr)]
-        return json.loads(done.stdout), [*filter(None, map(_fault, sources)), *unread]
+        process = self._run("ansible-inventory", "--list", "--limit", group)
+        if process.returncode:
+            raise InventoryError(*self._failure_reasons(process.stderr))
+        sources = [path for path in self.inventories if _ENCODING_WARNING in process.stderr and path.is_file()]
+        unread = [f"{path}: Ansible cannot read it" for path in re.findall(_UNPARSED_SOURCE, process.stderr)]
+        return json.loads(process.stdout), [*filter(None, map(_file_problem, sources)), *unread]
 
     def groups(self) -> list[str]:
         """Return the names of the groups, without reading their variables; none if Ansible fails."""
@@ -81,7 +86,7 @@ class Ansible(NamedTuple):
     def values(
         self, hosts: Sequence[str], expressions: Mapping[str, str]
     ) -> tuple[dict[str, dict[str, Any]], dict[tuple[str, str], str]]:
-        """Return the values of expressions for hosts, and why some hosts have none.
+        """Let Ansible evaluate Jinja expressions for each host, and return the values and the errors.
 
         Args:
             hosts: names in the inventory.
@@ -94,50 +99,55 @@ class Ansible(NamedTuple):
         faults: dict[tuple[str, str], str] = {}
         attempts = [(list(hosts), list(expressions))]
         while attempts:
-            chosen, names = attempts.pop()
-            failed = []
-            for host, answer in self._debug(chosen, {name: expressions[name] for name in names}):
+            attempt_hosts, names = attempts.pop()
+            failed_hosts = []
+            for host, answer in self._run_debug_module(attempt_hosts, {name: expressions[name] for name in names}):
                 if isinstance(answer, dict):
                     values[host] |= answer
-                elif keyword := re.search(_OF_A_KEYWORD, answer):
+                elif keyword := re.search(_KEYWORD_ERROR, answer):
                     short = {"remote_addr": "host", "remote_user": "user"}.get(keyword[1], keyword[1])
                     variables = {f"ansible_{short}", f"ansible_ssh_{short}"} & expressions.keys()
                     faults[host, min(variables, default=f"ansible_{short}")] = keyword[2]
                 elif len(names) == 1:
                     faults[host, names[0]] = answer
                 else:
-                    failed.append(host)
-            if failed:  # one failure hides the other values: try each half
+                    failed_hosts.append(host)
+            if failed_hosts:  # One failing expression hides the values of all expressions, so try each half separately.
                 half = len(names) // 2
-                attempts += [(failed, names[:half]), (failed, names[half:])]
+                attempts += [(failed_hosts, names[:half]), (failed_hosts, names[half:])]
         return values, faults
 
-    def _debug(self, hosts: list[str], expressions: Mapping[str, str]) -> Iterator[tuple[str, dict[str, Any] | str]]:
-        """Yield Ansible's answer for each host: values, or why there are none. Does not connect to any host."""
+    def _run_debug_module(
+        self, hosts: list[str], expressions: Mapping[str, str]
+    ) -> Iterator[tuple[str, dict[str, Any] | str]]:
+        """Run Ansible's `debug` module, which connects to no host, and yield each host with its values or its error."""
         message = ", ".join(f"{json.dumps(name)}: ({expression})" for name, expression in expressions.items())
         arguments = json.dumps({"msg": f"{{{{ {{{message}}} }}}}"})
-        done = self._run("ansible", ",".join(hosts), "-m", "ansible.builtin.debug", "-a", arguments)
-        answers = list(re.finditer(_ANSWER, done.stdout))
+        process = self._run("ansible", ",".join(hosts), "-m", "ansible.builtin.debug", "-a", arguments)
+        answers = list(re.finditer(_HOST_RESULT, process.stdout))
         if not answers:
-            raise InventoryError(*self._reasons(done.stderr))
+            raise InventoryError(*self._failure_reasons(process.stderr))
         for answer in answers:
-            output = json.JSONDecoder().raw_decode(done.stdout, answer.end())[0].get("msg")
+            output = json.JSONDecoder().raw_decode(process.stdout, answer.end())[0].get("msg")
             cause = output if isinstance(output, dict) else re.sub(_BEFORE_THE_CAUSE, "", " ".join(str(output).split()))
             yield answer[1], cause
 
-    def _reasons(self, errors: str) -> list[str]:
-        """Return why Ansible could not read anything. Its other messages may quote files, and so passwords."""
+    def _failure_reasons(self, errors: str) -> list[str]:
+        """Return the reasons for a failed command, given its stderr. Raw stderr may quote passwords from files."""
         if "maximum recursion depth exceeded" in errors:
             fault = f"groups or values are nested too deeply for Ansible; nest them at most {DEEPEST} deep"
             return [f"{', '.join(map(str, self.inventories))}: {fault}"]
-        files = [Path("".join(names)) for names in re.findall(_NAMED, errors)]
-        if not files and "YAML parsing failed" in errors:  # in variables, whose file Ansible does not name
+        files = [Path("".join(names)) for names in re.findall(_PATH_IN_ERROR, errors)]
+        # The error is in a file of variables, which Ansible does not name.
+        if not files and "YAML parsing failed" in errors:
             folders = [path if path.is_dir() else path.parent for path in self.inventories]
             folders += [Path(value) for option, value in pairwise(self.options) if option == "--playbook-dir"]
             files = [file for folder in dict.fromkeys(folders) for file in folder.glob("*_vars/**/*") if file.is_file()]
             files += [Path(word[1:]) for word in self.options if word.startswith("@")]
         files = list(dict.fromkeys(files))
-        if faults := [*filter(None, map(_fault, files))] or [*filter(None, (_cause(path, errors) for path in files))]:
+        if faults := [*filter(None, map(_file_problem, files))] or [
+            *filter(None, (_rejection_reason(path, errors) for path in files))
+        ]:
             return faults
         reason = next(iter(re.findall(_ERROR, errors)), "it gave no answer")
         return [f"Ansible: {reason}; `ansible-inventory --list` with the same inventory shows more"]
@@ -150,32 +160,38 @@ class Ansible(NamedTuple):
         sources = [word for inventory in self.inventories for word in ("-i", str(inventory))]
         run = partial(subprocess.run, capture_output=True, check=False, encoding="utf-8", errors="replace")
         try:
-            return run([path, *words, *sources, *self.options], env=os.environ | _PLAIN, timeout=SECONDS)
+            return run([path, *words, *sources, *self.options], env=os.environ | _ENVIRONMENT, timeout=SECONDS)
         except subprocess.TimeoutExpired as error:
             raise InventoryError(f"{program} did not finish within {SECONDS} s") from error
 
 
-def _fault(path: Path) -> str:
-    """Return why a file is no text or YAML that Ansible can read; empty if it is."""
+def _file_problem(path: Path) -> str:
+    """Return why Ansible cannot read a file as text or YAML; empty if the file is fine."""
     try:
-        textfile.read_yaml(path, kind="rt") if path.suffix in _YAML else textfile.read(path)
+        if path.suffix in _YAML_SUFFIXES:
+            textfile.read_yaml(path, kind="rt")
+        else:
+            textfile.read(path)
     except InventoryError as error:
         return str(error)
     mark = textfile.byte_order_mark(textfile.read_bytes(path))
-    if mark and not (path.suffix in _YAML and mark == BOM_UTF8):
+    if mark and not (path.suffix in _YAML_SUFFIXES and mark == BOM_UTF8):
         expected = "expected text that Ansible can read, found a byte-order mark"
         return f"{path}: {expected}; save the file as UTF-8 without BOM"
     return ""
 
 
-def _cause(path: Path, errors: str) -> str:
-    """Return Ansible's reason for refusing a file, without what it quotes, but with the line; empty if it has none."""
-    plugin = f"'{'yaml' if path.suffix in _YAML else 'ini'}' plugin: (?:Failed to parse inventory: )?(.+)"
+def _rejection_reason(path: Path, errors: str) -> str:
+    """Return Ansible's reason for rejecting a file; empty if `errors` has no reason for this file.
+
+    Quoted content of the file is removed, and its line number is given instead.
+    """
+    plugin = f"'{'yaml' if path.suffix in _YAML_SUFFIXES else 'ini'}' plugin: (?:Failed to parse inventory: )?(.+)"
     causes = re.findall(plugin, errors.partition(f"Unable to parse {path} as")[0])
     if not causes:
         return ""
-    quoted = re.search(_QUOTED, causes[-1])
+    quoted = re.search(_QUOTED_CONTENT, causes[-1])
     part = (quoted[1] or quoted[2]) if quoted else "\n"
     lines = [number for number, line in enumerate(textfile.read(path).splitlines(), 1) if part in line]
     place = f"line {lines[0]}: " if len(lines) == 1 else ""
-    return f"{path}: {place}Ansible: {re.sub(_QUOTED, '', causes[-1])}"
+    return f"{path}: {place}Ansible: {re.sub(_QUOTED_CONTENT, '', causes[-1])}"

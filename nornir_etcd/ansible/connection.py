@@ -1,4 +1,4 @@
-"""Converts Ansible's connection variables (`ansible_host`, `ansible_become_password` ...) to our SSH settings. Pure."""
+"""Converts Ansible's connection variables (`ansible_host`, `ansible_become_password` ...) to our SSH settings."""
 
 import getopt
 import re
@@ -20,37 +20,50 @@ PASSPHRASE = ("ansible_private_key_passphrase", "ansible_ssh_private_key_passphr
 SUDO_PASSWORD = ("ansible_become_password", "ansible_become_pass", "ansible_sudo_pass")
 SUDO_USER = ("ansible_become_user", "ansible_sudo_user")
 ARGS = ("ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args")
-_SINGLE = ("ansible_become", "ansible_become_method", "ansible_connection")
-READ = frozenset((*HOST, *PORT, *USER, *PASSWORD, *KEY_FILE, *PASSPHRASE, *SUDO_PASSWORD, *SUDO_USER, *ARGS, *_SINGLE))
+_VARIABLES_WITHOUT_ALIAS = ("ansible_become", "ansible_become_method", "ansible_connection")
+READ = frozenset(
+    (
+        *HOST,
+        *PORT,
+        *USER,
+        *PASSWORD,
+        *KEY_FILE,
+        *PASSPHRASE,
+        *SUDO_PASSWORD,
+        *SUDO_USER,
+        *ARGS,
+        *_VARIABLES_WITHOUT_ALIAS,
+    )
+)
 """All variables that this module reads."""
 SECRETS = frozenset((*PASSWORD, *PASSPHRASE, *SUDO_PASSWORD, "ansible_private_key", "ansible_ssh_private_key"))
 """Variables whose value is never shown or written."""
 SENSITIVE = SECRETS | frozenset(ARGS)
 """Variables whose value may contain a secret."""
-_SSH = ("ssh", "smart", "paramiko", "paramiko_ssh", "ansible.builtin.ssh", "ansible.netcommon.libssh")
+_SSH_PLUGINS = ("ssh", "smart", "paramiko", "paramiko_ssh", "ansible.builtin.ssh", "ansible.netcommon.libssh")
 _SSH_OPTIONS = "46AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:P:p:Q:R:S:W:w:"
-"""Options of ssh(1). A colon follows those that take an argument."""
-_HARMLESS = (
+"""The options of ssh(1) in getopt's syntax: a colon follows each option that takes an argument."""
+_IGNORED_OPTIONS = (
     "control(master|path|persist)|serveralive(interval|countmax)|tcpkeepalive|connecttimeout"
     "|batchmode|compression|forwardagent|loglevel|preferredauthentications"
 )
-"""Options that are not needed: the program keeps one session for a whole run, and monitors it."""
-_HOST_KEYS = "stricthostkeychecking|userknownhostsfile|globalknownhostsfile|checkhostip"
+"""The ssh options that are dropped without a note: this program keeps one session for a whole run, and monitors it."""
+_HOST_KEY_OPTIONS = "stricthostkeychecking|userknownhostsfile|globalknownhostsfile|checkhostip"
 _HOST_KEY_CHECKING = ("ansible_host_key_checking", "ansible_ssh_host_key_checking")
-_TRUST = "host keys are checked here, see `nornir-etcd hosts trust`"
-_UNUSED = r"ansible_(python|shell_|ssh_(pipelining|retries|control_|sftp_|scp_|transfer)|pipelining|facts)"
+_HOST_KEY_NOTE = "host keys are checked here, see `nornir-etcd hosts trust`"
+_ANSIBLE_ONLY = r"ansible_(python|shell_|ssh_(pipelining|retries|control_|sftp_|scp_|transfer)|pipelining|facts)"
 """Variables that only Ansible needs, for example because it runs Python on the hosts."""
 _MAX_PORT = 65535
-_LOOKUP = r"""\{\{\s*lookup\(\s*(['"])(?:ansible\.builtin\.)?env\1\s*,\s*(['"])([A-Za-z_]\w*)\2\s*\)\s*\}\}"""
+_ENV_LOOKUP = r"""\{\{\s*lookup\(\s*(['"])(?:ansible\.builtin\.)?env\1\s*,\s*(['"])([A-Za-z_]\w*)\2\s*\)\s*\}\}"""
 
 
 @dataclass
 class Connection:
-    """How to connect to a host.
+    """The SSH settings of one host, converted from Ansible's variables.
 
     Attributes:
         extras: netmiko's arguments.
-        proxy: the command that connects to it, as in ssh's ProxyCommand; empty if there is none.
+        proxy: the command that connects to the host, as in ssh's ProxyCommand; empty if there is none.
         sudo_password_env: the environment variable with the sudo password; empty if there is none.
         faults: variables that make the host unusable, each with the reason.
         notes: variables that are not converted, each with the reason.
@@ -69,7 +82,7 @@ class Connection:
 
 def environment_variable(value: object) -> str:
     """Return the environment variable that a Jinja lookup reads; empty if the value is something else."""
-    lookup = re.fullmatch(_LOOKUP, value.strip()) if isinstance(value, str) else None
+    lookup = re.fullmatch(_ENV_LOOKUP, value.strip()) if isinstance(value, str) else None
     return lookup[3] if lookup else ""
 
 
@@ -79,18 +92,18 @@ def sudo_variable(templates: Mapping[str, Any]) -> str:
 
 
 def read_connection(values: Mapping[str, Any], sudo_password_env: str = "") -> Connection:
-    """Return how to connect to a host.
+    """Return the SSH settings of a host, given its Ansible variables.
 
     Args:
-        values: its rendered variables from READ, and its other variables that begin with `ansible_`.
-        sudo_password_env: the environment variable with its sudo password, if it uses one.
+        values: the host's rendered `CONNECTION_VARIABLES`, and its other variables that begin with `ansible_`.
+        sudo_password_env: the environment variable with the host's sudo password; empty if there is none.
     """
     connection = Connection(sudo_password_env=sudo_password_env)
     _read_address(connection, values)
     _read_login(connection, values)
     for name in ARGS:
         _read_arguments(connection, name, values.get(name) or "")
-    connection.notes += _unconverted(values)
+    connection.notes += _unconverted_variables(values)
     if not {"key_file", "passphrase"} & connection.extras.keys() and connection.password is None:
         connection.extras["allow_agent"] = True
     if "\n" in connection.proxy:
@@ -98,21 +111,21 @@ def read_connection(values: Mapping[str, Any], sudo_password_env: str = "") -> C
     return connection
 
 
-def _last(values: Mapping[str, Any], *names: str) -> tuple[str, Any]:
+def _last_set_variable(values: Mapping[str, Any], *names: str) -> tuple[str, Any]:
     """Return the name and value of the last variable that is set; an empty name if none is."""
     return next(((name, values[name]) for name in reversed(names) if values.get(name) not in (None, "")), ("", None))
 
 
 def _read_address(connection: Connection, values: Mapping[str, Any]) -> None:
-    name, plugin = _last(values, "ansible_connection")
-    if name and plugin not in _SSH:
+    name, plugin = _last_set_variable(values, "ansible_connection")
+    if name and plugin not in _SSH_PLUGINS:
         connection.faults.append((name, f"expected ssh, the only supported connection, found {plugin!r}"))
-    name, host = _last(values, *HOST)
+    name, host = _last_set_variable(values, *HOST)
     if name and (not isinstance(host, str) or not host.isprintable() or " " in host):
         connection.faults.append((name, f"expected an address or a name, found {host!r}"))
     elif name:
         connection.hostname = host
-    name, port = _last(values, *PORT)
+    name, port = _last_set_variable(values, *PORT)
     if name and not (re.fullmatch("[0-9]{1,5}", str(port)) and 0 < int(port) <= _MAX_PORT):
         connection.faults.append((name, f"expected a port from 1 to {_MAX_PORT}, found {port!r}"))
     elif name:
@@ -121,7 +134,7 @@ def _read_address(connection: Connection, values: Mapping[str, Any]) -> None:
 
 def _read_login(connection: Connection, values: Mapping[str, Any]) -> None:
     def text_of(names: tuple[str, ...]) -> str | None:
-        name, value = _last(values, *names)
+        name, value = _last_set_variable(values, *names)
         if name and isinstance(value, bool | list | dict):
             connection.faults.append((name, "expected text, found something else; put it in quotes"))
             return None
@@ -138,7 +151,10 @@ def _read_login(connection: Connection, values: Mapping[str, Any]) -> None:
 
 
 def _read_arguments(connection: Connection, name: str, text: object) -> None:
-    """Read arguments for ssh. Errors never show them: if quotes are missing, any part may be a password."""
+    """Apply a variable with ssh arguments, such as `ansible_ssh_common_args`, to the connection.
+
+    Errors never show the arguments: if quotes are missing, any part of them may be a password.
+    """
     if not isinstance(text, str):
         connection.faults.append((name, "expected arguments for ssh as text, found something else"))
         return
@@ -154,7 +170,10 @@ def _read_arguments(connection: Connection, name: str, text: object) -> None:
 
 
 def _read_option(connection: Connection, letter: str, value: str) -> Iterable[str]:
-    """Read one ssh option, and return what is not converted. The first of each kind applies, as with ssh."""
+    """Apply one ssh option to the connection, and return notes about anything that is not converted.
+
+    If an option is repeated, its first value applies, as with ssh.
+    """
     name = ""
     if letter == "-o":
         name, value = (part.strip() for part in re.split(r"\s*=\s*|\s+", value.strip() + " ", maxsplit=1))
@@ -172,28 +191,28 @@ def _read_option(connection: Connection, letter: str, value: str) -> Iterable[st
             connection.username = connection.username or value
         case "port" if value.isdecimal():
             connection.port = connection.port or int(value)
-        case option if re.fullmatch(_HOST_KEYS, option):
-            return [f"{name}: {_TRUST}"]
-        case option if not re.fullmatch(_HARMLESS, option) and letter not in {"-C", "-q"}:
+        case option if re.fullmatch(_HOST_KEY_OPTIONS, option):
+            return [f"{name}: {_HOST_KEY_NOTE}"]
+        case option if not re.fullmatch(_IGNORED_OPTIONS, option) and letter not in {"-C", "-q"}:
             return [f"{letter} {name}".rstrip()]
     return ()
 
 
-def _unconverted(values: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+def _unconverted_variables(values: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield the variables that have no effect here, each with the reason."""
-    name, become = _last(values, "ansible_become")
+    name, become = _last_set_variable(values, "ansible_become")
     if name and str(become).lower() in {"false", "no", "0", "off"}:
         yield name, "it is ignored: users other than root always use sudo here"
-    name, method = _last(values, "ansible_become_method")
+    name, method = _last_set_variable(values, "ansible_become_method")
     if name and method not in {"sudo", "ansible.builtin.sudo"}:
         yield name, f"found {method!r}; only sudo is supported"
-    name, user = _last(values, *SUDO_USER)
+    name, user = _last_set_variable(values, *SUDO_USER)
     if name and user != "root":
         yield name, f"found {user!r}; only root is supported"
     for name, value in values.items():
         if name in {"ansible_private_key", "ansible_ssh_private_key"}:
             yield name, "it is not used: set ansible_private_key_file instead"
         elif name in _HOST_KEY_CHECKING and str(value).lower() == "false":
-            yield name, _TRUST
-        elif name.startswith("ansible_") and name not in READ and not re.match(_UNUSED, name):
+            yield name, _HOST_KEY_NOTE
+        elif name.startswith("ansible_") and name not in READ and not re.match(_ANSIBLE_ONLY, name):
             yield name, "it is not used here"

@@ -19,19 +19,19 @@ GROUP = "etcd"
 """The default group for etcd members."""
 OURS = frozenset(Settings.model_fields)
 """The variables that are settings of this program."""
-_OPTIONS = ("remote_user", "private_key_file", "ssh_args")
+_CONFIG_OPTIONS = ("remote_user", "private_key_file", "ssh_args")
 """Defaults for every login in ansible.cfg, by their names in Ansible's ssh connection plugin."""
-_HIDDEN = "secret: "
-"""Begins the names of values that must not be in a ProxyCommand."""
+_SENSITIVE_PREFIX = "secret: "
+"""Prefix for the names of expressions whose values are secret and must not appear in a ProxyCommand."""
 _NOT_READ = "not-read"
-_MOST_GROUPS = 30
+_MAX_LISTED_GROUPS = 30
 
 Variables = Mapping[str, Any]
 
 
 @dataclass
 class AnsibleMember:
-    """An etcd member.
+    """An etcd member as an Ansible inventory describes it.
 
     Attributes:
         groups: the groups it is in, `etcd` last.
@@ -51,11 +51,11 @@ class AnsibleMember:
 
 @dataclass
 class ConvertedInventory:
-    """The members of an inventory and their variables, rendered.
+    """The etcd members of an Ansible inventory, with their rendered variables.
 
     Attributes:
         groups: variables by group.
-        notes: what was not converted, one line each.
+        notes: one message for each part of the inventory that was not converted.
     """
 
     members: dict[str, AnsibleMember] = field(default_factory=dict)
@@ -71,7 +71,7 @@ class ConvertedInventory:
 def load_members(
     inventories: Sequence[Path], book: Path | None = None, group: str = GROUP, *, secrets: bool = True
 ) -> ConvertedInventory:
-    """Return the etcd members.
+    """Read Ansible inventories, and return their etcd members with logins and settings.
 
     Args:
         inventories: as for `ansible -i`.
@@ -95,7 +95,7 @@ def load_members(
         if hosts_of_etcd and set(hosts_of_etcd) != set(hosts):
             raise InventoryError(f"the groups {group} and {GROUP} have different hosts, but must have the same")
         templates: dict[str, Variables] = {host: listing["_meta"]["hostvars"].get(host, {}) for host in hosts}
-        if differences := list(_differences(inventories, play.options, group, templates)):
+        if differences := list(_conflicts(inventories, play.options, group, templates)):
             raise InventoryError(*differences)
         defaults = Path(folder, "defaults.json")
         defaults.write_text(json.dumps({"all": {"vars": ROLE_DEFAULTS}}), encoding="utf-8")
@@ -103,12 +103,12 @@ def load_members(
         ansible = Ansible([defaults, *inventories], (*play.options, *without_secrets))
         values, faults = ansible.values(hosts, _expressions(templates.values()))
     if not secrets:
-        for host in hosts:  # report the host even if it has problems
+        for host in hosts:  # Note which secrets a host sets, even if its variables have problems.
             values[host] |= {name: _NOT_READ if templates[host].get(name) else None for name in SECRETS}
     problems = [
         f"{host}: {name}: {'it cannot be read' if name in SENSITIVE else reason}"
         for (host, name), reason in faults.items()
-        if not name.startswith(_HIDDEN)  # another host's
+        if not name.startswith(_SENSITIVE_PREFIX)  # The secret belongs to another host.
     ]
     inventory = ConvertedInventory()
     other_groups = listing.keys() - {"_meta", "all", "ungrouped", group, GROUP}
@@ -120,18 +120,25 @@ def load_members(
     if problems:
         raise InventoryError(*dict.fromkeys(problems))
     members = inventory.members.items()
-    _place(inventory, {host: _settings(member.connection, values[host], templates[host]) for host, member in members})
+    _distribute_variables(
+        inventory, {host: _settings(member.connection, values[host], templates[host]) for host, member in members}
+    )
     inventory.notes = (*unread, *play.notes, *_notes(inventory, templates.values()))
     return inventory
 
 
 def other_groups_remedy(inventories: Sequence[Path], group: str = GROUP) -> str:
-    """Return which other groups there are, those with etcd in their name first, and how to take one of them."""
+    """Return the remedy for a group without hosts: a list of the other groups, and how to select a group.
+
+    Groups with etcd in their name come first.
+    """
     names = [name for name in Ansible(inventories).groups() if name != group]
     names.sort(key=lambda name: GROUP not in name.lower())
-    listed = ", ".join(map(shown_name, names[:_MOST_GROUPS])) + (", ..." if len(names) > _MOST_GROUPS else "")
-    has = f"the inventory has the groups {listed}" if names else "the inventory has only the group all"
-    return f"{has}; name the one with the members in {argument('group')}"
+    listed = ", ".join(map(shown_name, names[:_MAX_LISTED_GROUPS])) + (
+        ", ..." if len(names) > _MAX_LISTED_GROUPS else ""
+    )
+    groups_phrase = f"the inventory has the groups {listed}" if names else "the inventory has only the group all"
+    return f"{groups_phrase}; name the one with the members in {argument('group')}"
 
 
 def _hosts_of(listing: Variables, group: str) -> list[str]:
@@ -148,10 +155,13 @@ def _hosts_of(listing: Variables, group: str) -> list[str]:
     return list(dict.fromkeys(hosts))
 
 
-def _differences(
+def _conflicts(
     inventories: Sequence[Path], options: Sequence[str], group: str, merged: Mapping[str, Variables]
 ) -> Iterator[str]:
-    """Yield variables that inventories set differently: one cluster would get the other's values."""
+    """Yield an error for each variable that two inventories set differently.
+
+    Ansible merges the inventories, so one cluster would get the values of another cluster.
+    """
     for path in inventories if len(inventories) > 1 else ():
         for host, variables in Ansible([path], options).inventory(group)[0]["_meta"]["hostvars"].items():
             for name in sorted((OURS | READ) & variables.keys()):
@@ -160,25 +170,28 @@ def _differences(
 
 
 def _expressions(hosts: Iterable[Variables]) -> dict[str, str]:
-    """Return the Jinja expressions to render, by name: variables, `=` and an option of ansible.cfg, and secrets."""
+    """Return the Jinja expressions that Ansible has to evaluate, by name.
+
+    A variable keeps its name. An option of ansible.cfg has the prefix `=`, and a secret has `_SENSITIVE_PREFIX`.
+    """
     names = {name for variables in hosts for name in variables} & (OURS | READ | {"ip"})
     lookup = "lookup('ansible.builtin.config', '{}', plugin_type='connection', plugin_name='ssh')"
     arguments = [(variables.get(name), variables) for variables in hosts for name in ARGS]
     secrets = {secret for text, variables in arguments for secret in proxy_command.secret_templates(text, variables)}
     return {
         **{name: f"{name} | default(none)" for name in sorted(names)},
-        **{f"={option}": lookup.format(option) for option in _OPTIONS},
-        **{f"{_HIDDEN}{secret}": f"({secret}) | default(none)" for secret in sorted(secrets)},
+        **{f"={option}": lookup.format(option) for option in _CONFIG_OPTIONS},
+        **{f"{_SENSITIVE_PREFIX}{secret}": f"({secret}) | default(none)" for secret in sorted(secrets)},
     }
 
 
 def _connection(host: str, values: Variables, templates: Variables, remote_user: str) -> Connection:
-    """Return how to connect to a host: from its variables, otherwise from ansible.cfg."""
+    """Return the SSH settings of a host. Values that its variables do not set come from the play or ansible.cfg."""
     variables = {name: value for name, value in templates.items() if name.startswith("ansible_") and name not in READ}
     variables["ansible_ssh_args"] = values.get("=ssh_args")
     variables |= {name: value for name, value in values.items() if name in READ and value is not None}
     connection = read_connection(variables, sudo_variable(templates))
-    secrets = [str(value) for name, value in values.items() if name.startswith(_HIDDEN) and value]
+    secrets = [str(value) for name, value in values.items() if name.startswith(_SENSITIVE_PREFIX) and value]
     if any(secret in connection.proxy for secret in secrets):
         connection.proxy = ""
         connection.notes.append((ARGS[1], proxy_command.NO_PROXY))
@@ -190,8 +203,8 @@ def _connection(host: str, values: Variables, templates: Variables, remote_user:
 
 
 def _settings(connection: Connection, values: Variables, templates: Variables) -> dict[str, Any]:
-    """Return the variables that are settings. Text that still looks like Jinja is escaped."""
-    settings = {name: _escaped(value) for name, value in values.items() if name in OURS and name in templates}
+    """Return a host's variables that are settings of this program. Text that still looks like Jinja is escaped."""
+    settings = {name: _escape_jinja(value) for name, value in values.items() if name in OURS and name in templates}
     # In Kubespray, etcd listens on `ip`, and SSH connects to ansible_host (its docs/ansible/vars.md).
     if "etcd_address" not in settings and values.get("ip") not in {None, "", connection.hostname}:
         settings["etcd_address"] = values["ip"]
@@ -200,16 +213,16 @@ def _settings(connection: Connection, values: Variables, templates: Variables) -
     return settings
 
 
-def _escaped(value: Any) -> Any:
+def _escape_jinja(value: Any) -> Any:
     if isinstance(value, str) and any(mark in value for mark in ("{{", "{%", "{#")):
         return f"{{% raw %}}{value}{{% endraw %}}"
     if isinstance(value, dict):
-        return {key: _escaped(content) for key, content in value.items()}
-    return [_escaped(element) for element in value] if isinstance(value, list) else value
+        return {key: _escape_jinja(content) for key, content in value.items()}
+    return [_escape_jinja(element) for element in value] if isinstance(value, list) else value
 
 
-def _place(inventory: ConvertedInventory, settings: Mapping[str, Variables]) -> None:
-    """Put every variable in the largest group whose hosts all have this value, otherwise in the host."""
+def _distribute_variables(inventory: ConvertedInventory, settings: Mapping[str, Variables]) -> None:
+    """Store each variable in a group whose hosts all share its value, preferably `etcd`, or else in each host."""
     members = inventory.members.values()
     hosts_of = {name: {member.name for member in members if name in member.groups} for name in inventory.group_names}
     for variable in dict.fromkeys(name for variables in settings.values() for name in variables):
@@ -225,7 +238,11 @@ def _place(inventory: ConvertedInventory, settings: Mapping[str, Variables]) -> 
 
 
 def _notes(inventory: ConvertedInventory, hosts: Iterable[Variables]) -> Iterator[str]:
-    """Yield what was not converted. Other hosts are not named: a misread secrets file has secrets as host names."""
+    """Yield notes about the variables that were not converted.
+
+    Hosts that are not members are never named: if Ansible mistakes a file of secrets for an inventory, the secrets
+    become host names.
+    """
     hosts_by_note: dict[str, list[str]] = {}
     for member in inventory.members.values():
         for name, reason in member.connection.notes:

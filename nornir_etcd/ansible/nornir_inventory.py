@@ -1,4 +1,4 @@
-"""Converts the members of an Ansible inventory to an inventory of Nornir: to files without passwords, or to objects."""
+"""Converts the members of an Ansible inventory to a Nornir inventory: as files without passwords, or as objects."""
 
 import atexit
 import os
@@ -19,13 +19,13 @@ from nornir_etcd.util import yaml_writer
 SSH_CONFIG = "ssh_config"
 SSH_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
 """ssh's default keys that sessions can use (ssh_config(5), IdentityFile)."""
-_STRICT = {"ssh_strict": True, "alt_host_keys": True, "alt_key_file": "known_hosts"}
-_SECRETS = {
+_STRICT_HOST_KEYS = {"ssh_strict": True, "alt_host_keys": True, "alt_key_file": "known_hosts"}
+_SECRET_NOTES = {
     "password": "the SSH password is not written: use a key, in connection_options.netmiko.extras.key_file",
     "secret": "the password for sudo is not written: set etcd_sudo_password_env, or pass -K",
     "passphrase": "the passphrase of the SSH key is not written: give the key to ssh-agent (allow_agent)",
 }
-_RELATIVE = r"(^(?:exec )?(?=[^\s=]*/)|\s-[iF]\s*)(?!none\b)([^\s/~%'\"]\S*)"
+_RELATIVE_PATH = r"(^(?:exec )?(?=[^\s=]*/)|\s-[iF]\s*)(?!none\b)([^\s/~%'\"]\S*)"
 """A relative path to a program, key or configuration in a ProxyCommand. ssh resolves it from its working directory."""
 
 
@@ -38,14 +38,18 @@ def inventory_files(inventory: ConvertedInventory) -> dict[str, str]:
     shared_extras = common_items(extras.values())
     hosts = {}
     for name, member in inventory.members.items():
-        netmiko = _filled({"extras": _without(extras[name], shared_extras), "hostname": member.ssh_name})
-        options = {"connection_options": _filled({OPTIONS_NAME: netmiko}), "groups": member.groups, "data": member.data}
-        login = _without(logins[name], shared_login)
-        hosts[name] = _filled({"hostname": member.connection.hostname, **login, **options})
+        netmiko = _drop_empty({"extras": _drop_keys(extras[name], shared_extras), "hostname": member.ssh_name})
+        options = {
+            "connection_options": _drop_empty({OPTIONS_NAME: netmiko}),
+            "groups": member.groups,
+            "data": member.data,
+        }
+        login = _drop_keys(logins[name], shared_login)
+        hosts[name] = _drop_empty({"hostname": member.connection.hostname, **login, **options})
     netmiko = {"extras": shared_extras, "platform": "linux"}
     groups: dict[str, Any] = {GROUP: {**shared_login, "connection_options": {OPTIONS_NAME: netmiko}}}
     for name in inventory.group_names:
-        groups[name] = groups.get(name, {}) | _filled({"data": inventory.groups.get(name)})
+        groups[name] = groups.get(name, {}) | _drop_empty({"data": inventory.groups.get(name)})
     files = {
         "inventory/hosts.yaml": f"---\n# The members of your etcd clusters.\n{yaml_writer.document(hosts)}",
         "inventory/groups.yaml": "---\n# Variables by group. Every host of the group etcd is a member.\n"
@@ -53,27 +57,27 @@ def inventory_files(inventory: ConvertedInventory) -> dict[str, str]:
         "inventory/defaults.yaml": f"---\n# Variables of all hosts.\n{yaml_writer.document({'data': {}})}",
         SSH_CONFIG: ssh_config(members),
     }
-    return _filled(files)
+    return _drop_empty(files)
 
 
 def _login(member: AnsibleMember) -> dict[str, Any]:
-    return _filled({"port": member.connection.port, "username": member.connection.username})
+    return _drop_empty({"port": member.connection.port, "username": member.connection.username})
 
 
 def _extras(member: AnsibleMember) -> dict[str, Any]:
-    """Return netmiko's arguments for a file: without secrets, and with the workspace's files."""
-    extras = {**_without(member.connection.extras, _SECRETS), **_STRICT}
+    """Return netmiko's arguments for an inventory file: no secrets, and the workspace's known_hosts and ssh config."""
+    extras = {**_drop_keys(member.connection.extras, _SECRET_NOTES), **_STRICT_HOST_KEYS}
     if path := str(extras.get("key_file", "")):
         extras["key_file"] = path if path.startswith("~") else str(Path(path).absolute())
     return extras | ({"ssh_config_file": SSH_CONFIG} if member.connection.proxy else {})
 
 
-def _filled(values: Mapping[str, Any]) -> dict[str, Any]:
+def _drop_empty(values: Mapping[str, Any]) -> dict[str, Any]:
     """Return the values that are not empty."""
     return {name: value for name, value in values.items() if value}
 
 
-def _without(values: Mapping[str, Any], names: Iterable[str]) -> dict[str, Any]:
+def _drop_keys(values: Mapping[str, Any], names: Iterable[str]) -> dict[str, Any]:
     return {name: value for name, value in values.items() if name not in names}
 
 
@@ -84,13 +88,15 @@ def common_items(mappings: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
 
 
 def left_out(inventory: ConvertedInventory) -> list[str]:
-    """Return what the files leave out of an inventory, one line each."""
+    """Return a note for each part of the Ansible inventory that the workspace's files omit, such as a password."""
     extras = {
         member.name: member.connection.extras | {"password": member.connection.password}
         for member in inventory.members.values()
     }
     agent = {"allow_agent": "no SSH key is named, so the keys of ssh-agent are used; name one in key_file"}
-    holders = {note: [name for name in extras if extras[name].get(key)] for key, note in (_SECRETS | agent).items()}
+    holders = {
+        note: [name for name in extras if extras[name].get(key)] for key, note in (_SECRET_NOTES | agent).items()
+    }
     return [*inventory.notes, *(f"{', '.join(names)}: {note}" for note, names in holders.items() if names)]
 
 
@@ -111,17 +117,17 @@ def ssh_config(members: Iterable[AnsibleMember]) -> str:
             lines += [f"HostKeyAlias {name}"] if endpoints[hostname, port] > 1 else []
             # %n and %k are the host that ssh is called with: the address in Ansible, but the name with this file.
             proxy = re.sub("%(.)", lambda token: "%h" if token[1] in "nk" else token[0], connection.proxy)
-            proxy = re.sub(_RELATIVE, lambda path: f"{path[1]}{os.path.normpath(Path(path[2]).absolute())}", proxy)
+            proxy = re.sub(_RELATIVE_PATH, lambda path: f"{path[1]}{os.path.normpath(Path(path[2]).absolute())}", proxy)
             blocks.append("\n  ".join([*lines, f"ProxyCommand {proxy}\n"]))
     return "\n".join(blocks)
 
 
 def nornir_inventory(inventory: ConvertedInventory) -> Inventory:
-    """Return the inventory of Nornir with these members."""
+    """Return a Nornir inventory whose hosts are the converted members."""
     defaults = Defaults()
     data = inventory.groups
     groups = Groups({name: Group(name, data=data.get(name, {}), defaults=defaults) for name in inventory.group_names})
-    config = _ssh_config_file(inventory)
+    config = _write_ssh_config(inventory)
     hosts = {name: _host(member, groups, defaults, config) for name, member in inventory.members.items()}
     return Inventory(hosts=Hosts(hosts), groups=groups, defaults=defaults)
 
@@ -146,15 +152,16 @@ def _host(member: AnsibleMember, groups: Groups, defaults: Defaults, config: str
 
 
 def default_keys() -> list[Path]:
-    """Return those of SSH_KEYS that this user has."""
+    """Return the paths of ssh's default keys (`SSH_KEYS`) that exist in this user's ~/.ssh."""
     paths = [Path("~/.ssh", name) for name in SSH_KEYS]
     return [path for path in paths if path.expanduser().is_file()]
 
 
-def _ssh_config_file(inventory: ConvertedInventory) -> str:
-    """Return the path of an ssh config with the connections through other hosts. It is deleted when the program ends.
+def _write_ssh_config(inventory: ConvertedInventory) -> str:
+    """Write a temporary ssh config for the members behind a proxy, and return its path; empty if none is needed.
 
-    Sessions can use a jump host only through this file. It has no secrets, and only its owner can read it.
+    Sessions can use a jump host only through this file. It has no secrets, only its owner can read it, and it is
+    deleted when the program ends.
     """
     text = ssh_config(inventory.members.values())
     if not text:

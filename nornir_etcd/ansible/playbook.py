@@ -1,4 +1,4 @@
-"""Reads what a playbook sets for the etcd members, as options of Ansible's commands."""
+"""Reads the variables that a playbook sets for the etcd members, and turns them into options for Ansible's commands."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -19,7 +19,7 @@ _KEYWORDS = (
 )
 """The keywords of a role in a play. Ansible takes every other key as a variable."""
 MAX_IMPORTS = 25
-"""Imports within each other."""
+"""Maximum nesting depth of `import_playbook`."""
 
 
 class Play(NamedTuple):
@@ -39,7 +39,7 @@ class Play(NamedTuple):
 
 
 def read_playbook(path: Path, folder: Path) -> Play:
-    """Return what a playbook sets for the etcd members.
+    """Return the group, the variables and the SSH user that a playbook sets for the etcd members.
 
     Reads the plays with the role etcd. If there are none, reads the plays for the group etcd.
 
@@ -50,7 +50,7 @@ def read_playbook(path: Path, folder: Path) -> Play:
     Raises:
         InventoryError: it cannot be read, has no etcd play, or its etcd plays disagree.
     """
-    plays = list(_plays(path, 0))
+    plays = list(_read_plays(path, 0))
     etcd_plays = [(file, play) for file, play in plays if ROLE in dict(_roles(play))]
     etcd_plays = etcd_plays or [(file, play) for file, play in plays if _hosts(play) == ROLE]
     if not etcd_plays:
@@ -68,13 +68,15 @@ def read_playbook(path: Path, folder: Path) -> Play:
         notes += _notes(file, play)
         role_variables = [variables for role, variables in _roles(play) if role == ROLE]
         sources = [*filter(None, [play.get("vars"), *_vars_files(file, play, notes), *role_variables])]
-        play_values = {name: value for source in sources for name, value in _values(source).items()}
+        play_values = {name: value for source in sources for name, value in _comparable_variables(source).items()}
         if differences := [name for name, value in play_values.items() if values.get(name, value) != value]:
             expected = "expected one value in all plays of etcd, found several"
             raise InventoryError(*(f"{file}: {name}: {expected}" for name in differences))
         values |= play_values
         for number, source in enumerate(sources, len(options)):
-            variables_file = source if isinstance(source, Path) else _written(source, folder / f"vars-{number}.yml")
+            variables_file = (
+                source if isinstance(source, Path) else _write_variables(source, folder / f"vars-{number}.yml")
+            )
             options += ["-e", f"@{variables_file}"]
     return Play(group, tuple(options), "".join(users), notes)
 
@@ -100,21 +102,21 @@ def _vars_files(file: Path, play: Mapping[str, Any], notes: list[str]) -> Iterat
             notes.append(f"{file}: vars_files: {name!r} is not read; expected the path of one file, without Jinja")
 
 
-def _values(source: object) -> dict[str, str]:
-    """Return variables as text, to compare them; none if they are in an encrypted file."""
+def _comparable_variables(source: object) -> dict[str, str]:
+    """Return the variables in a mapping or a file as strings, for comparison; empty if the file is encrypted."""
     if isinstance(source, Path):
-        with suppress(InventoryError):  # Ansible reports it
+        with suppress(InventoryError):  # Ansible reports an unreadable file later.
             source = textfile.read_yaml(source, kind="rt")
     return {str(name): str(value) for name, value in source.items()} if isinstance(source, dict) else {}
 
 
-def _written(variables: object, path: Path) -> Path:
-    """Write variables to a file. Vault tags stay unchanged, because Ansible reads them."""
+def _write_variables(variables: object, path: Path) -> Path:
+    """Write variables to a file, and return its path. Vault tags stay unchanged, because Ansible reads them."""
     path.write_text(yaml_writer.as_written(variables), encoding="utf-8")
     return path
 
 
-def _plays(path: Path, depth: int) -> Iterator[tuple[Path, Mapping[str, Any]]]:
+def _read_plays(path: Path, depth: int) -> Iterator[tuple[Path, Mapping[str, Any]]]:
     content = textfile.read_yaml(path, kind="rt")
     if not isinstance(content, list) or not all(isinstance(play, dict) for play in content):
         raise InventoryError(f"{path}: expected a playbook, a list of plays, found something else or nothing")
@@ -130,7 +132,7 @@ def _plays(path: Path, depth: int) -> Iterator[tuple[Path, Mapping[str, Any]]]:
         elif not isinstance(imported, str) or "{{" in imported:
             raise InventoryError(f"{path}: import_playbook: expected the path of a playbook, found {imported!r}")
         else:
-            yield from _plays(path.parent / imported, depth + 1)
+            yield from _read_plays(path.parent / imported, depth + 1)
 
 
 def _hosts(play: Mapping[str, Any]) -> object:
@@ -139,7 +141,7 @@ def _hosts(play: Mapping[str, Any]) -> object:
 
 
 def _roles(play: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
-    """Yield the roles of a play and its tasks, each with its variables, by the last part of the role's name."""
+    """Yield the short name and the variables of each role that a play or its tasks use."""
     for role in play.get("roles") or ():
         entry = role if isinstance(role, dict) else {"role": role}
         name = _short_role_name(entry.get("role") or entry.get("name"))

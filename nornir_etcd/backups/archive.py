@@ -1,4 +1,4 @@
-"""The archive of a backup: a tar, compressed with zstd and encrypted with age. Written and read as a stream."""
+"""Writes and reads a backup's archive as a stream: a tar, compressed with zstd and optionally encrypted with age."""
 
 import sys
 import tarfile
@@ -24,10 +24,10 @@ from nornir_etcd.backups.store import Store
 from nornir_etcd.backups.stream import CHUNK
 
 COPY = "manifest.json"
-"""The copy of the manifest at the end of the archive. It serves those who unpack it by hand, and names its cluster."""
-_END = 2 * tarfile.BLOCKSIZE
-"""Bytes that end a tar."""
-_ZSTD: dict[int, int] = {CompressionParameter.compression_level: 3, CompressionParameter.checksum_flag: 1}
+"""Name of the manifest's copy at the end of the archive. The copy names the cluster, and helps to unpack by hand."""
+_TAR_END_BYTES = 2 * tarfile.BLOCKSIZE
+"""Number of zero bytes that end a tar."""
+_ZSTD_OPTIONS: dict[int, int] = {CompressionParameter.compression_level: 3, CompressionParameter.checksum_flag: 1}
 
 
 class SourceFile(NamedTuple):
@@ -49,25 +49,25 @@ class SourceFile(NamedTuple):
 def save_archive(
     store: Store, manifest: BackupManifest, sources: Iterable[SourceFile], recipients: Sequence[str]
 ) -> BackupManifest:
-    """Store a backup. Its manifest is last, so that it is complete or does not exist.
+    """Store a backup. The manifest is written last, so the backup is either complete or not listed.
 
     Args:
-        store: where.
-        manifest: of the backup, without files and archive.
-        sources: its files, in order.
-        recipients: the public keys for which it is encrypted; none: it is not encrypted.
+        store: the store to write to.
+        manifest: the backup's manifest, still without its files and archive.
+        sources: the files to back up, in order.
+        recipients: the public keys for which the archive is encrypted; empty for no encryption.
 
     Returns:
         The manifest that was stored.
 
     Raises:
         BackupError: the store does not work, or a file is not complete.
-        Exception: what a source raised.
+        Exception: any error that a source raised.
     """
     path = manifest.backup.archive(encrypted=bool(recipients))
     files: list[File] = []
     manifest = manifest.model_copy(update={"recipients": tuple(recipients), "files": (), "archive": None})
-    with store.writing(path) as stream, closing(_compressed(_tar(manifest, sources, files))) as chunks:
+    with store.writing(path) as stream, closing(_compress(_tar_chunks(manifest, sources, files))) as chunks:
         target = _HashedOutput(stream)
         if recipients:
             encryption.encrypt(chunks, target, recipients)
@@ -83,7 +83,7 @@ def save_archive(
             stream.write(content)
     except BaseException:  # without a manifest, nobody would find the archive
         with suppress(BackupError):
-            # A store that did not answer in time may have created it all the same.
+            # A store that timed out may still have created the manifest. In that case the archive must stay.
             if manifest.backup not in backups(store, manifest.cluster) or store.read(manifest_path) != content:
                 store.remove(path)
         raise
@@ -96,10 +96,10 @@ def fetch(
     """Unpack a backup and verify all of it. If that fails, nothing is left in the folder.
 
     Args:
-        store: where the backup is.
-        manifest: of the backup.
-        identity: file with the private key; unused if the backup is not encrypted.
-        folder: where to unpack; created if it does not exist. Only its owner can read the files. None: the files are
+        store: the store that has the backup.
+        manifest: the backup's manifest.
+        identity: the file with the private key; unused if the backup is not encrypted.
+        folder: where to unpack; created if it does not exist. Only its owner can read the files. If None, the files are
             only verified.
         tell: called with the number of bytes of the archive that have been read.
 
@@ -110,24 +110,24 @@ def fetch(
         BackupError: the backup is damaged, the key is wrong, or the store or the folder does not work.
     """
     keys = encryption.identities_in(identity, manifest.recipients) if manifest.recipients else []
-    with closing(Unpacking(manifest, folder)) as target, closing(_stored_chunks(store, manifest, tell)) as chunks:
+    with closing(Unpacking(manifest, folder)) as target, closing(_read_archive(store, manifest, tell)) as chunks:
         if keys:
             encryption.decrypt(chunks, target, keys)
         else:
             for chunk in chunks:
                 target.write(chunk)
-        for _ in chunks:  # the SHA-256 is compared at the end
+        for _ in chunks:  # Read to the end, where the generator compares the SHA-256.
             pass
         return target.finish()
 
 
 def verify_archive(store: Store, manifest: BackupManifest, identity: Path | None, tell: Callable[[int], None]) -> bool:
-    """Read a backup and verify all that can be verified.
+    """Verify the checksum of a backup's archive, and the checksums of the files in it if they can be decrypted.
 
     Args:
-        store: where the backup is.
-        manifest: of the backup.
-        identity: file with the private key; None: only the archive of an encrypted backup is verified.
+        store: the store that has the backup.
+        manifest: the backup's manifest.
+        identity: the file with the private key. If None, only the archive of an encrypted backup is verified.
         tell: called with the number of bytes of the archive that have been read.
 
     Returns:
@@ -137,15 +137,15 @@ def verify_archive(store: Store, manifest: BackupManifest, identity: Path | None
         BackupError: the backup is damaged, the key is wrong, or the store does not work.
     """
     if manifest.recipients and identity is None:
-        for _ in _stored_chunks(store, manifest, tell):
+        for _ in _read_archive(store, manifest, tell):
             pass
         return False
     fetch(store, manifest, identity, None, tell)
     return True
 
 
-def _stored_chunks(store: Store, manifest: BackupManifest, tell: Callable[[int], None]) -> Generator[bytes]:
-    """Yield an archive, and compare it with the manifest at the end."""
+def _read_archive(store: Store, manifest: BackupManifest, tell: Callable[[int], None]) -> Generator[bytes]:
+    """Yield a stored archive in chunks. At the end, compare its size and SHA-256 with the manifest."""
     archive = manifest.archive
     if archive is None:
         raise BackupError(store.place, found="the backup's manifest names no archive")
@@ -161,8 +161,8 @@ def _stored_chunks(store: Store, manifest: BackupManifest, tell: Callable[[int],
         raise damaged(f"{store.place}/{path}", f"{archive.size} bytes with the SHA-256 in the manifest", actual)
 
 
-def _tar(manifest: BackupManifest, sources: Iterable[SourceFile], files: list[File]) -> Iterator[bytes]:
-    """Yield a tar of files and of the manifest, and add what was read to `files`."""
+def _tar_chunks(manifest: BackupManifest, sources: Iterable[SourceFile], files: list[File]) -> Iterator[bytes]:
+    """Yield the chunks of a tar with the sources and a copy of the manifest. Append each source's entry to `files`."""
     for source in sources:
         checksum = Checksum()
         yield header(source.name, source.mode, source.size, manifest.created_at)
@@ -181,11 +181,11 @@ def _tar(manifest: BackupManifest, sources: Iterable[SourceFile], files: list[Fi
         files.append(File(name=source.name, size=source.size, sha256=checksum.sha256, mode=source.mode))
         yield padding(source.size)
     copy = manifest.model_copy(update={"files": tuple(files)}).to_bytes()
-    yield header(COPY, 0o600, len(copy), manifest.created_at) + copy + padding(len(copy)) + bytes(_END)
+    yield header(COPY, 0o600, len(copy), manifest.created_at) + copy + padding(len(copy)) + bytes(_TAR_END_BYTES)
 
 
-def _compressed(chunks: Iterable[bytes]) -> Generator[bytes]:
-    compressor = ZstdCompressor(options=_ZSTD)
+def _compress(chunks: Iterable[bytes]) -> Generator[bytes]:
+    compressor = ZstdCompressor(options=_ZSTD_OPTIONS)
     for chunk in chunks:
         if data := compressor.compress(chunk):
             yield data
@@ -193,7 +193,7 @@ def _compressed(chunks: Iterable[bytes]) -> Generator[bytes]:
 
 
 class _HashedOutput(Checksum):
-    """Hashes what is written."""
+    """An output stream that hashes the data and passes them on to a target."""
 
     def __init__(self, target: Output) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""The backups in a store, and which of them are kept. The store itself is the list."""
+"""Lists the backups in a store, and decides which to keep. The list comes from the file names; there is no index."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from nornir_etcd.model.lineage import History, Newest, Start, lines_of
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.problems import shortened
 
-_AHEAD = timedelta(minutes=5)
-"""By how much the clock of another controller may be ahead."""
-_START = ".start"
-"""The extension of a `Start`, after its cluster ID. Earlier releases leave such files alone."""
+_MAX_CLOCK_SKEW = timedelta(minutes=5)
+"""Maximum time by which the clock of another controller may be ahead of this machine's clock."""
+_START_EXTENSION = ".start"
+"""File extension of a `ClusterStartRecord`, which is named after its cluster ID. Earlier releases ignore such files."""
 
 
 class Keep(NamedTuple):
-    """How many backups to keep: the newest ones, and the newest one of each of the last hours, days and weeks."""
+    """How many backups to keep: the `last` newest, and the newest backup of each of the last hours, days and weeks."""
 
     last: int
     hourly: int
@@ -34,7 +34,7 @@ class Keep(NamedTuple):
 
     @classmethod
     def of(cls, settings: Settings) -> Keep:
-        """Return what the settings say."""
+        """Return the retention policy that the `etcd_backup_keep_*` settings define."""
         return cls(*(getattr(settings, f"etcd_backup_keep_{name}") for name in cls._fields))
 
 
@@ -44,7 +44,7 @@ _PERIODS: tuple[Callable[[datetime], object], ...] = (
     lambda time: time.date(),
     lambda time: time.isocalendar()[:2],
 )
-"""The period that a time belongs to, for each field of Keep."""
+"""For each field of `RetentionPolicy`, the function that maps a time to its period, such as its hour or its day."""
 
 
 def backups(store: Store, cluster: str) -> tuple[Backup, ...]:
@@ -53,11 +53,11 @@ def backups(store: Store, cluster: str) -> tuple[Backup, ...]:
     Raises:
         BackupError: the store does not work.
     """
-    return _backups_with(".json", _files(cluster, store.names(cluster)))
+    return _backups_with(".json", _backups_by_file(cluster, store.names(cluster)))
 
 
 def named_backup(complete: Sequence[Backup], name: str) -> Backup | None:
-    """Return the backup with an ID, or the last one for `NEWEST`; None if there is none. See `backups`."""
+    """Return the backup with this ID, or the newest for `NEWEST`; None if there is none. `complete` is oldest first."""
     return next((backup for backup in reversed(complete) if name in {backup.id, NEWEST}), None)
 
 
@@ -75,7 +75,8 @@ def backup_manifest_of(store: Store, backup: Backup) -> BackupManifest:
         actual = f"that of {manifest.cluster} {manifest.backup.id}"
         remedy = "the file was renamed or replaced: use another backup"
         raise BackupDamaged(path, expected=expected, found=actual, remedy=remedy)
-    # Anyone who writes to the store can compute the checksum. These two values select a file and etcd's programs.
+    # Anyone who can write to the store can also compute the manifest's checksum. So the archive's name and the etcd
+    # version are validated here, because they select a file and etcd's binaries.
     remedy = "use another backup, and check who can write to the store"
     archive = backup.archive(encrypted=bool(manifest.recipients)).rpartition("/")[2]
     if manifest.archive.name != archive:
@@ -87,7 +88,7 @@ def backup_manifest_of(store: Store, backup: Backup) -> BackupManifest:
 
 
 def proof_of(store: Store, backup: Backup) -> Proof | None:
-    """Return the result of the last successful rehearsal; None if there is none, or it is unreadable.
+    """Return the result of a backup's last successful test restore; None if it is missing or unreadable.
 
     Raises:
         BackupError: the store does not work.
@@ -98,7 +99,7 @@ def proof_of(store: Store, backup: Backup) -> Proof | None:
 
 
 def save_proof(store: Store, backup: Backup, proof: Proof) -> None:
-    """Store the result of a successful rehearsal. It replaces an older one.
+    """Store the result of a successful test restore, replacing any earlier result for this backup.
 
     Raises:
         BackupError: the store does not work.
@@ -107,46 +108,47 @@ def save_proof(store: Store, backup: Backup, proof: Proof) -> None:
 
 
 def save_start(store: Store, cluster: str, start: Start) -> None:
-    """Record that a cluster is started. It replaces the record of an earlier start with the same ID.
+    """Store the record of a cluster's start, replacing any earlier record with the same cluster ID.
 
     Raises:
         BackupError: the store does not work.
     """
-    store.put(f"{cluster}/{start.cluster_id}{_START}", start.model_dump_json(indent=1).encode() + b"\n")
+    store.put(f"{cluster}/{start.cluster_id}{_START_EXTENSION}", start.model_dump_json(indent=1).encode() + b"\n")
 
 
 def history_of(store: Store, cluster: str, peer_urls: Iterable[str] | None = None) -> History:
-    """Return the line of a cluster's backups. Damaged files are left out.
+    """Read the newest manifests and the start records, which describe a cluster's lineage. Skip damaged files.
 
     Args:
-        store: where the backups are.
-        cluster: whose backups.
-        peer_urls: of a cluster that is compared with them. It passes over the backups of another cluster with the same
-            name, and those from the future. None: the line ends with the last backup in the store.
+        store: the store that has the backups.
+        cluster: the name of the cluster.
+        peer_urls: the peer URLs of the cluster that will be compared with the backups. The search then continues past
+            backups of another cluster with the same name, and skips backups dated in the future. If None, the lineage
+            ends with the last backup in the store.
 
     Raises:
         BackupError: the store does not work.
     """
-    return _history(store, cluster, store.names(cluster), peer_urls)
+    return _read_history(store, cluster, store.names(cluster), peer_urls)
 
 
-def _history(store: Store, cluster: str, names: Collection[str], peer_urls: Iterable[str] | None) -> History:
-    own = None if peer_urls is None else frozenset(peer_urls)
+def _read_history(store: Store, cluster: str, names: Collection[str], peer_urls: Iterable[str] | None) -> History:
+    cluster_urls = None if peer_urls is None else frozenset(peer_urls)
     manifests: list[BackupManifest] = []
-    complete = _backups_with(".json", _files(cluster, names))
-    for backup in reversed(complete if own is None else _without_future_backups(complete)):
-        with suppress(BackupDamaged):  # `backup check` reports it
+    complete = _backups_with(".json", _backups_by_file(cluster, names))
+    for backup in reversed(complete if cluster_urls is None else _without_future_backups(complete)):
+        with suppress(BackupDamaged):  # `backup check` reports a damaged manifest.
             manifest = backup_manifest_of(store, backup)
             manifests.insert(0, manifest)
-            if manifest.line is not None and (not own or own & manifest.peer_urls):
+            if manifest.line is not None and (not cluster_urls or cluster_urls & manifest.peer_urls):
                 break
-    return History(tuple(manifests), _starts(store, cluster, names))
+    return History(tuple(manifests), _read_start_records(store, cluster, names))
 
 
-def _starts(store: Store, cluster: str, names: Iterable[str]) -> dict[str, Start]:
+def _read_start_records(store: Store, cluster: str, names: Iterable[str]) -> dict[str, Start]:
     starts = {}
     for name in names:
-        if name.endswith(_START):
+        if name.endswith(_START_EXTENSION):
             with suppress(BackupDamaged, ValidationError):
                 start = Start.model_validate_json(as_written(store.read(f"{cluster}/{name}")))
                 starts[start.cluster_id] = start
@@ -154,24 +156,29 @@ def _starts(store: Store, cluster: str, names: Iterable[str]) -> dict[str, Start
 
 
 def _without_future_backups(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
-    """Return the backups without those from before the clock was set back, which must not hide later ones."""
-    latest = datetime.now(timezone.utc) + _AHEAD
+    """Return the backups that are not dated in the future, or the oldest backup if all are.
+
+    Future dates appear when a clock is set back. Such backups must not hide the backups that were saved afterwards.
+    """
+    latest = datetime.now(timezone.utc) + _MAX_CLOCK_SKEW
     return tuple(backup for backup in complete if backup.time <= latest) or complete[:1]
 
 
 def newest(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> Newest:
-    """Return how old the backups of a cluster are. Reads one list and a few small files. See `history_of`.
+    """Return the time of a cluster's newest backup, its newest test restore and its backup history.
+
+    This lists one folder and reads a few small files. For the arguments, see `read_backup_history`.
 
     Raises:
         BackupError: the store does not work.
     """
     names = store.names(cluster)
-    files = _files(cluster, names)
+    files = _backups_by_file(cluster, names)
     complete = _without_future_backups(_backups_with(".json", files))
-    proven = [backup for backup in _backups_with(".proof", files) if backup in complete]
-    ages = Newest(complete[-1].time if complete else None, proof_of(store, proven[-1]) if proven else None)
+    tested = [backup for backup in _backups_with(".proof", files) if backup in complete]
+    ages = Newest(complete[-1].time if complete else None, proof_of(store, tested[-1]) if tested else None)
     with suppress(BackupError):  # `backup check` reports a damaged manifest
-        ages = ages._replace(history=_history(store, cluster, names, peer_urls))
+        ages = ages._replace(history=_read_history(store, cluster, names, peer_urls))
     for manifest in ages.history.manifests[-1:]:
         if manifest.backup == complete[-1] and manifest.archive:
             return ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size)
@@ -179,15 +186,16 @@ def newest(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> Newest:
 
 
 def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = False) -> Iterator[str]:
-    """Remove the backups that are no longer kept, and what interrupted runs left.
+    """Remove expired backups, and the files that interrupted runs left behind.
 
-    Each line is counted by itself, so the backups after an open break do not displace those before it.
+    The retention policy applies to each lineage separately, so the backups after an open break in the lineage do not
+    displace the backups before the break.
 
     Args:
-        store: where the backups are.
-        cluster: whose backups.
-        keep: how many to keep.
-        dry_run: remove nothing.
+        store: the store that has the backups.
+        cluster: the name of the cluster.
+        keep: how many backups to keep.
+        dry_run: only yield the paths, and remove nothing.
 
     Yields:
         The path of each file after it was removed.
@@ -196,16 +204,16 @@ def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = Fal
         BackupError: the store does not work.
     """
     names = store.names(cluster)
-    files = _files(cluster, names)
+    files = _backups_by_file(cluster, names)
     complete = _backups_with(".json", files)
-    oldest = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED)
-    removed = {backup for backup in files.values() if backup not in complete and backup.time < oldest}
-    proven = _backups_with(".proof", files)
-    if expired_backups(complete, proven, keep):
-        history = History(tuple(_intact_backup_manifests(store, complete)), _starts(store, cluster, names))
-        removed.update(backup for line in _lines(history) for backup in expired_backups(line, proven, keep))
+    cutoff = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED)
+    removed = {backup for backup in files.values() if backup not in complete and backup.time < cutoff}
+    tested = _backups_with(".proof", files)
+    if expired_backups(complete, tested, keep):
+        history = History(tuple(_intact_backup_manifests(store, complete)), _read_start_records(store, cluster, names))
+        removed.update(backup for lineage in _lineages(history) for backup in expired_backups(lineage, tested, keep))
         removed -= {manifest.backup for manifest in history.evidence}
-    # Manifests first: a backup without one does not count, and the next run removes its other files.
+    # Manifests are removed first: a backup without a manifest is not listed, and the next run removes its other files.
     for name in sorted(files, key=lambda name: (not name.endswith(".json"), name)):
         if files[name] in removed:
             if not dry_run:
@@ -213,20 +221,19 @@ def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = Fal
             yield f"{cluster}/{name}"
 
 
-def expired_backups(complete: Collection[Backup], proven: Collection[Backup], keep: Keep) -> tuple[Backup, ...]:
+def expired_backups(complete: Collection[Backup], tested: Collection[Backup], keep: Keep) -> tuple[Backup, ...]:
     """Return the backups to remove, the oldest first.
 
-    Hours, days and weeks without a backup do not count. As long as there are fewer of them than to keep, the oldest
-    backup stays. These are the rules of `restic forget --keep-...` (ApplyPolicy in snapshot_policy.go).
+    Hours, days and weeks without a backup do not count. While fewer periods have a backup than the policy asks for, the
+    oldest backup stays too. These are the rules of `restic forget --keep-...` (ApplyPolicy in snapshot_policy.go).
 
     Args:
-        complete: all complete backups of a cluster.
-        proven: those that were restored successfully. The newest one is never removed, and neither is the newest
-            backup.
-        keep: how many to keep.
+        complete: all complete backups of a cluster. The newest is never removed.
+        tested: the backups that passed a test restore. The newest of them is never removed either.
+        keep: how many backups to keep.
     """
     newest_first = sorted(complete, key=lambda backup: backup.time, reverse=True)
-    kept = {*newest_first[:1], *[backup for backup in newest_first if backup in proven][:1]}
+    kept = {*newest_first[:1], *[backup for backup in newest_first if backup in tested][:1]}
     for period_of, count in zip(_PERIODS, keep, strict=True):
         periods: list[object] = []
         for backup in newest_first:
@@ -239,12 +246,12 @@ def expired_backups(complete: Collection[Backup], proven: Collection[Backup], ke
 
 def _intact_backup_manifests(store: Store, complete: Iterable[Backup]) -> Iterator[BackupManifest]:
     for backup in complete:
-        with suppress(BackupDamaged):  # it may belong to any line, and stays
+        with suppress(BackupDamaged):  # A backup with a damaged manifest may belong to any lineage, so it is kept.
             yield backup_manifest_of(store, backup)
 
 
-def _lines(history: History) -> Iterator[list[Backup]]:
-    """Yield the backups of each line. Clusters with the same name in one store have lines of their own."""
+def _lineages(history: History) -> Iterator[list[Backup]]:
+    """Yield the backups of each lineage. Different clusters with the same name in one store have separate lineages."""
     origins: list[tuple[frozenset[str], list[BackupManifest]]] = []
     for manifest in history.manifests:
         identifiers = manifest.identifiers
@@ -256,12 +263,12 @@ def _lines(history: History) -> Iterator[list[Backup]]:
         origins.append((identifiers, siblings))
     for _, siblings in origins:
         by_id = {manifest.backup.id: manifest.backup for manifest in siblings}
-        for line in lines_of(by_id, history.breaks_of(siblings[-1])):
-            yield [by_id[backup_id] for backup_id in line]
+        for lineage in lines_of(by_id, history.breaks_of(siblings[-1])):
+            yield [by_id[backup_id] for backup_id in lineage]
 
 
-def _files(cluster: str, names: Iterable[str]) -> dict[str, Backup]:
-    """Return the names that are those of files of a cluster's backups, each with its backup."""
+def _backups_by_file(cluster: str, names: Iterable[str]) -> dict[str, Backup]:
+    """Return the backup that each file belongs to, by file name. Files that belong to no backup are skipped."""
     return {name: backup for name in names if (backup := Backup.of(cluster, name))}
 
 

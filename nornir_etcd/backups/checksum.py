@@ -1,19 +1,21 @@
-"""The SHA-256 of data as they pass, and the checksum at the end of etcd's snapshots."""
+"""Computes the SHA-256 of a stream, and verifies the checksum at the end of etcd's snapshots."""
 
 import hashlib
 from pathlib import Path
 
 from nornir_etcd.exceptions import BackupError
 
-_TRAILER = hashlib.sha256().digest_size
-_UNIT = 512
-"""The database consists of pages, whose size is a multiple of this. This is how etcd detects the checksum at the end of
-a file (hasChecksum in etcdutl/snapshot/v3_snapshot.go)."""
+_CHECKSUM_BYTES = hashlib.sha256().digest_size
+_SECTOR_BYTES = 512
+"""The size of a database page is a multiple of this many bytes. etcd uses the remainder to detect a checksum.
+
+Source: hasChecksum in etcdutl/snapshot/v3_snapshot.go.
+"""
 
 
 def checksum_size(size: int) -> int:
     """Return how many bytes at the end of a database file of this size are its checksum."""
-    return _TRAILER if size > _TRAILER and size % _UNIT == _TRAILER else 0
+    return _CHECKSUM_BYTES if size > _CHECKSUM_BYTES and size % _SECTOR_BYTES == _CHECKSUM_BYTES else 0
 
 
 class Checksum:
@@ -30,10 +32,10 @@ class Checksum:
     def update(self, data: bytes | memoryview) -> None:
         """Add the next bytes."""
         self.size += len(data)
-        if (surplus := len(self._tail) + len(data) - _TRAILER) > 0:
+        if (surplus := len(self._tail) + len(data) - _CHECKSUM_BYTES) > 0:
             self._digest.update(self._tail[:surplus])
             self._digest.update(memoryview(data)[: max(0, surplus - len(self._tail))])
-        self._tail = (self._tail + bytes(data[-_TRAILER:]))[-_TRAILER:]
+        self._tail = (self._tail + bytes(data[-_CHECKSUM_BYTES:]))[-_CHECKSUM_BYTES:]
 
     @property
     def hexdigest(self) -> str:

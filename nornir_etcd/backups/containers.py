@@ -1,4 +1,7 @@
-"""Reads the formats around a snapshot as streams: compression, age, tar and zip. No name in them becomes a path."""
+"""Reads the formats that can wrap a snapshot, as streams: compression, age, tar and zip.
+
+The file names in an archive are never used as paths on this machine.
+"""
 
 import os
 import sys
@@ -7,6 +10,7 @@ import zipfile
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
+from gzip import GzipFile
 from typing import Any, BinaryIO, NamedTuple, cast
 
 from nornir_etcd.backups import encryption
@@ -22,21 +26,21 @@ else:
     from backports.zstd import DecompressionParameter, ZstdFile
 
 MOST_FILES = 10_000
-"""In a folder, or in all archives together. A data directory has about 15."""
+"""Maximum number of files in a folder, or in all nested archives together. A data directory has about 15."""
 MOST_TAR_HEADERS = 32 * CHUNK
-"""Bytes of all headers of a tar, which tarfile keeps in memory. With a long name, a file has 1.5 KiB of them."""
+"""Maximum size of all headers of a tar, which tarfile keeps in memory. A file with a long name needs 1.5 KiB."""
 _MOST_ZIP_DIRECTORY = 4 * CHUNK
-"""zipfile reads it into memory at once, whatever size it claims."""
+"""Maximum size of a zip's central directory. zipfile reads the directory into memory, whatever size it claims."""
 _MOST_PADDING = 16 * CHUNK
-"""After the end of a tar, which is filled up to 10 KiB by default."""
-_ZSTD: dict[int, int] = {DecompressionParameter.window_log_max: 31}
-"""Also read what `zstd --long=31` writes."""
-_IS_ENCRYPTED = 1
+"""Maximum size of the padding after the end of a tar. By default, tar pads to a multiple of 10 KiB."""
+_ZSTD_OPTIONS: dict[int, int] = {DecompressionParameter.window_log_max: 31}
+"""Decompression options that also accept the output of `zstd --long=31`."""
+_ENCRYPTED_FLAG = 1
 """Bit 0 of the flags of a file in a zip (APPNOTE.TXT, 4.4.4)."""
 
 
 class PackedFile(NamedTuple):
-    """A file in an archive. Its content can be read until the next one is taken."""
+    """A file in an archive. Its content can only be read until the iteration moves on to the next file."""
 
     path: str
     size: int
@@ -49,8 +53,6 @@ def decompressed(stream: Stream, compression: str) -> Stream:
     with unpacking_errors(stream.name, compression):
         content: Input
         if compression == "gzip":
-            from gzip import GzipFile  # noqa: PLC0415 - like the others
-
             content = GzipFile(fileobj=source, mode="rb")
         elif compression == "bzip2":
             from bz2 import BZ2File  # noqa: PLC0415 - Python can be built without it
@@ -59,17 +61,18 @@ def decompressed(stream: Stream, compression: str) -> Stream:
         elif compression == "xz":
             from lzma import LZMAFile  # noqa: PLC0415 - Python can be built without it
 
-            content = LZMAFile(source)  # noqa: SIM115 - it has only memory
+            content = LZMAFile(source)  # noqa: SIM115 - it holds no file descriptor
         else:
-            content = ZstdFile(source, options=_ZSTD)
+            content = ZstdFile(source, options=_ZSTD_OPTIONS)
     return Stream(content, stream.name, compression)
 
 
 @contextmanager
 def decrypted(stream: Stream, identities: Sequence[Any]) -> Iterator[Stream]:
-    """Yield the content of a stream in the age format.
+    """Yield the decrypted content of a stream in the age format.
 
-    The library only writes, so it gets a thread and a pipe. A temporary file would hold the private keys in a backup.
+    pyrage can only write its output to a stream, so it runs in a thread and writes into a pipe. A temporary file would
+    put the private keys that a backup contains on the disk.
     """
     read_end, write_end = os.pipe()
 
@@ -85,11 +88,11 @@ def decrypted(stream: Stream, identities: Sequence[Any]) -> Iterator[Stream]:
 
     # The pipe is closed first, which ends a thread that has not written everything.
     with ThreadPool(1, "decrypt") as pool, os.fdopen(read_end, "rb") as pipe:
-        yield Stream(_Piped(pipe, pool.submit(decrypt).result), stream.name, "age")
+        yield Stream(_PipeReader(pipe, pool.submit(decrypt).result), stream.name, "age")
 
 
-class _Piped(NamedTuple):
-    """The output of a thread. Its error is raised in place of the end."""
+class _PipeReader(NamedTuple):
+    """Reads a thread's output from a pipe. If the thread failed, its error is raised at the end of the output."""
 
     pipe: BinaryIO
     join: Callable[[], None]
@@ -102,12 +105,12 @@ class _Piped(NamedTuple):
 
 
 def tar_files(stream: Stream) -> Generator[PackedFile]:
-    """Yield the regular files in a tar. Then read to the end, where the checksum of its compression is.
+    """Yield the regular files in a tar. Then read the rest of the stream, so the compression's checksum is verified.
 
     Raises:
         BackupError: it is truncated or damaged, or exceeds a limit.
     """
-    source = _Forward(stream)
+    source = _ForwardReader(stream)
     with (
         unpacking_errors(stream.name, "tar"),
         tarfile.open(fileobj=cast("BinaryIO", source), mode="r:") as tar,
@@ -120,7 +123,7 @@ def tar_files(stream: Stream) -> Generator[PackedFile]:
                 source.is_in_file = True
                 yield PackedFile(entry.name, entry.size, Stream(content, name, "tar"))
                 source.is_in_file = False
-        # tarfile takes any header that it cannot read for the end.
+        # tarfile treats any header that it cannot read as the end of the archive.
         if source.last_read.strip(b"\0"):
             raise EOFError if len(source.last_read) < tarfile.BLOCKSIZE else tarfile.ReadError("invalid header")
     source.seek(stream.position + _MOST_PADDING)
@@ -128,8 +131,8 @@ def tar_files(stream: Stream) -> Generator[PackedFile]:
         raise over_limit(stream.name, f"{_MOST_PADDING // CHUNK} MiB after the end of a tar")
 
 
-class _Forward:
-    """What tarfile needs of a file, if each entry is read before the next one."""
+class _ForwardReader:
+    """A file-like view of a stream for tarfile. It only seeks forward, so the entries must be read in order."""
 
     def __init__(self, stream: Stream) -> None:
         self._stream = stream
@@ -161,8 +164,8 @@ def zip_files(file: BinaryIO, name: str, tell: Callable[[int], None]) -> Generat
     Raises:
         BackupError: it is truncated or damaged, has a password or an unusual compression, or exceeds a limit.
     """
-    source = _Limited(file, name, tell)
-    if not zipfile.is_zipfile(source):  # it begins as one, and has no directory at its end
+    source = _LimitedZipReader(file, name, tell)
+    if not zipfile.is_zipfile(source):  # The file begins like a zip, but has no central directory at its end.
         raise truncated(name, "zip")
     with unpacking_errors(name, "zip"), zipfile.ZipFile(cast("BinaryIO", source)) as archive:
         if len(archive.infolist()) > MOST_FILES:
@@ -176,8 +179,11 @@ def zip_files(file: BinaryIO, name: str, tell: Callable[[int], None]) -> Generat
 
 
 def _check_readable(entry: zipfile.ZipInfo, name: str) -> None:
-    """Refuse other methods than the usual ones: zipfile lacks some, and unpacks the rest without a limit on memory."""
-    if entry.flag_bits & _IS_ENCRYPTED:
+    """Raise BackupError if a zip entry has a password, or a compression method other than stored or deflate.
+
+    zipfile lacks some of the other methods, and unpacks the remaining methods without a limit on memory.
+    """
+    if entry.flag_bits & _ENCRYPTED_FLAG:
         found = "a password-protected zip"
     elif entry.compress_type not in {zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED}:
         found = f"one compressed with {zipfile.compressor_names.get(entry.compress_type, 'another method')}"  # type: ignore[attr-defined]  # missing in typeshed
@@ -187,14 +193,14 @@ def _check_readable(entry: zipfile.ZipInfo, name: str) -> None:
     raise BackupError(name, expected="a zip with deflate and without a password", found=found, remedy=remedy)
 
 
-class _Limited:
-    """A zip file whose directory cannot fill the memory."""
+class _LimitedZipReader:
+    """A view of a zip file that reports progress and rejects huge reads, so its directory cannot fill the memory."""
 
     def __init__(self, file: BinaryIO, name: str, tell: Callable[[int], None]) -> None:
         self._file = file
         self._name = name
         self._tell = tell
-        self._done = 0
+        self._bytes_read = 0
         self.seek = file.seek
         self.tell = file.tell
         self.seekable = file.seekable
@@ -203,13 +209,13 @@ class _Limited:
         if size > _MOST_ZIP_DIRECTORY:
             raise over_limit(self._name, f"{_MOST_ZIP_DIRECTORY // CHUNK} MiB in the directory of a zip")
         data = self._file.read(size)
-        self._done += len(data)
-        self._tell(self._done)
+        self._bytes_read += len(data)
+        self._tell(self._bytes_read)
         return data
 
 
 def too_many_files(name: str) -> BackupError:
-    """Return the error for more than `MOST_FILES`."""
+    """Return the error for a folder or archive with more than `MAX_FILES` files."""
     return over_limit(name, f"{MOST_FILES:,} files")
 
 

@@ -1,4 +1,4 @@
-"""The keys in a snapshot, or in a copy of member/snap/db, each with what is kept of it."""
+"""Lists the keys in a snapshot, or in a copy of member/snap/db, each with its size and the size of its history."""
 
 import sqlite3
 from collections.abc import Callable, Iterator
@@ -11,32 +11,36 @@ from nornir_etcd.etcd.keys import StoredKey
 from nornir_etcd.etcd.prefixes import Prefixes
 from nornir_etcd.etcd.revisions import revisions
 
-_KEYS = """
+_KEYS_QUERY = """
     SELECT key, size, revisions, total - size, header FROM (
         SELECT key, max(revision), max(size, 0) AS size, count(*) AS revisions, sum(abs(size)) AS total, header
         FROM revisions WHERE size != 0 GROUP BY key ORDER BY key
     )
 """
-"""Beside max(), a plain column is that of the same row: https://www.sqlite.org/lang_select.html#bareagg.
-A revision without bytes is the bump of a restore, which belongs to no key."""
+"""The query that returns one row for each key, with the size and header of the key's newest revision.
+
+In a query with max(), a bare column comes from the row with the maximum:
+https://www.sqlite.org/lang_select.html#bareagg. A revision of size 0 is the revision bump of a restore, which belongs
+to no key.
+"""
 
 
 class Contents:
     """The keys in a database file.
 
-    The file has revisions in no order. SQLite sorts them by key, in temporary files without a name, so that memory does
-    not grow. These files have names of keys and no values.
+    The revisions are read from the file in no particular order. SQLite sorts them by key in unnamed temporary files, so
+    that memory use does not grow. These files contain the names of keys, but no values.
 
     Args:
         snapshot: the database.
-        tell: called with the bytes of the file that have been read.
+        tell: called with the number of bytes of the file that have been read.
 
     Attributes:
-        size: bytes of the database.
-        revision: its newest revision, once the keys are read.
-        compact_revision: the oldest one that it keeps; 0 if it was never compacted.
-        lease_count: its leases.
-        prefixes: those of API servers, known before the first key.
+        size: the size of the database in bytes.
+        revision: the newest revision; set when the keys are read.
+        compact_revision: the oldest revision that the database keeps; 0 if it was never compacted.
+        lease_count: the number of leases.
+        prefixes: the key prefixes of Kubernetes API servers; complete before the first key is yielded.
     """
 
     def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
@@ -46,7 +50,7 @@ class Contents:
         self.prefixes = Prefixes()
 
     def __iter__(self) -> Iterator[StoredKey]:
-        """Yield the keys in order, also deleted ones.
+        """Yield the keys in sorted order, including deleted keys.
 
         Raises:
             BackupError: the file is damaged, or TMPDIR is full.
@@ -61,4 +65,4 @@ class Contents:
                 fill_index(index, ("key", "revision", "size", "header"), rows)
             (newest,) = index.execute("SELECT max(revision) FROM revisions").fetchone()
             self.revision = max(newest or 1, self.compact_revision)
-            yield from index.execute(_KEYS)
+            yield from index.execute(_KEYS_QUERY)

@@ -1,4 +1,4 @@
-"""Reads a database file into a temporary index, and turns what can go wrong with either into errors."""
+"""Reads a database file into a temporary SQLite index, and reports failures of either as BackupError."""
 
 import os
 import sqlite3
@@ -13,8 +13,8 @@ from nornir_etcd.backups.stream import CHUNK, no_room
 from nornir_etcd.exceptions import BackupDamaged
 from nornir_etcd.util.threads import ThreadPool
 
-_MOST_VALUES = 999
-"""In one statement of SQLite before 3.32."""
+_MAX_PARAMETERS = 999
+"""Maximum number of parameters in one statement, in SQLite before 3.32."""
 
 
 class DatabaseFile:
@@ -22,7 +22,7 @@ class DatabaseFile:
 
     Args:
         snapshot: the database.
-        tell: called with the bytes of the file that have been read.
+        tell: called with the number of bytes of the file that have been read.
 
     Attributes:
         size: bytes of the database, without its checksum.
@@ -36,7 +36,7 @@ class DatabaseFile:
         self.size = snapshot.size - checksum_size(snapshot.size)
 
     def read(self, start: int, size: int) -> bytes:
-        """Return a part of the file; less at its end."""
+        """Return `size` bytes from the offset `start`, or fewer at the end of the file."""
         if start > self.size or size > max(CHUNK, self.size - start):  # a damaged page may ask for terabytes
             return b""
         if size >= CHUNK:
@@ -49,20 +49,20 @@ class DatabaseFile:
         try:
             yield
         except (ValueError, OverflowError, RecursionError) as error:
-            raise self._damaged(str(error)) from error
+            raise self._damage_error(str(error)) from error
         except sqlite3.Error as error:
             raise no_room(str(error)) from error
 
     @contextmanager
     def verified(self) -> Iterator[None]:
-        """Let another core compare a snapshot with its SHA-256 meanwhile, and raise BackupDamaged if it differs."""
+        """Verify the snapshot's SHA-256 in another thread while the block runs. Raise BackupDamaged on a mismatch."""
         stop = threading.Event()
         with ThreadPool(1, "checksum") as pool:
             matches = pool.submit(self._matches_checksum, stop)
             try:
                 yield
                 if not matches.result():
-                    raise self._damaged("a snapshot that does not match its SHA-256")
+                    raise self._damage_error("a snapshot that does not match its SHA-256")
             finally:
                 stop.set()
 
@@ -72,15 +72,15 @@ class DatabaseFile:
             checksum.update(chunk)
         return checksum.is_snapshot or not self._has_checksum
 
-    def _damaged(self, found: str) -> BackupDamaged:
+    def _damage_error(self, found: str) -> BackupDamaged:
         expected = "a backup, a snapshot or a copy of member/snap/db"
         return BackupDamaged(self._name, expected=expected, found=found, remedy="use another one")
 
 
 def fill_index(index: sqlite3.Connection, columns: tuple[str, ...], rows: Iterable[Iterable[object]]) -> None:
-    """Create the table `revisions`. Many rows in one statement are twice as fast as executemany."""
+    """Create and fill the table `revisions`. Inserting many rows in one statement is twice as fast as executemany."""
     index.executescript(f"PRAGMA journal_mode = OFF; CREATE TABLE revisions ({','.join(columns)})")
     row = f"({','.join('?' * len(columns))})"
-    rest = iter(rows)
-    while values := list(chain.from_iterable(islice(rest, _MOST_VALUES // len(columns)))):
+    remaining_rows = iter(rows)
+    while values := list(chain.from_iterable(islice(remaining_rows, _MAX_PARAMETERS // len(columns)))):
         index.execute(f"INSERT INTO revisions VALUES {','.join([row] * (len(values) // len(columns)))}", values)  # noqa: S608 - only placeholders

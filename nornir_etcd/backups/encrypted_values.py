@@ -9,11 +9,11 @@ from nornir_etcd.etcd.keys import place_of
 
 
 def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[EncryptionCount, ...]:
-    """Return how the keys that exist are stored. For the rows, see `EncryptionTally`. Nothing is decrypted.
+    """Count the current values by how they are encrypted, without decrypting any. `EncryptionTally` defines the rows.
 
     Args:
         snapshot: the database.
-        tell: called with the bytes of the file that have been read.
+        tell: called with the number of bytes of the file that have been read.
 
     Raises:
         BackupError: the file is damaged, or TMPDIR is full.
@@ -24,8 +24,8 @@ def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[E
     folder = None
     for key, size, _, _, header in contents:
         if size and header is not None:
-            if (its_folder := key[: key.rfind(b"/") + 1]) != folder:
-                folder = its_folder
+            if (key_folder := key[: key.rfind(b"/") + 1]) != folder:
+                folder = key_folder
                 prefix = contents.prefixes.of(folder)
                 tally.enter(prefix, place_of(key, prefix))
             tally.count(key, header)

@@ -21,24 +21,24 @@ from nornir_etcd.util.textfile import decoded
 
 IDENTITY = "etcd_backup_identity"
 UNDECRYPTABLE = "the archive cannot be decrypted"
-_PRIVATE = "AGE-SECRET-KEY-"
+_PRIVATE_KEY_PREFIX = "AGE-SECRET-KEY-"
 
 
 def encrypt(chunks: Iterable[bytes], target: Output, recipients: Sequence[str]) -> None:
     """Encrypt a stream.
 
     Args:
-        chunks: what to encrypt.
+        chunks: the data to encrypt.
         target: where the encrypted data are written.
         recipients: public keys: age1..., ssh-ed25519 ... or ssh-rsa ...
 
     Raises:
         BackupError: a key is invalid.
-        Exception: what the chunks or the target raised.
+        Exception: any error that `chunks` or `target` raised.
     """
-    keys = [_recipient(recipient) for recipient in recipients]
-    streams = _Streams(chunks, target)
-    with streams.errors_raised():
+    keys = [_parse_recipient(recipient) for recipient in recipients]
+    streams = _AgeStreams(chunks, target)
+    with streams.reraising_errors():
         pyrage.encrypt_io(streams, streams, keys)
 
 
@@ -52,10 +52,10 @@ def decrypt(chunks: Iterable[bytes], target: Output, identities: Sequence[Any]) 
 
     Raises:
         BackupDamaged: the data are damaged.
-        Exception: what the chunks or the target raised.
+        Exception: any error that `chunks` or `target` raised.
     """
-    streams = _Streams(chunks, target)
-    with streams.errors_raised():
+    streams = _AgeStreams(chunks, target)
+    with streams.reraising_errors():
         try:
             pyrage.decrypt_io(streams, streams, identities)
         except (pyrage.DecryptError, OSError) as error:
@@ -64,13 +64,13 @@ def decrypt(chunks: Iterable[bytes], target: Output, identities: Sequence[Any]) 
                 remedy = f"set {IDENTITY} to the private key of a recipient; if it already is, {remedy}"
             elif "truncated" in str(error) or "failed to fill" in str(error):
                 remedy = "it is truncated: copy it again, or use another one"
-            elif "ecryption error" in str(error):  # age cannot tell these apart within a chunk
+            elif "ecryption error" in str(error):  # Within a chunk, age cannot distinguish truncation from damage.
                 remedy = "it is truncated or damaged: copy it again, or use another one"
             raise BackupDamaged(UNDECRYPTABLE, found=str(error), remedy=remedy) from error
 
 
 def identities_in(path: Path | None, recipients: Sequence[str]) -> list[Any]:
-    """Return the private keys in a file: those of age-keygen, or an SSH key without a passphrase.
+    """Return the private keys in a file, which is the output of age-keygen or an SSH key without a passphrase.
 
     Args:
         path: the file; None if no setting names one.
@@ -108,14 +108,17 @@ def _age_keys(text: str) -> dict[str, Any]:
         ValueError: there is none.
     """
     lines = [line.strip() for line in text.splitlines()]
-    keys = [pyrage.x25519.Identity.from_str(line) for line in lines if line.startswith(_PRIVATE)]
+    keys = [pyrage.x25519.Identity.from_str(line) for line in lines if line.startswith(_PRIVATE_KEY_PREFIX)]
     if not keys:
         raise ValueError
     return {str(key.to_public()): key for key in keys}
 
 
 def _ssh_key(text: bytes) -> dict[str, Any]:
-    """Return the private key in PEM or OpenSSH's format by its public key. age itself reads fewer formats."""
+    """Return `{public key: private key}` for an SSH key in PEM or OpenSSH format.
+
+    The key is converted first, because age itself reads fewer formats.
+    """
     load = ssh.load_ssh_private_key if b"BEGIN OPENSSH" in text else ssh.load_pem_private_key
     key = load(text, None)
     name = key.public_key().public_bytes(ssh.Encoding.OpenSSH, ssh.PublicFormat.OpenSSH).decode()
@@ -128,7 +131,7 @@ def _without_comment(recipient: str) -> str:
     return " ".join(recipient.split()[:2])
 
 
-def _recipient(key: str) -> Any:
+def _parse_recipient(key: str) -> Any:
     try:
         kind = pyrage.ssh if key.startswith("ssh-") else pyrage.x25519
         return kind.Recipient.from_str(key)
@@ -139,8 +142,8 @@ def _recipient(key: str) -> Any:
         ) from error
 
 
-class _Streams:
-    """The input and the output of the library, which reports their errors only as text."""
+class _AgeStreams:
+    """The input and output stream for pyrage. It saves its own exceptions, because pyrage reports them only as text."""
 
     def __init__(self, chunks: Iterable[bytes], target: Output) -> None:
         self._chunks = iter(chunks)
@@ -149,8 +152,11 @@ class _Streams:
         self._error: BaseException | None = None
 
     @contextmanager
-    def errors_raised(self) -> Iterator[None]:
-        """Raise the original error, also an interrupt. The library drops errors of the last write altogether."""
+    def reraising_errors(self) -> Iterator[None]:
+        """After the block, raise the exception or interrupt that occurred in `read` or `write`, if any.
+
+        This also applies if the block succeeds, because pyrage ignores an error in the last write.
+        """
         try:
             yield
         finally:
@@ -164,7 +170,7 @@ class _Streams:
                 self._unread = memoryview(next(self._chunks))
         except StopIteration:
             return b""
-        except BaseException as error:  # the library hides any error, also an interrupt: see `errors_raised`
+        except BaseException as error:  # pyrage hides any error, even an interrupt: see `reraising_errors`.
             self._error = error
             raise
         data = bytes(self._unread[:size])
@@ -175,9 +181,9 @@ class _Streams:
         """Write to the target."""
         try:
             return self._target.write(data)
-        except BaseException as error:  # the library hides any error, also an interrupt: see `errors_raised`
+        except BaseException as error:  # pyrage hides any error, even an interrupt: see `reraising_errors`.
             self._error = error
             raise
 
     def flush(self) -> None:
-        """The library expects it. Streams are flushed when they are closed."""
+        """Do nothing. pyrage requires this method, but the target is flushed when it is closed."""

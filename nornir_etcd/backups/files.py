@@ -1,4 +1,4 @@
-"""Files in a store, whatever it is."""
+"""The file interfaces, limits and errors that all kinds of backup store share."""
 
 from typing import Protocol
 
@@ -7,14 +7,14 @@ from nornir_etcd.exceptions import BackupDamaged, BackupError
 ABANDONED = 24 * 3600.0
 """Seconds after which an incomplete file cannot belong to a running backup."""
 SMALL = 16 * 1024 * 1024
-"""Maximum size in bytes of a file that is read at once: a manifest or a proof."""
+"""Maximum size of a file that is read into memory at once, such as a manifest or the result of a test restore."""
 
 
 class Output(Protocol):
     """A file that is being written."""
 
     def write(self, data: bytes, /) -> int:
-        """Add data."""
+        """Append data to the file, and return the number of bytes."""
 
 
 class Input(Protocol):
@@ -25,10 +25,10 @@ class Input(Protocol):
 
 
 def read_small(file: Input, path: str) -> bytes:
-    """Return the content of a small file.
+    """Return the content of a file of at most `MAX_SMALL_FILE_BYTES`.
 
     Raises:
-        BackupDamaged: it is too large. Like any other damaged file, it does not hide the other backups.
+        BackupDamaged: the file is larger. Callers treat it like any damaged file, and still see the other backups.
     """
     content = bytearray()
     while chunk := file.read(SMALL + 1 - len(content)):

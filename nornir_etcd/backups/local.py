@@ -1,4 +1,4 @@
-"""Recognises a folder on the workspace's own disk. It answers if the workspace does, which a network drive may not."""
+"""Recognises folders on the workspace's own disk. Unlike a network drive, they respond if the workspace does."""
 
 import os
 from contextlib import suppress
@@ -6,7 +6,7 @@ from pathlib import Path
 
 
 def in_workspace(folder: Path, root: Path) -> bool:
-    """Return whether a folder is in the workspace itself, and not on a drive, which might not answer."""
+    """Return whether a folder is below the workspace `root`, with no mount point or symlink on the way to it."""
     mounts = ""
     with suppress(OSError):  # macOS has no list of mounts
         mounts = Path("/proc/self/mountinfo").read_text(encoding="utf-8", errors="surrogateescape")
@@ -16,7 +16,7 @@ def in_workspace(folder: Path, root: Path) -> bool:
 
 
 def is_local(folder: Path, root: Path) -> bool:
-    """Return whether a folder and its files are surely on the disk of the workspace. It need not exist."""
+    """Return whether a folder and its files are certainly on the workspace's disk. The folder need not exist."""
     if ".." in folder.parts or not Path("/proc/self/mountinfo").exists():
         return False
     try:

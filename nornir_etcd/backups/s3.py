@@ -1,4 +1,4 @@
-"""Backups in an S3 bucket, of Amazon or of another store with this interface."""
+"""Stores backups in a bucket of Amazon S3 or of an S3-compatible service."""
 
 import hashlib
 from base64 import b64encode
@@ -22,7 +22,7 @@ except ImportError as _error:
     ) from _error
 
 PART = 8 * 1024 * 1024
-"""Bytes per request. S3 requires at least 5 MiB."""
+"""Size of one part of a multipart upload. S3 requires at least 5 MiB."""
 PARTS = 10_000
 """Maximum number of parts: https://docs.aws.amazon.com/AmazonS3/latest/userguide/qfacts.html"""
 CONNECT = 10
@@ -30,24 +30,26 @@ CONNECT = 10
 READ = 30
 """Seconds to wait for an answer."""
 TRIES = 4
-"""How often a request is sent."""
+"""Maximum number of times that a request is sent."""
 
-_CREDENTIALS = "pass valid credentials as boto3 reads them, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+_CREDENTIALS_REMEDY = (
+    "pass valid credentials as boto3 reads them, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+)
 _REMEDIES = {
     "NoSuchBucket": "create the bucket, or correct etcd_backup_store",
     "PermanentRedirect": "set the bucket's region in AWS_DEFAULT_REGION",
     "AuthorizationHeaderMalformed": "set the bucket's region in AWS_DEFAULT_REGION",
-    "InvalidAccessKeyId": _CREDENTIALS,
-    "SignatureDoesNotMatch": _CREDENTIALS,
-    "ExpiredToken": "the credentials have expired: " + _CREDENTIALS,
+    "InvalidAccessKeyId": _CREDENTIALS_REMEDY,
+    "SignatureDoesNotMatch": _CREDENTIALS_REMEDY,
+    "ExpiredToken": "the credentials have expired: " + _CREDENTIALS_REMEDY,
     "AccessDenied": "allow listing the bucket, and reading, writing and deleting its objects",
     "RequestTimeTooSkewed": "set this machine's clock",
 }
-"""What to do, by error code: https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html"""
+"""The remedy for each S3 error code: https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html"""
 
 
 class S3Store:
-    """A bucket, or a prefix in it.
+    """A backup store in an S3 bucket, optionally below a key prefix.
 
     Args:
         url: s3://BUCKET/PREFIX.
@@ -59,7 +61,8 @@ class S3Store:
         self._endpoint = endpoint
         self._bucket, _, prefix = url.removeprefix(S3).partition("/")
         self._prefix = f"{prefix}/" if prefix else ""
-        # Other stores do not know the checksums that boto3 sends and expects by default: see `_content`.
+        # S3-compatible services do not support the checksums that boto3 sends and expects by default. `_body_arguments`
+        # sends Content-MD5 instead.
         config = Config(
             connect_timeout=CONNECT,
             read_timeout=READ,
@@ -67,37 +70,37 @@ class S3Store:
             request_checksum_calculation="when_required",
             response_checksum_validation="when_required",
         )
-        with self.errors():  # a session of its own: the default one keeps the first credentials
+        with self.errors():  # Use a new session, because boto3's default session keeps the first credentials.
             self._client = boto3.Session().client("s3", endpoint_url=endpoint, config=config)
 
     @property
     def place(self) -> str:
-        """Its URL."""
+        """The URL of the store, for messages."""
         return self._url
 
     def names(self, folder: str) -> tuple[str, ...]:
-        """See Store."""
+        """Return the names of the objects directly in a folder."""
         objects = self._list("list_objects_v2", "Contents", Prefix=f"{self._prefix}{folder}/", Delimiter="/")
         return tuple(listed["Key"].rpartition("/")[2] for listed in objects)
 
     def folders(self) -> tuple[str, ...]:
-        """See Store."""
+        """Return the names of the store's folders, one for each cluster."""
         prefixes = self._list("list_objects_v2", "CommonPrefixes", Prefix=self._prefix, Delimiter="/")
         return tuple(listed["Prefix"].removeprefix(self._prefix).rstrip("/") for listed in prefixes)
 
     def room(self, folder: str) -> int | None:  # noqa: ARG002 - as in Store
-        """See Store."""
+        """Return None, because a bucket has no known limit on its free space."""
         return None
 
     def read(self, path: str) -> bytes:
-        """See Store."""
+        """Return the content of a small object, such as a manifest."""
         with self.reading(path) as file:
             return read_small(file, f"{self._url}/{path}")
 
     @contextmanager
     def reading(self, path: str) -> Iterator[Input]:
-        """See Store."""
-        download = _Download(self, self._prefix + path)
+        """Open an object for reading, and close the connection after the block."""
+        download = _ObjectDownload(self, self._prefix + path)
         try:
             download.open()
         except BackupError as error:
@@ -109,12 +112,12 @@ class S3Store:
 
     @contextmanager
     def writing(self, path: str) -> Iterator[Output]:
-        """See Store."""
+        """Upload a new object, which appears when the block ends without an error."""
         folder, _, name = path.rpartition("/")
         if name in self.names(folder):
             raise existing_file(f"{self._url}/{path}")
         self.remove_abandoned(folder)
-        upload = _Upload(self, self._prefix + path)
+        upload = _ObjectUpload(self, self._prefix + path)
         try:
             yield upload
             upload.complete()
@@ -123,15 +126,18 @@ class S3Store:
             raise
 
     def put(self, path: str, content: bytes) -> None:
-        """See Store."""
-        self.call("put_object", Key=self._prefix + path, **_content(content))
+        """Write a small object, replacing any object with that path."""
+        self.call("put_object", Key=self._prefix + path, **_body_arguments(content))
 
     def remove(self, path: str) -> None:
-        """See Store."""
+        """Remove an object, if it exists."""
         self.call("delete_object", Key=self._prefix + path)
 
     def remove_abandoned(self, folder: str) -> None:
-        """See Store. Incomplete uploads cost money and are not listed. Not every store or policy allows it."""
+        """Abort old multipart uploads in a folder. They cost money, and do not appear in the list of objects.
+
+        Errors are ignored, because not every service or bucket policy allows these requests.
+        """
         oldest = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED)
         with suppress(BackupError):
             for upload in self._list("list_multipart_uploads", "Uploads", Prefix=f"{self._prefix}{folder}/"):
@@ -148,14 +154,14 @@ class S3Store:
             return getattr(self._client, method)(Bucket=self._bucket, **arguments)
 
     def _list(self, method: str, field: str, **arguments: Any) -> Iterator[Any]:
-        """Yield what all pages of an answer have in a field."""
+        """Send a paginated list request, and yield the items in `field` of every page."""
         with self.errors():
             for page in self._client.get_paginator(method).paginate(Bucket=self._bucket, **arguments):
                 yield from page.get(field, ())
 
     @contextmanager
     def errors(self) -> Iterator[None]:
-        """Turn errors of boto3 into one line that says what to do."""
+        """Convert an error of boto3 in the block to a BackupError, with a remedy if the cause is known."""
         place = f"{self._url} at {self._endpoint}" if self._endpoint else self._url
         try:
             yield
@@ -165,7 +171,7 @@ class S3Store:
             actual = f"{code}: {details.get('Message', '')}".rstrip(": ")
             raise BackupError(place, found=actual, remedy=_REMEDIES.get(code, "")) from error
         except exceptions.NoCredentialsError as error:
-            raise BackupError(place, found="no credentials are set", remedy=_CREDENTIALS) from error
+            raise BackupError(place, found="no credentials are set", remedy=_CREDENTIALS_REMEDY) from error
         except (exceptions.HTTPClientError, exceptions.IncompleteReadError, exceptions.ConnectionError) as error:
             remedy = "check etcd_backup_endpoint and the network, then run again"
             raise BackupError(place, found=str(error), remedy=remedy) from error
@@ -173,8 +179,8 @@ class S3Store:
             raise BackupError(place, found=str(error)) from error
 
 
-class _Download:
-    """Reads an object. If the connection breaks, it continues where it was."""
+class _ObjectDownload:
+    """Reads an S3 object. If the connection breaks, the download resumes at the same offset."""
 
     def __init__(self, store: S3Store, key: str) -> None:
         self._store = store
@@ -183,9 +189,9 @@ class _Download:
         self._body: Any = None
 
     def open(self) -> None:
-        """Ask for the part that has not been read."""
+        """Request the part of the object that has not been read yet."""
         answer = self._store.call("get_object", **self._request)
-        self._request["IfMatch"] = answer["ETag"]  # never a part of another object
+        self._request["IfMatch"] = answer["ETag"]  # A resumed download must fail if the object was replaced.
         self._body = answer["Body"]
 
     def read(self, size: int, /) -> bytes:
@@ -209,7 +215,7 @@ class _Download:
         return data
 
 
-class _Upload:
+class _ObjectUpload:
     """Sends an object in parts as its data arrive. The store shows it only when it is complete."""
 
     def __init__(self, store: S3Store, key: str) -> None:
@@ -219,25 +225,26 @@ class _Upload:
         self._unsent = bytearray()
 
     def write(self, data: bytes, /) -> int:
-        """Take data, and send them when a part is full."""
+        """Buffer the data, and upload each part that is full."""
         self._unsent += data
-        # Parts of one size for the first 20 GB: some stores require it. Then they grow, so that 200 GB fit.
+        # For the first 20 GB all parts have the same size, which some services require. Later parts are larger, so that
+        # 200 GB fit into the maximum number of parts.
         while len(self._unsent) >= (size := PART * (1 + len(self._parts) * 4 // PARTS)):
             self._send(bytes(memoryview(self._unsent)[:size]))
             del self._unsent[:size]
         return len(data)
 
     def complete(self) -> None:
-        """Make the object appear."""
+        """Upload the remaining data and finish the upload, which makes the object visible."""
         if "UploadId" not in self._object:
-            self._store.call("put_object", **self._object, **_content(self._unsent))
+            self._store.call("put_object", **self._object, **_body_arguments(self._unsent))
             return
         if self._unsent:
             self._send(bytes(self._unsent))
         self._store.call("complete_multipart_upload", **self._object, MultipartUpload={"Parts": self._parts})
 
     def abort(self) -> None:
-        """Remove the parts. If the store does not answer, the next backup removes them."""
+        """Remove the uploaded parts. If the store does not answer, a later backup removes them."""
         if "UploadId" in self._object:
             with suppress(BackupError):
                 self._store.call("abort_multipart_upload", **self._object)
@@ -246,17 +253,17 @@ class _Upload:
         if "UploadId" not in self._object:
             self._object["UploadId"] = self._store.call("create_multipart_upload", **self._object)["UploadId"]
         number = len(self._parts) + 1
-        answer = self._store.call("upload_part", **self._object, PartNumber=number, **_content(data))
+        answer = self._store.call("upload_part", **self._object, PartNumber=number, **_body_arguments(data))
         self._parts.append({"PartNumber": number, "ETag": answer["ETag"]})
 
 
-def _content(data: bytes | bytearray) -> dict[str, Any]:
+def _body_arguments(data: bytes | bytearray) -> dict[str, Any]:
     """Return the arguments of a request that sends data.
 
     Buckets with Object Lock require a checksum, and every store knows Content-MD5:
     https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-lock-managing.html
     """
     checksum = b64encode(hashlib.md5(data, usedforsecurity=False).digest()).decode()
-    # A file is sent in small pieces, each with a time limit of its own. Bytes have one for all, which is too short for
-    # a slow line.
+    # A file object is sent in small pieces, each with its own timeout. A bytes object has one timeout for the whole
+    # body, which is too short for a slow connection.
     return {"Body": BytesIO(data), "ContentMD5": checksum}

@@ -1,9 +1,9 @@
-"""What a file is, by its first bytes."""
+"""Recognises the type of a file by its first bytes."""
 
 import re
 
 HEAD_BYTES = 65 * 1024
-"""They include the second meta page of a database with the largest page size."""
+"""Bytes needed to recognise a file. They include the second meta page of a database with the largest page size."""
 
 _CONTAINERS = {
     "gzip": rb"\x1f\x8b\x08",
@@ -18,7 +18,7 @@ _UNPACK = "unpack it with `{}`, and pass the result"
 _DECRYPT = "decrypt it with `{}`, and pass the result"
 _DOWNLOAD = "a server's answer was saved instead: download the snapshot again"
 _COPY = "check the command that saved or copied it, or use another one"
-_FOREIGN = (
+_WRONG_FILES = (
     (rb"\Z", "an empty file", _COPY),
     (rb"\0+\Z", "zeros at its beginning", _COPY),
     (
@@ -51,7 +51,7 @@ _FOREIGN = (
     (rb"[A-Za-z0-9+/\r\n]{1000}", "text in base64", _UNPACK.format("base64 -d")),
     (rb"[^\0-\x08\x0e-\x1a]+\Z", "text", _COPY),
 )
-"""Files that people pass for a snapshot: how they begin, what they are, and the remedy."""
+"""Files that users mistake for a snapshot: the pattern of their first bytes, a description, and the remedy."""
 
 
 def container_of(head: bytes) -> str | None:
@@ -60,8 +60,11 @@ def container_of(head: bytes) -> str | None:
 
 
 def foreign_file(head: bytes) -> tuple[str, str]:
-    """Return what a file is that is neither a database nor a container, and the remedy. Its content may be secret."""
-    for pattern, kind, remedy in _FOREIGN:
+    """Return a description and a remedy for a file that is neither a database nor a container format.
+
+    The description never quotes the content, which may be secret.
+    """
+    for pattern, kind, remedy in _WRONG_FILES:
         if re.match(pattern, head):
             return kind, remedy
     return "another kind of file", "pass a file of `etcdctl snapshot save`, or a copy of member/snap/db"

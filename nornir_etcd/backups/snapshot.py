@@ -1,7 +1,7 @@
-"""Opens a snapshot as users have it: plain, compressed, encrypted, in an archive or in a folder.
+"""Opens a snapshot in any packaging: plain, compressed, encrypted, in an archive or in a folder.
 
-Only the content decides what a file is. What has to be unpacked goes into a temporary file without a name: only this
-process can read it, and it is gone however the process ends.
+The type of a file is recognised by its content, never by its name. A packed database is unpacked into an unnamed
+temporary file, which only this process can read and which disappears however the process ends.
 """
 
 import os
@@ -23,29 +23,29 @@ from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.util.textfile import nearest
 
 MOST_BYTES = 128 * GIB
-"""Of a database that is unpacked. etcd suggests at most 8 GiB."""
+"""Maximum size of a database that has to be unpacked. etcd suggests at most 8 GiB."""
 MOST_OTHER_BYTES = 16 * GIB
-"""Of the other files in a tar, which have to be read too. The WAL of a data directory has some hundred MiB."""
+"""Maximum total size of the other files in a tar, which must be read too. A WAL has a few hundred MiB."""
 MOST_LAYERS = 6
-"""Of compression, encryption and archives around a database. An encrypted backup has three."""
+"""Maximum number of layers of compression, encryption and archives around a database. An encrypted backup has three."""
 _SPARE_BYTES = 256 * CHUNK
-"""After the last page. bbolt grows its file by 16 MiB in advance (AllocSize in db.go)."""
-_IN_DATA_DIRECTORY = ("member/snap/db", "snap/db")
+"""Bytes allowed after the last page of a database. bbolt grows its file by 16 MiB in advance (AllocSize in db.go)."""
+_DATABASE_PATHS = ("member/snap/db", "snap/db")
 _EXPECTED = "a snapshot of etcd"
 
 Identities = Callable[[], Sequence[Any]]
-"""Returns the private keys, see `identities_in`. It is only called for an encrypted file."""
+"""A function that returns the private keys (see `identities_in`). It is only called for an encrypted file."""
 
 
 class Snapshot(NamedTuple):
-    """A database of etcd that has all its pages.
+    """An open etcd database file that is not truncated.
 
     Attributes:
-        file: its content.
-        name: what messages call it, such as `backup/etcd.db in file cluster.zip`.
-        path: where this process can open it again, while `file` is open.
-        size: in bytes, with its checksum.
-        is_big_endian: whether a machine such as s390x wrote it.
+        file: the open, unpacked file.
+        name: the name for messages, such as `backup/etcd.db in file cluster.zip`.
+        path: a path at which this process can open the database again, while `file` is open.
+        size: the size in bytes, including the checksum.
+        is_big_endian: whether a big-endian machine such as s390x wrote the database.
     """
 
     file: BinaryIO
@@ -56,11 +56,11 @@ class Snapshot(NamedTuple):
 
     @property
     def has_checksum(self) -> bool:
-        """Whether it ends with its SHA-256. The database of a data directory does not."""
+        """Whether the file ends with its SHA-256. The database in a data directory does not."""
         return bool(checksum_size(self.size))
 
     def verified_sha256(self, tell: Callable[[int], None]) -> str:
-        """Read all of it, compare it with its checksum if it has one, and return the SHA-256 of the whole file.
+        """Read the whole file, verify the checksum at its end if present, and return the SHA-256 of the whole file.
 
         Raises:
             BackupError: it differs from its checksum, or cannot be read.
@@ -77,10 +77,10 @@ class Snapshot(NamedTuple):
 
 
 def file_status(path: Path) -> os.stat_result:
-    """Return the status of the file or folder that a user has passed as a snapshot.
+    """Return the result of stat() for the file or folder that a user has passed as a snapshot.
 
     Raises:
-        BackupError: there is none; with a similar name beside it.
+        BackupError: the path does not exist. The message suggests a similar name in the same folder.
     """
     with file_errors(path):
         try:
@@ -91,28 +91,28 @@ def file_status(path: Path) -> os.stat_result:
 
 @contextmanager
 def open_snapshot(path: Path, name: str, identities: Identities, tell: Callable[[int], None]) -> Iterator[Snapshot]:
-    """Yield the only snapshot in a file or a folder.
+    """Find the only snapshot in a file or a folder, and yield it unpacked and open.
 
     Args:
         path: the file or folder.
-        name: what messages call it.
-        identities: for an encrypted file.
-        tell: called with the bytes of a packed file that have been read.
+        name: the name of the file or folder in messages.
+        identities: returns the private keys, if a file is encrypted.
+        tell: called with the number of bytes of a packed file that have been read.
 
     Raises:
-        BackupDamaged: it is truncated or damaged.
-        BackupError: it is another kind of file, has no snapshot or several, exceeds a limit, or cannot be read; the
+        BackupDamaged: the file is truncated or damaged.
+        BackupError: the file is of another type, has no snapshot or several, exceeds a limit, or cannot be read; the
             key is missing; or TMPDIR is full.
     """
     with ExitStack() as opened:
-        search = _Search(name, opened, identities, tell)
+        search = _SnapshotSearch(name, opened, identities, tell)
         with file_errors(path):
             mode = file_status(path).st_mode
             if stat.S_ISDIR(mode):
-                search.in_folder(path)
+                search.search_folder(path)
             elif stat.S_ISREG(mode):
-                search.in_file(path, name)
-            else:  # opening a pipe would wait
+                search.search_file(path, name)
+            else:  # Opening a pipe would block.
                 remedy = "save its content in a file, and pass that"
                 raise BackupError(name, expected="a file or a folder", found="a pipe or device", remedy=remedy)
         yield search.result()
@@ -124,13 +124,13 @@ def unpack_snapshot(
 ) -> Iterator[Snapshot]:
     """Yield the only snapshot in a stream, such as a backup in its store. See `open_snapshot`."""
     with ExitStack() as opened:
-        search = _Search(name, opened, identities, tell)
-        search.in_stream(Stream(archive, name, tell=tell), layers=0)
+        search = _SnapshotSearch(name, opened, identities, tell)
+        search.search_stream(Stream(archive, name, tell=tell), layers=0)
         yield search.result()
 
 
-class _Search:
-    """Looks through all layers and files, because a second snapshot would make the first one a guess."""
+class _SnapshotSearch:
+    """Searches all layers and files for a snapshot. It continues after a match, because two snapshots are an error."""
 
     def __init__(self, name: str, opened: ExitStack, identities: Identities, tell: Callable[[int], None]) -> None:
         self._name = name
@@ -138,75 +138,75 @@ class _Search:
         self._identities = identities
         self._tell = tell
         self._snapshot: Snapshot | None = None
-        self._foreign: BackupError | None = None
-        self._files = 0
+        self._wrong_file_error: BackupError | None = None
+        self._file_count = 0
         self._other_bytes = 0
 
     def result(self) -> Snapshot:
         if self._snapshot:
             return self._snapshot
-        if self._foreign and self._files <= 1:
-            raise self._foreign
-        found = f"none among its {self._files:,} files" if self._files else "no files in it"
+        if self._wrong_file_error and self._file_count <= 1:
+            raise self._wrong_file_error
+        found = f"none among its {self._file_count:,} files" if self._file_count else "no files in it"
         remedy = "pass a file of `etcdctl snapshot save`, or a copy of member/snap/db"
         raise BackupError(self._name, expected=_EXPECTED, found=found, remedy=remedy)
 
-    def in_folder(self, folder: Path) -> None:
-        for inner in _IN_DATA_DIRECTORY:
+    def search_folder(self, folder: Path) -> None:
+        for inner in _DATABASE_PATHS:
             if (folder / inner).is_file():
-                self.in_file(folder / inner, f"{inner} in {self._name}")
+                self.search_file(folder / inner, f"{inner} in {self._name}")
                 return
         for path in _files_below(folder, self._name):
-            self._files += 1
-            if not _is_in_transit(str(path)):
+            self._file_count += 1
+            if not _is_temporary_database(str(path)):
                 with file_errors(path):
-                    self.in_file(path, f"{shown_path(str(path.relative_to(folder)))} in {self._name}")
+                    self.search_file(path, f"{shown_path(str(path.relative_to(folder)))} in {self._name}")
 
-    def in_file(self, path: Path, name: str) -> None:
+    def search_file(self, path: Path, name: str) -> None:
         with ExitStack() as opened:
             file = opened.enter_context(path.open("rb"))
             head = os.pread(file.fileno(), HEAD_BYTES, 0)
             container = container_of(head)
             if container == "zip":
-                self._in_files(containers.zip_files(file, name, self._tell), layers=1)
-            elif container is None and (meta := _meta_in(head)):
-                self._take(file, name, path, meta, opened)
+                self._search_archive(containers.zip_files(file, name, self._tell), layers=1)
+            elif container is None and (meta := _meta_page(head)):
+                self._accept_database(file, name, path, meta, opened)
             else:
-                self.in_stream(Stream(file, name, tell=self._tell), layers=0)
+                self.search_stream(Stream(file, name, tell=self._tell), layers=0)
 
-    def in_stream(self, stream: Stream, layers: int) -> bool:
-        """Search a stream, and return whether it was of a kind that can have a snapshot."""
+    def search_stream(self, stream: Stream, layers: int) -> bool:
+        """Search a stream for a snapshot, and return whether its unpacked content was a database or an archive."""
         head = stream.peek(HEAD_BYTES)
         container = container_of(head)
         if container is None:
-            if meta := _meta_in(head):
+            if meta := _meta_page(head):
                 self._unpack(stream, meta)
                 return True
             found, remedy = foreign_file(head)
-            self._foreign = BackupError(stream.name, expected=_EXPECTED, found=found, remedy=remedy)
+            self._wrong_file_error = BackupError(stream.name, expected=_EXPECTED, found=found, remedy=remedy)
             return False
         if layers >= MOST_LAYERS:
             raise over_limit(self._name, f"{MOST_LAYERS} layers of compression and archives")
         if container == "tar":
-            self._in_files(containers.tar_files(stream), layers + 1, reads_all=True)
-        elif container == "zip":  # its directory is at its end
+            self._search_archive(containers.tar_files(stream), layers + 1, reads_all=True)
+        elif container == "zip":  # A zip cannot be streamed, because its directory is at its end.
             with temporary_copy(stream, MOST_OTHER_BYTES, "a zip in another file") as file:
                 self._other_bytes += stream.position
-                self._in_files(containers.zip_files(file, stream.name, lambda _: None), layers + 1)
+                self._search_archive(containers.zip_files(file, stream.name, lambda _: None), layers + 1)
         elif container == "age":
             with containers.decrypted(stream, self._identities()) as content:
-                return self.in_stream(content, layers + 1)
+                return self.search_stream(content, layers + 1)
         else:
-            return self.in_stream(containers.decompressed(stream, container), layers + 1)
+            return self.search_stream(containers.decompressed(stream, container), layers + 1)
         return True
 
-    def _in_files(self, files: Generator[containers.PackedFile], layers: int, *, reads_all: bool = False) -> None:
+    def _search_archive(self, files: Generator[containers.PackedFile], layers: int, *, reads_all: bool = False) -> None:
         with closing(files):
             for file in files:
-                self._files += 1
-                if self._files > MOST_FILES:
+                self._file_count += 1
+                if self._file_count > MOST_FILES:
                     raise too_many_files(self._name)
-                is_read = not _is_in_transit(file.path) and self.in_stream(file.content, layers)
+                is_read = not _is_temporary_database(file.path) and self.search_stream(file.content, layers)
                 if reads_all and not is_read:
                     self._other_bytes += file.size
                 if self._other_bytes > MOST_OTHER_BYTES:
@@ -216,13 +216,13 @@ class _Search:
         if meta.size > MOST_BYTES:
             raise over_limit(stream.name, f"{MOST_BYTES // GIB} GiB of a packed database")
         with ExitStack() as opened:
-            most = meta.size + _SPARE_BYTES
+            max_bytes = meta.size + _SPARE_BYTES
             content = f"a database of {meta.size:,} bytes and {_SPARE_BYTES // CHUNK} MiB after its last page"
-            file = opened.enter_context(temporary_copy(stream, most, content, least=meta.size))
-            self._take(file, stream.name, Path(f"/proc/self/fd/{file.fileno()}"), meta, opened)
+            file = opened.enter_context(temporary_copy(stream, max_bytes, content, min_bytes=meta.size))
+            self._accept_database(file, stream.name, Path(f"/proc/self/fd/{file.fileno()}"), meta, opened)
 
-    def _take(self, file: BinaryIO, name: str, path: Path, meta: Meta, opened: ExitStack) -> None:
-        """Keep a database, and what is `opened` for it, if it is one of etcd."""
+    def _accept_database(self, file: BinaryIO, name: str, path: Path, meta: Meta, opened: ExitStack) -> None:
+        """Validate a bbolt database. If etcd wrote it, keep it as the result, and keep the files in `opened` open."""
         size = os.fstat(file.fileno()).st_size
         if size < meta.size:
             raise cut_off(name, f"a database of {meta.size:,} bytes", f"a truncated one of {size:,} bytes")
@@ -230,12 +230,12 @@ class _Search:
             found = f"{extra} bytes after its last page: it is truncated, or something was appended"
             raise cut_off(name, "a database that ends with a page or with its SHA-256", found)
         try:
-            is_wanted = is_of_etcd(reader(file))
+            is_etcd_database = is_of_etcd(reader(file))
         except (ValueError, OverflowError) as error:
             raise BackupDamaged(name, expected=_EXPECTED, found=str(error), remedy="use another one") from error
-        if not is_wanted:
+        if not is_etcd_database:
             found = "a bbolt database of another program"
-            self._foreign = BackupError(name, expected=_EXPECTED, found=found, remedy="pass another file")
+            self._wrong_file_error = BackupError(name, expected=_EXPECTED, found=found, remedy="pass another file")
         elif self._snapshot:
             names = " and ".join(other.removesuffix(f" in {self._name}") for other in (self._snapshot.name, name))
             remedy = "pass the one that you need as a file of its own"
@@ -245,21 +245,21 @@ class _Search:
             self._opened.push(opened.pop_all())
 
 
-def _meta_in(head: bytes) -> Meta | None:
+def _meta_page(head: bytes) -> Meta | None:
     try:
         return read_meta(lambda start, size: head[start : start + size])
     except ValueError:
         return None
 
 
-def _is_in_transit(path: str) -> bool:
-    """Whether a file is beside the database of a data directory: one that was being received or defragmented."""
+def _is_temporary_database(path: str) -> bool:
+    """Return whether a path is a temporary database in member/snap, which etcd was receiving or defragmenting."""
     folder, _, name = path.rpartition("/")
     return f"/{folder}".endswith("/member/snap") and (name.endswith(".snap.db") or name.startswith(("db.tmp", "tmp")))
 
 
 def _files_below(folder: Path, name: str) -> list[Path]:
-    """Return the regular files in a folder and its folders. A link such as `latest` is no second file."""
+    """Return the regular files below a folder. A file counts once, even if a link like `latest` points to it."""
     files: dict[tuple[int, int], Path] = {}
     folders = [folder]
     count = 0
@@ -269,7 +269,7 @@ def _files_below(folder: Path, name: str) -> list[Path]:
                 count += 1
                 if count > MOST_FILES:
                     raise too_many_files(name)
-                if entry.is_dir(follow_symlinks=False) and entry.name != "lost+found":  # only root can read that one
+                if entry.is_dir(follow_symlinks=False) and entry.name != "lost+found":  # Only root can read lost+found.
                     folders.append(Path(entry.path))
                 elif entry.is_file():
                     files.setdefault((entry.stat().st_dev, entry.stat().st_ino), Path(entry.path))

@@ -15,37 +15,37 @@ class Store(Protocol):
 
     @property
     def place(self) -> str:
-        """Its folder or URL, for messages."""
+        """The folder or URL of the store, for messages."""
 
     def names(self, folder: str) -> tuple[str, ...]:
         """Return the names of the complete files in a folder, and none if the folder does not exist."""
 
     def folders(self) -> tuple[str, ...]:
-        """Return the names of its folders: one for each cluster."""
+        """Return the names of the store's folders, one for each cluster."""
 
     def room(self, folder: str) -> int | None:
         """Return the free bytes for a new file in a folder; None if there is no limit."""
 
     def read(self, path: str) -> bytes:
-        """Return a small file."""
+        """Return the content of a small file, such as a manifest."""
 
     def reading(self, path: str) -> AbstractContextManager[Input]:
-        """Open a file."""
+        """Open a file for reading, and close it after the block."""
 
     def writing(self, path: str) -> AbstractContextManager[Output]:
-        """Create a file, which appears when the block ends without an error. It never replaces another one.
+        """Create a file, which appears when the block ends without an error. An existing file is never replaced.
 
-        Removes what interrupted runs left in its folder.
+        This also removes the incomplete files that interrupted runs left in the same folder.
         """
 
     def put(self, path: str, content: bytes) -> None:
-        """Write a small file. It may replace another one, in one step."""
+        """Write a small file, atomically replacing any file with that path."""
 
     def remove(self, path: str) -> None:
         """Remove a file, if it exists."""
 
     def remove_abandoned(self, folder: str) -> None:
-        """Remove the incomplete files of interrupted runs from a folder. Those of running ones stay."""
+        """Remove the incomplete files of interrupted runs from a folder. Files that are still being written stay."""
 
 
 def backup_store(settings: Settings) -> Store:

@@ -14,59 +14,59 @@ from nornir_etcd.etcd.database import IS_BRANCH, bucket_root, compact_revision
 from nornir_etcd.etcd.revisions import is_bump, leaves, varint
 
 _COLUMNS = ("key", "revision", "step", "created", "has_lease", "page", "start", "size")
-_NAMES = """
+_NAMES_QUERY = """
     SELECT key, created, has_lease FROM revisions AS this
     WHERE key >= :start AND revision <= :revision AND created > 0 AND NOT EXISTS (
         SELECT 1 FROM revisions
         WHERE key = this.key AND revision <= :revision AND (revision, step) > (this.revision, this.step)
     ) {end} ORDER BY key
 """
-_CHANGES = """
+_CHANGES_QUERY = """
     SELECT key, revision, created FROM revisions
     WHERE key >= :start {end} AND (length(:part) = 0 OR instr(key, :part)) AND NOT has_lease
     ORDER BY key, revision, step
 """
-_VERSIONS = """
+_VERSIONS_QUERY = """
     SELECT revision, created, page, start, size FROM revisions
     WHERE key = ? AND revision <= ? ORDER BY revision DESC, step DESC
 """
 _REVISION = struct.Struct(">QxQ")
-"""A revision and the position in its transaction. A `t` follows if it deletes the key."""
-_KEY = 0x0A
-_CREATED = 0x10
-_VALUE = 0x2A
-_LEASE = 0x30
-"""Tags of an mvccpb.KeyValue (api/mvccpb/kv.proto). Its other fields are numbers."""
+"""The bbolt key of a change: its revision and its position in the transaction. A `t` follows for a deletion."""
+_KEY_TAG = 0x0A
+_CREATE_REVISION_TAG = 0x10
+_VALUE_TAG = 0x2A
+_LEASE_TAG = 0x30
+"""The protobuf tags of an mvccpb.KeyValue (api/mvccpb/kv.proto). The other fields of that message are numbers."""
 _IN_ROOT = 0
-"""Instead of a page. A small bucket has none of its own."""
+"""The page number recorded for a value in the root of the bucket. A small bucket has no page of its own."""
 
 
-class _Pair(NamedTuple):
+class _ParsedKeyValue(NamedTuple):
     key: bytearray
     created: int
     has_lease: bool
-    start: int  # of the value
+    start: int  # The offset of the value.
     size: int
 
 
 class StoredValues:
-    """A context manager that reads the database once, and then finds keys and values in it.
+    """A context manager that indexes a database once, and then looks up keys and values in it.
 
-    Its index is a temporary file without a name, so that memory does not grow. That has names of keys and where their
-    values are, and no values. Use it in one thread, while the snapshot is open.
+    The index is an unnamed temporary file, so that memory use does not grow. It contains the names of keys and the
+    positions of their values, but no values. Use the object in one thread only, while the snapshot is open.
 
     Args:
         snapshot: the database.
-        tell: called with the bytes of the file that have been read, on entering.
+        tell: called with the number of bytes that have been read, while the index is built.
 
     Attributes:
-        revision: the newest one of the database, after entering.
-        compact_revision: the oldest one that it keeps whole; 0 if it was never compacted. If that compaction has not
-            finished, some keys still have versions and deletions from before it.
+        revision: the newest revision of the database; set on entering.
+        compact_revision: the oldest revision that is fully kept; 0 if the database was never compacted. If that
+            compaction has not finished, some keys still have older versions and deletions.
 
     Raises:
         BackupError: on entering and in each method, if the file is damaged or TMPDIR is full.
-        OSError: it cannot be read.
+        OSError: the file cannot be read.
     """
 
     def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
@@ -93,13 +93,13 @@ class StoredValues:
     def names(self, prefix: bytes, revision: int = 0) -> Iterator[tuple[bytes, int, bool]]:
         """Yield the keys with a prefix, sorted, each with its create_revision and whether it has a lease.
 
-        They exist at a revision that is kept, by default at the newest.
+        Only keys that exist at `revision` are yielded. That revision must not be compacted; 0 means the newest.
         """
-        rows = self._with_prefix(_NAMES, prefix, revision=revision or self.revision)
+        rows = self._query_prefix(_NAMES_QUERY, prefix, revision=revision or self.revision)
         return ((key, created, bool(has_lease)) for key, created, has_lease in rows)
 
     def changes(self, prefix: bytes, part: bytes = b"") -> Iterator[tuple[bytes, int, int]]:
-        """Yield key, revision and create_revision of each change that is kept, sorted, except writes with a lease.
+        """Yield key, revision and create_revision of each uncompacted change, sorted. Skip writes with a lease.
 
         A deletion has the create_revision 0.
 
@@ -107,9 +107,9 @@ class StoredValues:
             prefix: only keys that begin with this.
             part: only keys that contain this.
         """
-        return self._with_prefix(_CHANGES, prefix, part=part)
+        return self._query_prefix(_CHANGES_QUERY, prefix, part=part)
 
-    def _with_prefix(self, query: str, prefix: bytes, **values: int | bytes) -> Iterator[Any]:
+    def _query_prefix(self, query: str, prefix: bytes, **values: int | bytes) -> Iterator[Any]:
         stem = prefix.rstrip(b"\xff")
         end = stem and stem[:-1] + bytes([stem[-1] + 1])
         query = query.format(end="AND key < :end" if end else "")
@@ -122,10 +122,12 @@ class StoredValues:
         A deletion has the create_revision 0 and the value None. With `until`, later revisions are skipped.
         """
         with self._file.errors():
-            for revision, created, page, start, size in self._index.execute(_VERSIONS, [key, until or self.revision]):
-                yield revision, created, self._value(page, start, size) if created else None
+            for revision, created, page, start, size in self._index.execute(
+                _VERSIONS_QUERY, [key, until or self.revision]
+            ):
+                yield revision, created, self._read_value(page, start, size) if created else None
 
-    def _value(self, page: int, start: int, size: int) -> bytes:
+    def _read_value(self, page: int, start: int, size: int) -> bytes:
         if page == _IN_ROOT:
             return self._root[start : start + size]
         value = self._quiet_file.read(page * self._meta.page_size + start, size)
@@ -134,7 +136,7 @@ class StoredValues:
         return value
 
     def _rows(self) -> Iterator[tuple[bytearray, int, int, int, int, int, int, int]]:
-        """Yield `_COLUMNS` for each revision of a key. The start of a value counts from that of its page."""
+        """Yield a row of `_COLUMNS` for each revision of each key. `start` is the offset of the value in its page."""
         try:
             self._meta, self._root = bucket_root(self._file.read, b"key")
             head = self._meta.layout.head
@@ -150,15 +152,15 @@ class StoredValues:
                     if not size and is_bump(pages, position + offset, key_size, self._meta.page_size):
                         self._bumped_revision = max(self._bumped_revision, revision)
                         continue
-                    key, created, has_lease, start, length = _pair(pages, position + offset + key_size, size)
+                    key, created, has_lease, start, length = _parse_key_value(pages, position + offset + key_size, size)
                     created = created if key_size == _REVISION.size else 0
                     yield key, revision, step, created, int(has_lease), page, start - begin, length
         except (struct.error, IndexError) as error:
             raise ValueError("a damaged database of etcd: a page points outside of the file") from error
 
 
-def _pair(pages: bytearray, position: int, size: int) -> _Pair:
-    """Return what an mvccpb.KeyValue has, without copying its value."""
+def _parse_key_value(pages: bytearray, position: int, size: int) -> _ParsedKeyValue:
+    """Parse the mvccpb.KeyValue at a position. The result has the offset and size of the value instead of a copy."""
     end = position + size
     key = bytearray()
     created = lease = length = 0
@@ -166,17 +168,17 @@ def _pair(pages: bytearray, position: int, size: int) -> _Pair:
     while position < end:
         tag = pages[position]
         number, position = varint(pages, position + 1)
-        if tag == _KEY:
+        if tag == _KEY_TAG:
             key = pages[position : position + number]
             position += number
-        elif tag == _VALUE:
+        elif tag == _VALUE_TAG:
             start = position
             length = number
             position += number
-        elif tag == _CREATED:
+        elif tag == _CREATE_REVISION_TAG:
             created = number
-        elif tag == _LEASE:
+        elif tag == _LEASE_TAG:
             lease = number
     if not key or position != end or end > len(pages):
         raise ValueError("a damaged database of etcd: a revision is incomplete")
-    return _Pair(key, created, bool(lease), start, length)
+    return _ParsedKeyValue(key, created, bool(lease), start, length)

@@ -13,17 +13,17 @@ CHUNK = 1024 * 1024
 """Bytes to read at once."""
 GIB = 1024 * CHUNK
 USABLE_PERCENT = 95
-"""Of the free space of TMPDIR. The rest is for other programs, such as an etcd on the same disk."""
+"""Share of TMPDIR's free space that a temporary copy may fill. Other programs, such as etcd, may use the same disk."""
 
 
 class Stream:
-    """Reads forward, can look ahead, and turns the errors of its source into one line.
+    """A forward-only reader that can look ahead, and converts the errors of its source to BackupError.
 
     Args:
-        source: what is read.
-        name: what messages call it.
-        packing: the format that the source unpacks, such as gzip; empty for a file itself.
-        tell: called with the bytes that have been read.
+        source: the file or decompressor to read from.
+        name: the name of the stream in messages.
+        packing: the format that the source unpacks, such as gzip; empty for a plain file.
+        tell: called with the number of bytes that have been read.
     """
 
     def __init__(self, source: Input, name: str, packing: str = "", tell: Callable[[int], None] | None = None) -> None:
@@ -35,13 +35,13 @@ class Stream:
         self._ahead = b""
 
     def peek(self, size: int) -> bytes:
-        """Return the next bytes without taking them; fewer only at the end."""
-        while len(self._ahead) < size and (data := self._next(size - len(self._ahead))):
+        """Return the next `size` bytes without consuming them, or fewer at the end of the stream."""
+        while len(self._ahead) < size and (data := self._read_source(size - len(self._ahead))):
             self._ahead += data
         return self._ahead[:size]
 
     def read(self, size: int, /) -> bytes:
-        """Return the next bytes; fewer only at the end."""
+        """Return the next `size` bytes, or fewer at the end of the stream."""
         data = self.peek(size)
         self._ahead = self._ahead[size:]
         self.position += len(data)
@@ -49,52 +49,53 @@ class Stream:
             self._tell(self.position)
         return data
 
-    def _next(self, size: int) -> bytes:
+    def _read_source(self, size: int) -> bytes:
         with unpacking_errors(self.name, self._packing):
             return self._source.read(size)
 
 
 @contextmanager
 def unpacking_errors(name: str, packing: str) -> Iterator[None]:
-    """Turn what a library raises for a format into one line. Each has errors of its own, and some may be missing."""
+    """Convert any error of a decompression or archive library in the block to a BackupError."""
     try:
         yield
     except NornirEtcdError:
         raise
-    except Exception as error:  # each decompressor has its own errors
-        if isinstance(error, (MemoryError, ImportError)) or "not enough memory" in str(error):  # the latter is zstd's
+    except Exception as error:  # Each library has its own exceptions, and this Python may lack some libraries.
+        # That text comes from zstd.
+        if isinstance(error, (MemoryError, ImportError)) or "not enough memory" in str(error):
             cause = f"this Python has no {error.name}" if isinstance(error, ImportError) else "not enough memory"
             remedy = "unpack it yourself, and pass the snapshot"
             raise BackupError(name, found=f"cannot unpack {packing}: {cause}", remedy=remedy) from error
-        if isinstance(error, OSError) and error.strerror:  # gzip and bz2 raise it for bad data, without a number
+        if isinstance(error, OSError) and error.strerror:  # For bad data, gzip and bz2 raise OSError without an errno.
             raise BackupError(name, found=f"cannot be read: {error.strerror}") from error
-        if isinstance(error, EOFError) or "unexpected end of data" in str(error):  # the latter is tarfile's
+        if isinstance(error, EOFError) or "unexpected end of data" in str(error):  # That text comes from tarfile.
             raise truncated(name, packing) from error
         found = f"the {packing} file is damaged ({str(error)[:80]!r})"
         raise BackupDamaged(name, found=found, remedy="use another one") from error
 
 
 @contextmanager
-def temporary_copy(stream: Stream, most: int, content: str, least: int = 0) -> Iterator[BinaryIO]:
-    """Yield the rest of a stream as a file without a name, with mode 0600.
+def temporary_copy(stream: Stream, max_bytes: int, content: str, min_bytes: int = 0) -> Iterator[BinaryIO]:
+    """Copy the rest of a stream into an unnamed temporary file with mode 0600, and yield that file.
 
     Args:
-        stream: what is copied.
-        most: limit in bytes.
-        content: what it is, for the message about that limit.
-        least: the bytes that it is known to have.
+        stream: the stream to copy.
+        max_bytes: the maximum size of the stream.
+        content: a description of the data, for the error about `max_bytes`.
+        min_bytes: a size that the stream is known to reach, to check the free space in advance.
 
     Raises:
-        BackupError: it is larger or cannot be read, or would fill TMPDIR.
+        BackupError: the stream is too large, cannot be read, or would fill TMPDIR.
     """
     with ExitStack() as opened:
         try:
             free = shutil.disk_usage(tempfile.gettempdir()).free
-            _check_room(least, free)
+            _check_room(min_bytes, free)
             file = opened.enter_context(tempfile.TemporaryFile(buffering=0))
             while unwritten := memoryview(stream.read(CHUNK)):
-                if stream.position > most:
-                    raise over_limit(stream.name, f"{most // CHUNK:,} MiB for {content}")
+                if stream.position > max_bytes:
+                    raise over_limit(stream.name, f"{max_bytes // CHUNK:,} MiB for {content}")
                 _check_room(stream.position, free)
                 while unwritten:
                     unwritten = unwritten[file.write(unwritten) :]
@@ -123,10 +124,10 @@ def over_limit(name: str, limit: str) -> BackupError:
 
 
 def truncated(name: str, packing: str) -> BackupDamaged:
-    """Return the error for a packed file without its end."""
+    """Return the error for a truncated archive or compressed file."""
     return cut_off(name, f"a complete {packing} file", "a truncated archive")
 
 
 def cut_off(name: str, expected: str, found: str) -> BackupDamaged:
-    """Return the error for any file without its end."""
+    """Return the error for a truncated file of any type."""
     return BackupDamaged(name, expected=expected, found=found, remedy="copy it again, or use another one")

@@ -21,13 +21,13 @@ else:
     from backports.zstd import ZstdDecompressor, ZstdError
 
 _Write: TypeAlias = Callable[[memoryview], object]
-_CHUNK = 1024 * 1024
+_CHUNK_BYTES = 1024 * 1024
 """Maximum number of bytes to decompress at once: a few bytes can become gigabytes."""
-_MAX_COPY_BYTES = 16 * _CHUNK
+_MAX_COPY_BYTES = 16 * _CHUNK_BYTES
 
 
 def header(name: str, mode: int, size: int, time: datetime) -> bytes:
-    """Return what precedes a file in a tar.
+    """Return the tar header for a file.
 
     Raises:
         BackupError: the name leads out of the folder where it is unpacked.
@@ -43,7 +43,7 @@ def header(name: str, mode: int, size: int, time: datetime) -> bytes:
 
 
 def padding(size: int) -> bytes:
-    """Return what follows a file of this size in a tar."""
+    """Return the zero bytes that pad a file of this size to a whole number of tar blocks."""
     return bytes(-size % tarfile.BLOCKSIZE)
 
 
@@ -53,11 +53,13 @@ def damaged(where: str, expected: str, actual: str) -> BackupDamaged:
 
 
 class Unpacking:
-    """Takes a compressed tar piece by piece. Names, order and sizes of its files are those of the manifest.
+    """An output stream that unpacks and verifies the compressed tar that is written to it.
+
+    The names, order and sizes of the files are taken from the manifest, not from the tar's headers.
 
     Args:
-        manifest: of the backup.
-        folder: where to write the files; None: they are only verified.
+        manifest: the backup's manifest.
+        folder: where to write the files. If None, the files are only verified.
     """
 
     def __init__(self, manifest: BackupManifest, folder: Path | None) -> None:
@@ -69,27 +71,27 @@ class Unpacking:
         self._cluster_in_copy = ""
         self._zstd = ZstdDecompressor()
         self._parts = self._parts_of_tar()
-        self._missing, self._consume = next(self._parts)
+        self._missing_bytes, self._consume = next(self._parts)
 
     def write(self, data: bytes, /) -> int:
-        """Take the next bytes.
+        """Decompress and unpack the next bytes of the archive.
 
         Raises:
             BackupError: they are damaged, or a file cannot be written.
         """
         try:
-            self._unpack(self._zstd.decompress(data, _CHUNK))
+            self._unpack(self._zstd.decompress(data, _CHUNK_BYTES))
             while not (self._zstd.needs_input or self._zstd.eof):
-                self._unpack(self._zstd.decompress(b"", _CHUNK))
+                self._unpack(self._zstd.decompress(b"", _CHUNK_BYTES))
         except (ZstdError, EOFError) as error:
             raise damaged(self._name, "data compressed with zstd", "other data") from error
         return len(data)
 
     def finish(self) -> dict[str, Path]:
-        """Return the files by name.
+        """Check that the whole archive has arrived, and return the paths of the unpacked files by name.
 
         Raises:
-            BackupError: some are missing, or they are of another cluster.
+            BackupError: files are missing, or the archive belongs to another cluster.
         """
         if not self._is_complete or not self._zstd.eof:
             raise damaged(self._name, f"{len(self._manifest.files)} files", "a truncated archive")
@@ -101,8 +103,8 @@ class Unpacking:
         return self._paths
 
     def close(self) -> None:
-        """Remove the files unless all were verified."""
-        with suppress(BackupError):  # a full disk, which has been reported
+        """Remove the unpacked files, unless `finish` has succeeded."""
+        with suppress(BackupError):  # Closing fails on a full disk, which `write` has already reported.
             self._parts.close()
         if not self._is_verified:
             for path in self._paths.values():
@@ -112,19 +114,22 @@ class Unpacking:
     def _unpack(self, data: bytes) -> None:
         unread = memoryview(data)
         while unread and not self._is_complete:
-            part = unread[: self._missing]
-            unread = unread[self._missing :]
+            part = unread[: self._missing_bytes]
+            unread = unread[self._missing_bytes :]
             self._consume(part)
-            self._missing -= len(part)
-            while not self._missing and not self._is_complete:
-                self._missing, self._consume = next(self._parts)
+            self._missing_bytes -= len(part)
+            while not self._missing_bytes and not self._is_complete:
+                self._missing_bytes, self._consume = next(self._parts)
 
     def _parts_of_tar(self) -> Generator[tuple[int, _Write]]:
-        """Yield the size of each part of the tar, and what takes it. Between the parts, verify the files."""
+        """Yield the size of each part of the tar, and the function that consumes the part. Verify each file after it.
+
+        Headers and padding are passed to `len`, which discards them.
+        """
         for file in self._manifest.files:
             yield len(header(file.name, file.mode, file.size, self._manifest.created_at)), len
             checksum = Checksum()
-            with self._created(file.name) as write:
+            with self._create_file(file.name) as write:
 
                 def consume(part: memoryview, checksum: Checksum = checksum, write: _Write = write) -> None:
                     checksum.update(part)
@@ -153,8 +158,8 @@ class Unpacking:
             self._cluster_in_copy = json.loads(content)["cluster"]
 
     @contextmanager
-    def _created(self, name: str) -> Iterator[_Write]:
-        """Create a file, unless files are only verified."""
+    def _create_file(self, name: str) -> Iterator[_Write]:
+        """Create a file, and yield the function that writes to it. Without a folder, the function discards the data."""
         if self._folder is None:
             yield len
             return

@@ -1,4 +1,4 @@
-"""Lists, verifies and prunes the backups of an inventory's clusters. It reaches no host, and prints nothing."""
+"""Lists, verifies and prunes the backups of an inventory's clusters, without connecting to a host or printing."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from nornir_etcd.settings.defaults import Settings
 
 BeginTransfer = Callable[[int], Callable[[int], None]]
-"""Gets the number of bytes to read, and returns the function that gets the number of those that were read."""
+"""A function that starts a progress display. It takes the total bytes, and returns a callback for the bytes read."""
 
 
 class ClusterStore(NamedTuple):
-    """Where the backups of a cluster are stored."""
+    """A cluster's name, together with its backup store and its settings."""
 
     cluster: str
     store: Store
@@ -29,25 +29,28 @@ class ClusterStore(NamedTuple):
 
 
 def cluster_stores(clusters: Iterable[Cluster]) -> list[ClusterStore]:
-    """Return the stores of clusters that are read in turn. Each store is opened once: a folder needs a process."""
+    """Return the store of each cluster, for use one cluster after another.
+
+    Clusters with the same location share one store object, because each folder store needs a child process.
+    """
     stores: dict[object, Store] = {}
-    of_clusters = []
+    per_cluster = []
     for cluster in clusters:
         settings = cluster.members[0].settings
         place = settings.etcd_backup_store, settings.etcd_backup_endpoint
         if place not in stores:
             stores[place] = backup_store(settings)
-        of_clusters.append(ClusterStore(cluster.name, stores[place], settings))
-    return of_clusters
+        per_cluster.append(ClusterStore(cluster.name, stores[place], settings))
+    return per_cluster
 
 
 class Listing(NamedTuple):
-    """The backups in some stores.
+    """The backups that were found in one or more stores.
 
     Attributes:
-        backups: each with its last rehearsal, if it has one; by cluster, the oldest first.
-        breaks: where the backups of a cluster do not continue each other, by its name.
-        errors: why a store or a backup is missing from the list.
+        backups: each manifest with the result of its last test restore, if any; by cluster, the oldest first.
+        breaks: the breaks in the lineage of each cluster, by cluster name.
+        errors: the reasons why stores or backups are missing from the list.
     """
 
     backups: list[tuple[BackupManifest, Proof | None]]
@@ -56,9 +59,9 @@ class Listing(NamedTuple):
 
 
 class VerifiedBackup(NamedTuple):
-    """A backup without damage."""
+    """The result of verifying a backup that has no damage."""
 
-    size: int  # of its archive, in bytes
+    size: int  # The size of the archive in bytes.
     with_files: bool  # False: only the archive was verified, because its files need a private key
 
 
@@ -74,12 +77,12 @@ class VerifiedSnapshot(NamedTuple):
 
 
 def list_backups(stores: Sequence[ClusterStore]) -> Listing:
-    """Return the backups of some clusters, and those of other clusters in the same stores."""
+    """Return the backups of the given clusters, and of all other clusters in the same stores."""
     listing = Listing([], {}, [])
     for cluster, store, _ in _with_other_clusters(stores):
-        with _collected(listing.errors):
+        with _collecting_errors(listing.errors):
             for backup in catalogue.backups(store, cluster):
-                with _collected(listing.errors):
+                with _collecting_errors(listing.errors):
                     listing.backups.append(
                         (catalogue.backup_manifest_of(store, backup), catalogue.proof_of(store, backup))
                     )
@@ -88,23 +91,23 @@ def list_backups(stores: Sequence[ClusterStore]) -> Listing:
 
 
 @contextmanager
-def _collected(errors: list[NornirEtcdError]) -> Iterator[None]:
-    """Add an error to a list, and continue after the block: one damaged backup must not hide the others."""
+def _collecting_errors(errors: list[NornirEtcdError]) -> Iterator[None]:
+    """Catch an error in the block and append it to `errors`, so that one damaged backup does not end the listing."""
     try:
         yield
     except NornirEtcdError as error:
-        if str(error) not in map(str, errors[-1:]):  # a store fails alike for all its clusters
+        if str(error) not in map(str, errors[-1:]):  # A broken store raises the same error for each of its clusters.
             errors.append(error)
 
 
 def _with_other_clusters(stores: Sequence[ClusterStore]) -> Iterator[ClusterStore]:
-    """Yield each of the stores, and then one for each further cluster that has a folder in them."""
+    """Yield the given clusters, and then every other cluster that has a folder in one of their stores."""
     yield from stores
     listed = {(stored.store.place, stored.cluster) for stored in stores}
     for stored in stores:
         try:
             folders = stored.store.folders()
-        except BackupError:  # reported for the cluster itself
+        except BackupError:  # The error was already reported when the cluster's own backups were listed.
             continue
         for name in folders:
             if (stored.store.place, name) not in listed:
@@ -113,7 +116,7 @@ def _with_other_clusters(stores: Sequence[ClusterStore]) -> Iterator[ClusterStor
 
 
 def select_backups(stored: ClusterStore, backup_id: str = "", *, every: bool = False) -> tuple[Backup, ...]:
-    """Return the backup with an ID, if the cluster has it. Without an ID, return its newest backup, or every one.
+    """Return the backup with this ID, if the cluster has it. Without an ID, return the newest, or all with `every`.
 
     Raises:
         BackupDamaged: the cluster has no backup.
@@ -129,7 +132,7 @@ def select_backups(stored: ClusterStore, backup_id: str = "", *, every: bool = F
 
 
 def breaks_before(stored: ClusterStore, backups: Iterable[Backup]) -> list[Break]:
-    """Return the open breaks that lie before one of some backups.
+    """Return the open breaks in the cluster's lineage that precede the newest of the given backups.
 
     Raises:
         BackupError: the store does not work.
@@ -144,7 +147,7 @@ def verify_backup(stored: ClusterStore, backup: Backup, begin: BeginTransfer) ->
     Raises:
         BackupError: it is damaged, or cannot be read.
     """
-    from nornir_etcd.backups.archive import verify_archive  # noqa: PLC0415 - a list needs no compression or encryption
+    from nornir_etcd.backups.archive import verify_archive  # noqa: PLC0415 - it loads pyrage and zstd
 
     manifest = catalogue.backup_manifest_of(stored.store, backup)
     size = manifest.archive.size if manifest.archive else 0
@@ -160,7 +163,7 @@ def verify_snapshot(
     Raises:
         BackupError: it is damaged, or cannot be read.
     """
-    from nornir_etcd.backups import contents, folder, snapshot  # noqa: PLC0415 - only a file needs their readers
+    from nornir_etcd.backups import contents, folder, snapshot  # noqa: PLC0415 - they load pyrage, zstd and sqlite3
 
     with folder.file_errors(path):
         progress = begin(snapshot.file_status(path).st_size)
@@ -173,7 +176,7 @@ def verify_snapshot(
 
 
 def prune_store(stored: ClusterStore, *, dry_run: bool = False) -> Iterator[str]:
-    """Remove a cluster's expired backups and what interrupted ones left, and yield where each file was.
+    """Remove a cluster's expired backups and the leftovers of interrupted runs. Yield each removed file's path.
 
     Raises:
         BackupError: the store does not work.

@@ -31,7 +31,7 @@ class ImageBuild(NamedTuple):
     Args:
         platform: its platform, such as linux/amd64.
         raw: the exact bytes of its manifest; generated if the archive has none.
-        manifest: the parsed manifest.
+        image_manifest: the parsed manifest.
         blobs: the configuration and layers that the manifest lists, by digest.
     """
 
@@ -42,22 +42,22 @@ class ImageBuild(NamedTuple):
 
     @property
     def runs(self) -> bool:
-        """Whether it is a runnable image. A builder's attestations have the platform `unknown/unknown`."""
+        """Whether the build is a runnable image. A builder's attestations have the platform `unknown/unknown`."""
         return "unknown" not in self.platform
 
     @property
     def digest(self) -> str:
-        """Digest of its manifest."""
+        """The digest of the build's manifest."""
         return digest_of(self.raw)
 
     @property
     def config(self) -> str:
-        """Digest of its configuration, which is the image's ID."""
+        """The digest of the build's configuration, which is the image's ID."""
         return self.image_manifest.config.digest
 
     @property
     def descriptor(self) -> dict[str, object]:
-        """Its entry in an index."""
+        """The descriptor that refers to this build in an OCI index."""
         return {"mediaType": self.image_manifest.media_type, "digest": self.digest, "size": len(self.raw)}
 
 
@@ -79,7 +79,7 @@ class Image:
 
 
 def digest_of(raw: bytes) -> str:
-    """Return `sha256:...` of bytes."""
+    """Return the digest of the bytes, in the form `sha256:...`."""
     return f"sha256:{sha256(raw).hexdigest()}"
 
 
@@ -108,20 +108,20 @@ def images_in(path: Path) -> tuple[Image, ...]:
     Raises:
         ImageError: it cannot be read, is truncated, has content that does not match its digest, or has no image.
     """
-    reader = _Reader(path)
+    reader = _ImageArchiveReader(path)
     images = tuple(reader.images())
     if not images:
         raise reader.error("an image", "none")
     return images
 
 
-class _Reader:
+class _ImageArchiveReader:
     """Reads one archive. Checks each blob only once, even if it is listed several times."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self._files = blobs(path)
-        self._config = cache(partial(self._document, documents.Config))
+        self._config = cache(partial(self._read_document, documents.Config))
         self._builds = cache(self._read_builds)
 
     def error(self, expected: str, actual: str) -> ImageError:
@@ -129,9 +129,9 @@ class _Reader:
 
     def images(self) -> Iterator[Image]:
         if "index.json" in self._files:
-            yield from self._from_index()
+            yield from self._images_in_layout()
         elif "manifest.json" in self._files:
-            for entry in self._document(list[documents.Saved], "manifest.json")[1]:
+            for entry in self._read_document(list[documents.Saved], "manifest.json")[1]:
                 yield Image(self._path, tuple(entry.repo_tags or ()), (self._saved_build(entry),))
         else:
             raise self.error("index.json or manifest.json, as in an archive of images", "a tar file without them")
@@ -141,8 +141,8 @@ class _Reader:
             raise self.error(description, "none: the archive is incomplete")
         return self._files[name]
 
-    def _document(self, kind: type[documents.Kind], name: str, digest: str = "") -> tuple[bytes, documents.Kind]:
-        """Return a document, as bytes and parsed."""
+    def _read_document(self, kind: type[documents.Kind], name: str, digest: str = "") -> tuple[bytes, documents.Kind]:
+        """Read a JSON document from the archive, check its digest if given, and return it as bytes and parsed."""
         blob = self._file(name, name)
         if blob.size > LIMIT:
             raise self.error(f"{name} of at most {LIMIT} bytes", f"{blob.size}")
@@ -158,27 +158,27 @@ class _Reader:
         if actual != expected:
             raise self.error(f"{name} with the SHA-256 {expected[:19]}", f"another, {actual[:19]}")
 
-    def _from_index(self) -> Iterator[Image]:
+    def _images_in_layout(self) -> Iterator[Image]:
         """Yield the images in a layout. Entries with the same digest are one image with several names."""
         names_by_digest: dict[str, list[str]] = {}
-        for entry in self._document(documents.Index, "index.json")[1].manifests:
+        for entry in self._read_document(documents.Index, "index.json")[1].manifests:
             names_by_digest.setdefault(entry.digest, []).extend(_names(entry))
         for digest, names in names_by_digest.items():
             builds = tuple(self._builds(digest, DEPTH).values())
             if any(build.runs for build in builds):
-                raw, document = self._listed(digest)
+                raw, document = self._read_manifest_or_index(digest)
                 manifests = document.manifests if isinstance(document, documents.Index) else []
                 is_complete = {manifest.digest for manifest in manifests} == {build.digest for build in builds}
                 yield Image(self._path, tuple(dict.fromkeys(names)), builds, raw if is_complete else b"")
 
-    def _listed(self, digest: str) -> tuple[bytes, documents.Index | documents.ImageManifest]:
-        """Return the document that an index lists."""
-        raw, document = self._document(documents.Listed, path_of(digest), digest)
+    def _read_manifest_or_index(self, digest: str) -> tuple[bytes, documents.Index | documents.ImageManifest]:
+        """Read the manifest or nested index with this digest, and return its bytes and its parsed form."""
+        raw, document = self._read_document(documents.Listed, path_of(digest), digest)
         return raw, document.root
 
     def _read_builds(self, digest: str, depth: int) -> Mapping[str, ImageBuild]:
         """Return the available builds that a digest refers to, by digest."""
-        raw, document = self._listed(digest)
+        raw, document = self._read_manifest_or_index(digest)
         if isinstance(document, documents.ImageManifest):
             return {digest: self._build(raw, document)}
         if not depth:
@@ -203,7 +203,10 @@ class _Reader:
         return blob
 
     def _saved_build(self, entry: documents.Saved) -> ImageBuild:
-        """Return the build for an entry in manifest.json. The name of its configuration is the digest."""
+        """Return the build for an entry in the manifest.json of `docker save`.
+
+        The file name of the image's configuration is the digest of that configuration.
+        """
         config_digest = f"sha256:{entry.config.rpartition('/')[2].removesuffix('.json')}"
         diff_ids = self._config(entry.config, config_digest)[1].diff_ids
         if len(diff_ids) != len(entry.layers):
@@ -217,10 +220,14 @@ class _Reader:
             "schemaVersion": 2,
             "mediaType": documents.OCI_MANIFEST,
             "config": _descriptor(config, documents.OCI_CONFIG),
-            "layers": [_descriptor(blob, documents.OCI_LAYER + "+gzip" * blob.gzipped) for blob in layers],
+            "layers": [_descriptor(blob, _layer_media_type(blob)) for blob in layers],
         }
         raw = json.dumps(document, separators=(",", ":")).encode()
         return self._build(raw, documents.load_document(documents.ImageManifest, raw))
+
+
+def _layer_media_type(layer: Blob) -> str:
+    return f"{documents.OCI_LAYER}+gzip" if layer.gzipped else documents.OCI_LAYER
 
 
 def _descriptor(blob: Blob, media_type: str) -> dict[str, object]:
@@ -228,7 +235,7 @@ def _descriptor(blob: Blob, media_type: str) -> dict[str, object]:
 
 
 def path_of(digest: str) -> str:
-    """Return the path of a blob in a layout."""
+    """Return the path of a blob in an OCI layout."""
     return f"blobs/sha256/{digest.removeprefix('sha256:')}"
 
 

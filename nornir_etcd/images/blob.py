@@ -18,9 +18,9 @@ MEMBERS = 20_000
 """Maximum number of files in an archive. An image with 127 layers in the oldest format has about 400."""
 HEADERS = 32 * PIECE
 """Maximum bytes of all headers in an archive. tarfile keeps them in memory."""
-_LINKS = 8
-_COMPRESSED = {GZIP: "gzip", b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ\x00": "xz", b"BZh": "bzip2"}
-_BROKEN = (tarfile.TarError, ValueError, OverflowError, EOFError, LookupError, RecursionError)
+_MAX_LINK_DEPTH = 8
+_COMPRESSION_BY_MAGIC = {GZIP: "gzip", b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ\x00": "xz", b"BZh": "bzip2"}
+_TAR_ERRORS = (tarfile.TarError, ValueError, OverflowError, EOFError, LookupError, RecursionError)
 
 
 def sha256(pieces: Iterable[bytes]) -> str:
@@ -33,13 +33,13 @@ def sha256(pieces: Iterable[bytes]) -> str:
 
 @dataclass(frozen=True)
 class Blob:
-    """A part of a file on the controller.
+    """A byte range of a file on the controller, such as a layer in an image archive.
 
     Args:
         archive: the file.
-        name: its name in the archive, for errors.
-        offset: position of its first byte in the file.
-        size: size in bytes.
+        name: the blob's name in the archive, for errors.
+        offset: the position of the blob's first byte in the file.
+        size: the blob's size in bytes.
     """
 
     archive: Path
@@ -70,12 +70,12 @@ class Blob:
             raise unreadable_file(self.archive, error) from error
 
     def read(self) -> bytes:
-        """Return the whole content. Only for small parts."""
+        """Return the whole content of the blob. Use this only for small blobs."""
         return b"".join(self.pieces())
 
     @cached_property
     def sha256(self) -> str:
-        """Its SHA-256, in hexadecimal."""
+        """The SHA-256 of the blob, in hexadecimal."""
         return self.sha256_to(self.size)
 
     def sha256_to(self, stop: int) -> str:
@@ -84,12 +84,12 @@ class Blob:
 
     @property
     def digest(self) -> str:
-        """Its digest, `sha256:...`."""
+        """The digest of the blob, in the form `sha256:...`."""
         return f"sha256:{self.sha256}"
 
     @property
     def gzipped(self) -> bool:
-        """Whether it is compressed with gzip."""
+        """Whether the blob is compressed with gzip."""
         return b"".join(self.pieces(0, min(len(GZIP), self.size))) == GZIP
 
     @cached_property
@@ -99,14 +99,15 @@ class Blob:
         Raises:
             ImageError: it is incomplete.
         """
-        return f"sha256:{sha256(self._unpacked())}" if self.gzipped else self.digest
+        return f"sha256:{sha256(self._decompress())}" if self.gzipped else self.digest
 
-    def _unpacked(self) -> Iterator[bytes]:
-        unpacker = zlib.decompressobj(wbits=31)  # 31: with gzip's header and trailer
+    def _decompress(self) -> Iterator[bytes]:
+        unpacker = zlib.decompressobj(wbits=31)  # With wbits=31, zlib expects gzip's header and trailer.
         try:
             for piece in self.pieces():
                 packed = piece
-                while packed and not unpacker.eof:  # one MiB at a time: a file of zeros expands a thousandfold
+                # Decompress one MiB at a time, because a file of zeros expands a thousandfold.
+                while packed and not unpacker.eof:
                     yield unpacker.decompress(packed, PIECE)
                     packed = unpacker.unconsumed_tail
             yield unpacker.flush()
@@ -116,7 +117,7 @@ class Blob:
 
 
 def local_file(path: Path, name: str = "the file") -> Blob:
-    """Return a whole file on the controller."""
+    """Return a blob that covers a whole file on the controller."""
     return Blob(path, name, 0, path.stat().st_size)
 
 
@@ -139,12 +140,12 @@ def blobs(path: Path) -> dict[str, Blob]:
         files, links = _files_and_links(path)
     except OSError as error:
         raise unreadable_file(path, error) from error
-    except _BROKEN as error:
+    except _TAR_ERRORS as error:
         actual = "a truncated one" if "unexpected end" in str(error) else f"no tar: {error}"
         expected = "a complete tar of images"
         remedy = "copy the archive again"
         raise ImageError(str(path), expected=expected, found=actual, remedy=remedy) from error
-    for _ in range(_LINKS):  # a link may lead to another one
+    for _ in range(_MAX_LINK_DEPTH):  # A link may point to another link.
         files |= {name: files[target] for name, target in links.items() if target in files}
     return files
 
@@ -159,7 +160,7 @@ def _refuse_other_types(path: Path) -> None:
     elif beginning.lstrip()[:1] == b"<":
         actual = "HTML"
         remedy = "a web page was saved instead: download the archive again"
-    elif names := [name for magic, name in _COMPRESSED.items() if beginning.startswith(magic)]:
+    elif names := [name for magic, name in _COMPRESSION_BY_MAGIC.items() if beginning.startswith(magic)]:
         actual = f"one compressed by {names[0]}"
         remedy = "unpack it first"
     else:
@@ -167,15 +168,18 @@ def _refuse_other_types(path: Path) -> None:
     raise ImageError(str(path), expected="a tar of images", found=actual, remedy=remedy)
 
 
-class _Headers(io.FileIO):
-    """A tar of which only the headers are read. tarfile asks for a long name at once, whatever size it claims."""
+class _TarHeaderReader(io.FileIO):
+    """A tar file that limits how many bytes of headers tarfile may read.
 
-    _unread = HEADERS
+    The limit is needed because tarfile reads a long file name into memory at once, whatever size its header claims.
+    """
+
+    _allowed_bytes = HEADERS
 
     def read(self, size: int | None = -1, /) -> bytes:
-        if size is None or not 0 <= size <= self._unread:
+        if size is None or not 0 <= size <= self._allowed_bytes:
             raise tarfile.ReadError(f"more than the limit of {HEADERS // PIECE} MiB in its headers")
-        self._unread -= size
+        self._allowed_bytes -= size
         return super().read(size)
 
 
@@ -184,7 +188,7 @@ def _files_and_links(path: Path) -> tuple[dict[str, Blob], dict[str, str]]:
     files: dict[str, Blob] = {}
     links: dict[str, str] = {}
     size = path.stat().st_size
-    with _Headers(path) as file, tarfile.open(fileobj=file, mode="r:") as tar:
+    with _TarHeaderReader(path) as file, tarfile.open(fileobj=file, mode="r:") as tar:
         for count, member in enumerate(tar):
             if count >= MEMBERS:
                 raise ImageError(str(path), found=f"it has more than {MEMBERS} files, so it is not an image")

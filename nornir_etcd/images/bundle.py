@@ -14,15 +14,15 @@ from nornir_etcd.images.archive import ImageBuild, path_of
 from nornir_etcd.images.blob import Blob, sha256
 from nornir_etcd.images.reference import Reference
 
-_BLOCK = tarfile.BLOCKSIZE
+_BLOCK_BYTES = tarfile.BLOCKSIZE
 
 
 class Bundle:
-    """One build of an image, as the bytes of a tar.
+    """A tar with one build of an image, generated while it is read.
 
     Args:
-        reference: its new name.
-        build: the image.
+        reference: the name that the image gets in the tar.
+        build: the image for one platform.
     """
 
     def __init__(self, reference: Reference, build: ImageBuild) -> None:
@@ -33,17 +33,17 @@ class Bundle:
             entry.size = _size(content)
             entry.mode = 0o644
             # GNU's format stores sizes above 8 GiB in the header itself.
-            self._parts += [entry.tobuf(tarfile.GNU_FORMAT), content, bytes(-entry.size % _BLOCK)]
-        self._parts.append(bytes(2 * _BLOCK))
+            self._parts += [entry.tobuf(tarfile.GNU_FORMAT), content, bytes(-entry.size % _BLOCK_BYTES)]
+        self._parts.append(bytes(2 * _BLOCK_BYTES))
 
     @cached_property
     def size(self) -> int:
-        """Size in bytes."""
+        """The size of the tar in bytes."""
         return sum(map(_size, self._parts))
 
     @cached_property
     def sha256(self) -> str:
-        """Its SHA-256, in hexadecimal."""
+        """The SHA-256 of the tar, in hexadecimal."""
         return self.sha256_to(self.size)
 
     def sha256_to(self, stop: int) -> str:

@@ -1,4 +1,4 @@
-"""Finds the images that an inventory needs, and selects them from the archives. Pure."""
+"""Finds the images that an inventory needs, and selects them from the archives."""
 
 import json
 from collections.abc import Iterable, Sequence
@@ -16,9 +16,9 @@ class ChosenImage:
     """An image that the inventory needs, with its builds from the archives.
 
     Args:
-        reference: its name in the inventory.
-        builds: one for each platform in the archives.
-        index: the document that lists them; empty if there is only one build.
+        reference: the image's name in the inventory.
+        builds: one build for each platform in the archives.
+        index: the OCI index that lists the builds; empty if there is only one build.
     """
 
     reference: Reference
@@ -27,12 +27,12 @@ class ChosenImage:
 
     @property
     def digest(self) -> str:
-        """The tag's digest in a registry."""
+        """The digest that the image's tag has in a registry after a push."""
         return digest_of(self.index) if self.index else self.builds[0].digest
 
     @property
     def platforms(self) -> str:
-        """The names of the platforms."""
+        """The platforms of the runnable builds, separated by commas, for messages."""
         return ", ".join(build.platform for build in self.builds if build.runs)
 
     def build_for(self, host: str, platform: str) -> ImageBuild:
@@ -54,7 +54,7 @@ def needed(clusters: Iterable[Cluster]) -> dict[Reference, list[str]]:
     """Return every image that the members need, with the names of their hosts.
 
     Raises:
-        ImageError: only the hosts of a cluster that others built know its release.
+        ImageError: another tool built a cluster and the inventory does not set etcd_version, so the release is unknown.
     """
     hosts: dict[Reference, list[str]] = {}
     for cluster in clusters:
@@ -87,7 +87,7 @@ def choose(reference: Reference, images: Sequence[Image]) -> ChosenImage:
             remedy = "save the image with its name (`skopeo copy docker://IMAGE oci-archive:FILE:IMAGE`)"
         expected = f"an archive with an image {tag} or .../{short_tag}"
         raise ImageError(str(reference), expected=expected, found=names, remedy=remedy)
-    chosen = _combined(reference, matching)
+    chosen = _merge_images(reference, matching)
     if reference.digest and chosen.digest != reference.digest:
         expected = "the image with the digest that the inventory names"
         remedy = "save it in a form that keeps manifests (`skopeo copy --all docker://IMAGE oci-archive:FILE:IMAGE`)"
@@ -95,8 +95,8 @@ def choose(reference: Reference, images: Sequence[Image]) -> ChosenImage:
     return chosen
 
 
-def _combined(reference: Reference, images: Sequence[Image]) -> ChosenImage:
-    """Return the builds of all these images as one image."""
+def _merge_images(reference: Reference, images: Sequence[Image]) -> ChosenImage:
+    """Merge the builds of several images into one image. Raise ImageError if two builds for a platform differ."""
     builds: dict[str, ImageBuild] = {}
     for image in images:
         for build in image.builds:

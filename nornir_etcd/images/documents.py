@@ -1,4 +1,4 @@
-"""The JSON documents of images, with the fields that this program uses. Pure.
+"""The JSON documents of images, with the fields that this program uses.
 
 OCI image format: https://github.com/opencontainers/image-spec/blob/v1.1.0/spec.md (index, manifest, config).
 manifest.json is the format of `docker save`: https://github.com/moby/moby/blob/v27.0.0/image/tarexport/tarexport.go
@@ -30,7 +30,7 @@ class _Document(BaseModel):
 
 
 class Descriptor(_Document):
-    """A reference from one document to another."""
+    """An OCI descriptor: a reference to a manifest, configuration or layer by its digest."""
 
     digest: Digest
     size: Annotated[int, Field(ge=0, strict=True)]
@@ -39,7 +39,7 @@ class Descriptor(_Document):
 
 
 class Index(_Document):
-    """Manifests of several platforms, or all images of an archive."""
+    """An OCI index: the list of an image's manifests for several platforms, or of all images in an archive."""
 
     schema_version: Literal[2]
     media_type: str = OCI_INDEX
@@ -47,7 +47,7 @@ class Index(_Document):
 
 
 class ImageManifest(_Document):
-    """An image for one platform."""
+    """An OCI manifest: the configuration and layers of an image for one platform."""
 
     schema_version: Literal[2]
     media_type: str = OCI_MANIFEST
@@ -56,7 +56,7 @@ class ImageManifest(_Document):
 
 
 class Saved(_Document):
-    """An entry in manifest.json."""
+    """The entry for one image in the manifest.json that `docker save` writes."""
 
     model_config = ConfigDict(alias_generator=to_pascal)
 
@@ -66,7 +66,7 @@ class Saved(_Document):
 
 
 class Config(_Document):
-    """The platform of an image, and the digests of its unpacked layers."""
+    """An image's configuration: its platform, and the digests of its uncompressed layers."""
 
     system: Annotated[str, Field(alias="os", min_length=1)]
     architecture: Annotated[str, Field(min_length=1)]
@@ -74,14 +74,14 @@ class Config(_Document):
 
 
 class Listed(RootModel[Annotated[Index | ImageManifest, Field(union_mode="left_to_right")]]):
-    """An entry in an index: another index or a manifest. The fields decide which, because the type is optional."""
+    """A document that is either an index or a manifest. Its fields decide, because `mediaType` is optional."""
 
 
 Kind = TypeVar("Kind")
 
 
 def load_document(kind: type[Kind], raw: bytes) -> Kind:
-    """Return a document.
+    """Parse and validate JSON as a document of the given type.
 
     Raises:
         ValueError: it is not a document of this kind; the message names the field.

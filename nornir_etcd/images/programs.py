@@ -1,6 +1,6 @@
-"""Packs etcd's programs of one release into an archive on the controller, for hosts that run etcd as a service.
+"""Packs the binaries of one etcd release into an archive on the controller, for hosts that run etcd as a service.
 
-They are taken out of the image in its registry, or from a directory or an archive. The result is kept in the user's
+The binaries come from the image in its registry, from a directory or from an archive. The result is kept in the user's
 cache directory.
 """
 
@@ -25,53 +25,53 @@ from nornir_etcd.images.reference import Reference
 from nornir_etcd.images.registry import ANSWER_LIMIT, Registry, RegistryAnswer, named_url, path_and_query
 
 NAMES = ("etcd", "etcdctl", "etcdutl")
-"""The programs. Releases before 3.5 have no etcdutl."""
+"""The names of etcd's binaries. Releases before 3.5 have no etcdutl."""
 KEPT_DAYS = 30
 """Archives that were not used for this many days are removed."""
 REDIRECTS = 3
 """Maximum number of redirects in a row. Registries send clients to the storage of their blobs."""
-_MACHINES = {3: "386", 22: "s390x", 21: "ppc64le", 40: "arm", 62: "amd64", 183: "arm64", 243: "riscv64"}
+_ARCHITECTURES = {3: "386", 22: "s390x", 21: "ppc64le", 40: "arm", 62: "amd64", 183: "arm64", 243: "riscv64"}
 """The GOARCH names by the number in an ELF file's header (e_machine in elf.h)."""
-_ELF = b"\x7fELF"
-_one_at_a_time = Lock()  # hosts of the same platform share an archive
+_ELF_MAGIC = b"\x7fELF"
+_cache_lock = Lock()  # Hosts of the same platform share an archive, so only one thread may create it.
 
 
 def from_image(reference: Reference, platform: str) -> tuple[Path, str]:
-    """Return an archive with the programs of an image, and the digest of its tag.
+    """Pack the binaries of an image in a registry, and return the archive's path and the digest of the image's tag.
 
     Args:
         reference: the image.
-        platform: of the host, such as linux/amd64.
+        platform: the host's platform, such as linux/amd64.
 
     Raises:
         ImageError: the registry does not have the image, or the image has no etcd.
     """
     with closing(Registry(reference.registry)) as registry:
-        digest, raw, manifest = _image_manifest(registry, reference, platform)
+        digest, raw, manifest = _fetch_image_manifest(registry, reference, platform)
 
         def unpack(folder: Path) -> dict[str, Path]:
-            return _unpack([_layer(registry, reference, layer, folder) for layer in manifest.layers], folder)
+            return _unpack([_download_layer(registry, reference, layer, folder) for layer in manifest.layers], folder)
 
-        return _packed(hashlib.sha256(raw).hexdigest(), unpack, str(reference), platform), digest
+        return _ensure_archive(hashlib.sha256(raw).hexdigest(), unpack, str(reference), platform), digest
 
 
 def from_layers(layers: Iterable[Blob], source: str, platform: str) -> Path:
-    """Return an archive with the programs in the layers of an image, or in one archive.
+    """Pack the binaries in the layers of an image, or in a single tar, and return the archive's path.
 
     Args:
-        layers: the layers, or the archive. A later one replaces the programs of those before.
-        source: its name, for errors.
-        platform: of the host, such as linux/amd64.
+        layers: the layers, or the single tar. Binaries in a later layer replace earlier binaries.
+        source: the name of the image or the tar, for errors.
+        platform: the host's platform, such as linux/amd64.
 
     Raises:
-        ImageError: it has no etcd for this platform.
+        ImageError: the layers have no etcd for this platform.
     """
     blobs = tuple(layers)
-    return _packed(_sha256_of(blobs), partial(_unpack, blobs), source, platform)
+    return _ensure_archive(_sha256_of(blobs), partial(_unpack, blobs), source, platform)
 
 
 def from_path(path: Path, platform: str) -> Path:
-    """Return an archive with the programs in a directory, or in an archive such as etcd-v3.5.16-linux-amd64.tar.gz.
+    """Pack the binaries in a directory or in a file like etcd-v3.5.16-linux-amd64.tar.gz. Return the archive's path.
 
     Raises:
         ImageError: it has no etcd for this platform.
@@ -81,16 +81,16 @@ def from_path(path: Path, platform: str) -> Path:
             return from_layers([local_file(path, "the archive")], str(path), platform)
         files = {name: path / name for name in NAMES if (path / name).is_file()}
         blobs = [local_file(file, name) for name, file in files.items()]
-        return _packed(_sha256_of(blobs), lambda _: files, str(path), platform)
+        return _ensure_archive(_sha256_of(blobs), lambda _: files, str(path), platform)
     except OSError as error:
         raise unreadable_file(path, error) from error
 
 
-def _image_manifest(
+def _fetch_image_manifest(
     registry: Registry, reference: Reference, platform: str
 ) -> tuple[str, bytes, documents.ImageManifest]:
     """Return the digest of a tag, and the manifest of its image for one platform, as bytes and parsed."""
-    raw, document = _document(registry, reference, reference.digest or reference.tag)
+    raw, document = _fetch_document(registry, reference, reference.digest or reference.tag)
     digest = digest_of(raw)
     if isinstance(document, documents.Index):
         manifests = {
@@ -101,13 +101,13 @@ def _image_manifest(
             expected = f"an image for {platform}, the host's platform"
             actual = f"one for {', '.join(manifests)}"
             raise ImageError(str(reference), expected=expected, found=actual)
-        raw, document = _document(registry, reference, manifests[platform].digest)
+        raw, document = _fetch_document(registry, reference, manifests[platform].digest)
     if isinstance(document, documents.Index):
         raise ImageError(str(reference), expected="the manifest of one platform", found="a list of several")
     return digest, raw, document
 
 
-def _document(
+def _fetch_document(
     registry: Registry, reference: Reference, name: str
 ) -> tuple[bytes, documents.Index | documents.ImageManifest]:
     target = f"/v2/{reference.path}/manifests/{name}"
@@ -120,20 +120,20 @@ def _document(
         raise ImageError(str(reference), expected="the manifest of an image", found=str(error)) from error
 
 
-def _layer(registry: Registry, reference: Reference, layer: documents.Descriptor, folder: Path) -> Blob:
+def _download_layer(registry: Registry, reference: Reference, layer: documents.Descriptor, folder: Path) -> Blob:
     """Download a layer of an image to a folder."""
     path = folder / layer.digest.partition(":")[2]
-    done = 0
+    received_bytes = 0
     with path.open("wb") as file:
-        while done < layer.size:
-            last = min(done + ANSWER_LIMIT, layer.size) - 1
+        while received_bytes < layer.size:
+            last = min(received_bytes + ANSWER_LIMIT, layer.size) - 1
             target = f"/v2/{reference.path}/blobs/{layer.digest}"
-            answer = _get(registry, target, {"Range": f"bytes={done}-{last}"})
-            # Without support for ranges, the answer has the whole layer. That is enough for a small one.
+            answer = _get(registry, target, {"Range": f"bytes={received_bytes}-{last}"})
+            # A server without support for ranges sends the whole layer, which works if it fits into one response.
             part = answer.having(200, 206).body
             if not part or (answer.status == 200 and len(part) < layer.size):  # noqa: PLR2004 - HTTP's own
                 raise ImageError(answer.url, expected="a part of a layer", found="the whole layer, or nothing")
-            done += file.write(part)
+            received_bytes += file.write(part)
     blob = local_file(path, f"the layer {layer.digest[:19]}")
     if blob.digest != layer.digest:
         raise ImageError(str(reference), expected=f"a layer with the digest {layer.digest}", found=blob.digest)
@@ -141,7 +141,7 @@ def _layer(registry: Registry, reference: Reference, layer: documents.Descriptor
 
 
 def _get(registry: Registry, target: str, headers: Mapping[str, str]) -> RegistryAnswer:
-    """Return the answer of a registry, or of the storage to which it redirects. Only the registry gets a login."""
+    """Send a GET request to a registry, and follow redirects to its blob storage. The storage gets no credentials."""
     answer = registry.ask("GET", target, headers=headers)
     for _ in range(REDIRECTS):
         if not answer.is_redirect:
@@ -157,11 +157,11 @@ def _sha256_of(blobs: Iterable[Blob]) -> str:
     return hashlib.sha256("\n".join(blob.digest for blob in blobs).encode()).hexdigest()
 
 
-def _packed(sha256: str, unpack: Callable[[Path], dict[str, Path]], source: str, platform: str) -> Path:
-    """Return the archive for this content from the cache, or make it. Removes those that nobody has used for long."""
+def _ensure_archive(sha256: str, unpack: Callable[[Path], dict[str, Path]], source: str, platform: str) -> Path:
+    """Return the cached archive for a source's SHA-256, creating it if needed. Remove long-unused archives."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "nornir-etcd" / "programs"
     archive = cache / f"{sha256}.tar.gz"
-    with _one_at_a_time:
+    with _cache_lock:
         cache.mkdir(mode=0o700, parents=True, exist_ok=True)
         for path in cache.glob("*.tar.gz"):
             if time.time() - path.stat().st_mtime > KEPT_DAYS * 86400:
@@ -175,15 +175,15 @@ def _packed(sha256: str, unpack: Callable[[Path], dict[str, Path]], source: str,
 
 
 def _unpack(layers: Iterable[Blob], folder: Path) -> dict[str, Path]:
-    """Write the programs in some layers to a folder, and return them by name."""
-    programs: dict[str, Path] = {}
+    """Extract etcd's binaries from the layers into a folder, and return their paths by name."""
+    binaries: dict[str, Path] = {}
     for layer in layers:
-        programs |= _unpack_layer(layer, folder)
-    return programs
+        binaries |= _unpack_layer(layer, folder)
+    return binaries
 
 
 def _unpack_layer(layer: Blob, folder: Path) -> dict[str, Path]:
-    programs: dict[str, Path] = {}
+    binaries: dict[str, Path] = {}
     try:
         with layer.archive.open("rb") as stream:
             stream.seek(layer.offset)
@@ -191,35 +191,40 @@ def _unpack_layer(layer: Blob, folder: Path) -> dict[str, Path]:
                 for entry in tar:
                     name = entry.name.rpartition("/")[2]
                     if name in NAMES and entry.isreg() and (content := tar.extractfile(entry)):
-                        programs[name] = folder / name
-                        with programs[name].open("wb") as file:
+                        binaries[name] = folder / name
+                        with binaries[name].open("wb") as file:
                             shutil.copyfileobj(content, file)
     except (tarfile.TarError, EOFError, ValueError) as error:
         expected = "a tar, compressed by gzip, bzip2, xz or not at all"
         raise ImageError(f"{layer.archive}: {layer.name}", expected=expected, found=str(error)) from error
-    return programs
+    return binaries
 
 
-def _pack(programs: Mapping[str, Path], source: str, platform: str, archive: Path) -> None:
-    """Write the archive. The same programs always give the same bytes, so that an interrupted upload can continue."""
-    if "etcd" not in programs:
+def _pack(binaries: Mapping[str, Path], source: str, platform: str, archive: Path) -> None:
+    """Check that the etcd binary is for the platform, and write the archive.
+
+    The same binaries always give the same bytes, so that an interrupted upload can resume.
+    """
+    if "etcd" not in binaries:
         raise ImageError(source, found="it does not contain the program etcd")
-    with programs["etcd"].open("rb") as program:
-        header = program.read(20)
-    machine = _MACHINES.get(int.from_bytes(header[18:], "little")) or _MACHINES.get(int.from_bytes(header[18:], "big"))
-    if header[:4] != _ELF or f"linux/{machine}" != platform:
-        actual = f"one for {machine}" if header[:4] == _ELF else "a file that is no program for Linux"
+    with binaries["etcd"].open("rb") as binary:
+        header = binary.read(20)
+    machine = _ARCHITECTURES.get(int.from_bytes(header[18:], "little")) or _ARCHITECTURES.get(
+        int.from_bytes(header[18:], "big")
+    )
+    if header[:4] != _ELF_MAGIC or f"linux/{machine}" != platform:
+        actual = f"one for {machine}" if header[:4] == _ELF_MAGIC else "a file that is no program for Linux"
         raise ImageError(source, expected=f"etcd for {platform}, the host's platform", found=actual)
-    new = archive.with_suffix(".new")
+    staged = archive.with_suffix(".new")
     with (
-        new.open("wb") as file,
+        staged.open("wb") as file,
         gzip.GzipFile("", "wb", 1, file, mtime=0) as zipped,
         tarfile.open(fileobj=zipped, mode="w|") as tar,
     ):
-        for name in filter(programs.__contains__, NAMES):
+        for name in filter(binaries.__contains__, NAMES):
             entry = tarfile.TarInfo(name)
-            entry.size = programs[name].stat().st_size
+            entry.size = binaries[name].stat().st_size
             entry.mode = 0o755
-            with programs[name].open("rb") as program:
-                tar.addfile(entry, program)
-    new.rename(archive)
+            with binaries[name].open("rb") as binary:
+                tar.addfile(entry, binary)
+    staged.rename(archive)

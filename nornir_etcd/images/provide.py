@@ -1,4 +1,4 @@
-"""Brings images and etcd's programs to hosts over SSH: images for their container runtime, programs for a service."""
+"""Sends etcd to hosts over SSH: as an image for their container runtime, or as binaries for a service."""
 
 from __future__ import annotations
 
@@ -30,20 +30,22 @@ if TYPE_CHECKING:
     from nornir_etcd.images.choice import ChosenImage
 
 ROOM = 5
-"""Required free space, as a multiple of the archive's size: for the archive, the runtime's copy and the unpacked
-layers or programs."""
+"""Required free space on the host, as a multiple of the archive's size.
+
+The space is for the archive, the runtime's copy, and the unpacked layers or binaries.
+"""
 ASK_DEADLINE = 30.0
 LOAD_DEADLINE = 600.0
 """Seconds for a runtime to unpack an image on a slow disk."""
 UNPACK_DEADLINE = 120.0
 LISTED_WITHIN = 10.0
-"""Seconds until an image must be listed. After an import with `ctr`, the CRI learns about it from an event."""
+"""Time for the runtime to list a loaded image. After an import with `ctr`, the CRI only learns of it from an event."""
 LISTED_PAUSE = 0.2
 RELEASES = Systemd("etcd.service", runtime("containerd"))
-"""Lists the releases on a host."""
+"""The systemd runtime, used here only to list the etcd releases that are installed on a host."""
 _UNREACHABLE = r"dial tcp|no such host|connection refused|timeout exceeded|cannot connect:|no answer within"
-"""A failed connection, as Go reports it in containerd and Docker, and as `images.registry` does."""
-_MACHINES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}
+"""Matches the error for a failed connection, as containerd, Docker and `images.registry` word it."""
+_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}
 """The GOARCH names that images use, by `uname -m`, if they differ (normalizeArch,
 https://github.com/containerd/platforms)."""
 
@@ -86,9 +88,9 @@ def load_image(
     bundle = Bundle(reference, build)
     path = upload(host, config, bundle, room=ROOM * bundle.size, purpose=purpose, tell=begin(bundle.size))
     use_upload(host, config, bundle.sha256, host_runtime.load(path), deadline=LOAD_DEADLINE, purpose=purpose)
-    ends = time.monotonic() + LISTED_WITHIN
+    deadline = time.monotonic() + LISTED_WITHIN
     while not is_listed():
-        if time.monotonic() >= ends:
+        if time.monotonic() >= deadline:
             cause = f"the runtime does not list the image (ID {build.config[:19]}) after importing it"
             remedy = "check the runtime's images and log on the host"
             raise error(found=cause, remedy=remedy)
@@ -97,7 +99,10 @@ def load_image(
 
 
 def _is_listed(host: Host, config: Config, settings: Settings, name: str, digests: set[str]) -> bool:
-    """Return whether a runtime lists an image under a name, by its ID or, as in newer Dockers, by its manifest."""
+    """Return whether the host's runtime lists the image `name` with one of these digests.
+
+    A runtime reports the image's ID or, as newer versions of Docker do, the digest of its manifest.
+    """
     host_runtime = runtime(settings.container_runtime)
     timeout = settings.etcd_host_timeout
     with naming_timeout():
@@ -119,11 +124,11 @@ def platform_of(host: Host, config: Config) -> str:
 
 def of_machine(machine: str) -> str:
     """Return the platform of a Linux host from its `uname -m`. Unknown machine names are kept."""
-    return f"linux/{_MACHINES.get(machine, machine)}"
+    return f"linux/{_ARCHITECTURES.get(machine, machine)}"
 
 
 def public_registry_advice(image: str, cause: str) -> str:
-    """Return how to use the public registry if the default one cannot be reached; empty in all other cases.
+    """Return advice to use the public registry if the default registry is unreachable; otherwise an empty string.
 
     Args:
         image: the image's full reference.
@@ -139,18 +144,18 @@ def public_registry_advice(image: str, cause: str) -> str:
 def provide(
     host: Host, config: Config, image: str, source: str | None, tell: Callable[[int, int], None] = lambda *_: None
 ) -> None:
-    """Upload the programs of an image to a host, into the folder of their release. Nothing uses them there yet.
+    """Upload the etcd binaries of an image to a host, into the folder of their release. This does not activate them.
 
     Args:
         host: a host of the inventory.
         config: Nornir's configuration.
         image: the image's full reference.
-        source: a directory or an archive with its programs; None for the image's registry.
-        tell: called with the bytes that the host has, and their total.
+        source: a directory or an archive with the binaries; None to take them from the image's registry.
+        tell: called with the number of bytes that the host has received, and the total.
 
     Raises:
-        ImageError: the programs cannot be found, or are for another platform.
-        RemoteError: they cannot be uploaded, or are of another release.
+        ImageError: the binaries cannot be found, or are for another platform or release.
+        RemoteError: the binaries cannot be uploaded.
     """
     platform = platform_of(host, config)
     digest = ""
@@ -170,7 +175,10 @@ def provide(
 def load_programs(
     host: Host, config: Config, settings: Settings, chosen: ChosenImage, begin: Callable[[int], Callable[[int], None]]
 ) -> bool:
-    """Upload the programs of an image from archives: like `load_image`, for hosts that run etcd as a service."""
+    """Upload the binaries in an archived image to a host, and return False if the host already had them.
+
+    This is the counterpart of `load_image` for hosts that run etcd as a service.
+    """
     image = str(chosen.reference)
     purpose = "list the installed releases"
     timeout = settings.etcd_host_timeout
@@ -188,7 +196,7 @@ def load_programs(
 def _install(  # noqa: PLR0913, PLR0917 - host, image and its programs
     host: Host, config: Config, image: str, digest: str, archive: Path, tell: Callable[[int], None]
 ) -> None:
-    """Upload an archive with programs (`nornir_etcd.images.programs`), and unpack it into its release's folder."""
+    """Upload an archive of binaries (see `images.programs`), and unpack it into the folder of its release."""
     content = local_file(archive)
     purpose = f"upload the programs of {image}"
     tag = parse_reference(image).tag
@@ -196,8 +204,8 @@ def _install(  # noqa: PLR0913, PLR0917 - host, image and its programs
     release = parse_version(tag)
     values = {"target": f"{PROGRAMS}/{tag}", "image": f"{image} {digest}".strip(), "release": release}
     script = load_scripts("images/provide.sh", **values)
-    done = use_upload(host, config, content.sha256, script, deadline=UNPACK_DEADLINE, purpose=purpose)
-    if actual := done.stdout.decode(errors="replace").strip():
+    result = use_upload(host, config, content.sha256, script, deadline=UNPACK_DEADLINE, purpose=purpose)
+    if actual := result.stdout.decode(errors="replace").strip():
         remedy = "correct etcd_programs, etcd_version or etcd_image"
         raise ImageError(
             "the uploaded programs", host=host.name, expected=f"etcd {release}", found=actual, remedy=remedy

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Unpacks etcd's programs from the uploaded archive `part` to `target`, which is complete or not there. If they are of
-# another release, prints what etcd says instead.
+# Unpacks etcd's binaries from the uploaded archive `part` into the folder `target`, which appears complete or not at
+# all. If etcd is not of the expected `release`, the script installs nothing and prints the version that etcd reports.
 : "${part?}" "${target?}" "${image?}" "${release?}"
 
 umask 022

@@ -22,7 +22,7 @@ CHUNK = 8 * 1024 * 1024
 TRIES = 4
 """Maximum interruptions in a row without progress, for each blob."""
 PAUSE = 1.0
-"""Seconds before the first retry; each further retry waits for one more."""
+"""Seconds before the first retry. The second retry waits twice as long, and the third three times as long."""
 _RANGE = r"(?:bytes=)?0-(\d{1,15})"
 
 
@@ -42,17 +42,17 @@ def push_image(registry: Registry, chosen: ChosenImage, tell: Callable[[int], No
     """
     repository = chosen.reference.path
     tag = chosen.reference.tag
-    if _digest(registry, repository, tag) == chosen.digest:
+    if _fetch_tag_digest(registry, repository, tag) == chosen.digest:
         return False
     arrived = 0
     for build in chosen.builds:
         for blob in build.blobs.values():
-            _Upload(registry, repository, blob, tell, arrived).run()
+            _BlobUpload(registry, repository, blob, tell, arrived).run()
             arrived += blob.size
-        _put(registry, repository, build.digest if chosen.index else tag, build.raw)
+        _put_manifest(registry, repository, build.digest if chosen.index else tag, build.raw)
     if chosen.index:
-        _put(registry, repository, tag, chosen.index)
-    if (digest := _digest(registry, repository, tag)) != chosen.digest:
+        _put_manifest(registry, repository, tag, chosen.index)
+    if (digest := _fetch_tag_digest(registry, repository, tag)) != chosen.digest:
         expected = f"{chosen.digest} in the registry"
         raise ImageError(str(chosen.reference), expected=expected, found=digest or "none", remedy="push again")
     return True
@@ -63,31 +63,31 @@ def image_size(chosen: ChosenImage) -> int:
     return sum(blob.size for build in chosen.builds for blob in build.blobs.values())
 
 
-def _digest(registry: Registry, repository: str, tag: str) -> str:
+def _fetch_tag_digest(registry: Registry, repository: str, tag: str) -> str:
     """Return the digest that a tag refers to; empty if the tag does not exist."""
     target = f"/v2/{repository}/manifests/{tag}"
     answer = registry.ask("HEAD", target, headers={"Accept": documents.ACCEPTED}).having(200, 404)
     return str(answer.headers.get("Docker-Content-Digest", "")) if answer.status == 200 else ""  # noqa: PLR2004 - HTTP's own
 
 
-def _put(registry: Registry, repository: str, name: str, raw: bytes) -> None:
+def _put_manifest(registry: Registry, repository: str, name: str, raw: bytes) -> None:
     headers = {"Content-Type": documents.load_document(documents.Listed, raw).root.media_type}
     registry.ask("PUT", f"/v2/{repository}/manifests/{name}", raw, headers).having(201)
 
 
 @dataclass
-class _Upload:
+class _BlobUpload:
     """The upload of one blob."""
 
     registry: Registry
     repository: str
     blob: Blob
     tell: Callable[[int], None]
-    before: int  # bytes of the blobs before it
+    earlier_bytes: int  # The total size of the image's earlier blobs, for the progress display.
     reported: int = 0
     failures: int = 0
     location: str = ""
-    done: int = 0
+    sent_bytes: int = 0
 
     def run(self) -> None:
         """Send the blob, unless the registry has it."""
@@ -123,7 +123,7 @@ class _Upload:
         self.location = ""
         self._begin()
         headers = {"Content-Type": "application/octet-stream", "Content-Length": str(self.blob.size)}
-        self.registry.ask("PUT", self._end, self._pieces, headers).having(201)
+        self.registry.ask("PUT", self._completion_url, self._pieces, headers).having(201)
 
     def _begin(self) -> None:
         """Resume an upload that the registry still knows, or start a new one.
@@ -131,32 +131,32 @@ class _Upload:
         Docker's registry forgets an upload if it received only a part of a chunk (ResumeBlobUpload in
         https://github.com/distribution/distribution/blob/v2.8.2/registry/handlers/blobupload.go).
         """
-        self.done = 0
+        self.sent_bytes = 0
         if self.location:
             answer = self.registry.ask("GET", self.location)
             received = re.fullmatch(_RANGE, str(answer.headers.get("Range", "")))
-            # "0-0" can also mean no bytes. Single bytes are never sent.
+            # The range "0-0" can mean no bytes or one byte. This client never sends a single byte.
             if answer.status == 204 and received and int(received[1]):  # noqa: PLR2004 - HTTP's own
-                self.done = int(received[1]) + 1
-                self._report(self.done)
-                self._follow(answer, self.location)
+                self.sent_bytes = int(received[1]) + 1
+                self._report(self.sent_bytes)
+                self._save_location(answer, self.location)
                 return
         uploads = f"/v2/{self.repository}/blobs/uploads/"
-        self._follow(self.registry.ask("POST", uploads).having(202), uploads)
+        self._save_location(self.registry.ask("POST", uploads).having(202), uploads)
 
     def _send_chunks(self) -> None:
-        while self.done < self.blob.size:
-            stop = min(self.done + CHUNK, self.blob.size)
-            body = b"".join(self.blob.pieces(self.done, stop))
-            headers = {"Content-Type": "application/octet-stream", "Content-Range": f"{self.done}-{stop - 1}"}
-            self._follow(self.registry.ask("PATCH", self.location, body, headers).having(202), self.location)
-            self.done = stop
+        while self.sent_bytes < self.blob.size:
+            stop = min(self.sent_bytes + CHUNK, self.blob.size)
+            body = b"".join(self.blob.pieces(self.sent_bytes, stop))
+            headers = {"Content-Type": "application/octet-stream", "Content-Range": f"{self.sent_bytes}-{stop - 1}"}
+            self._save_location(self.registry.ask("PATCH", self.location, body, headers).having(202), self.location)
+            self.sent_bytes = stop
             self._report(stop)
-        self.registry.ask("PUT", self._end).having(201)
+        self.registry.ask("PUT", self._completion_url).having(201)
 
     @property
-    def _end(self) -> str:
-        """The URL that ends the upload."""
+    def _completion_url(self) -> str:
+        """The URL of the PUT request that completes the upload."""
         return f"{self.location}{'&' if '?' in self.location else '?'}digest={quote(self.blob.digest)}"
 
     def _pieces(self) -> Iterator[bytes]:
@@ -167,7 +167,7 @@ class _Upload:
             sent += len(piece)
             self._report(sent)
 
-    def _follow(self, answer: RegistryAnswer, target: str) -> None:
+    def _save_location(self, answer: RegistryAnswer, target: str) -> None:
         """Store the URL for the next chunk. The registry keeps its state in this URL."""
         location = answer.headers.get("Location")
         self.location = self.registry.local(target, location) if location else target
@@ -175,6 +175,6 @@ class _Upload:
     def _report(self, done: int) -> None:
         """Report progress. Bytes that are sent again do not count twice."""
         if done > self.reported:
-            self.tell(self.before + done)
+            self.tell(self.earlier_bytes + done)
             self.reported = done
             self.failures = 0

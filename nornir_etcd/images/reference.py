@@ -1,4 +1,4 @@
-"""Image references in inventories and archives. Pure."""
+"""Parses the image references in inventories and archives."""
 
 from typing import NamedTuple
 
@@ -25,7 +25,7 @@ class Reference(NamedTuple):
 
     @property
     def path(self) -> str:
-        """Its path in the registry's API: as in the reference, but names of one word on docker.io are in `library`."""
+        """The repository's path in the registry's API. On docker.io, a name without a slash is below `library/`."""
         is_official = self.registry == "docker.io" and "/" not in self.repository
         return f"library/{self.repository}" if is_official else self.repository
 
@@ -34,7 +34,7 @@ class Reference(NamedTuple):
 
 
 def parse_reference(text: str) -> Reference:
-    """Return a reference, already validated by the settings: registry/repository:tag, optionally with a digest."""
+    """Parse `registry/repository:tag` with an optional `@digest`. The settings have already validated the text."""
     tagged, _, digest = text.partition("@")
     registry, _, path = tagged.partition("/")
     repository, _, tag = path.rpartition(":")

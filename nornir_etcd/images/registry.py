@@ -34,16 +34,16 @@ TIMEOUT = 60.0
 """Seconds to wait for data from a registry."""
 ANSWER_LIMIT = 1024 * 1024
 """Maximum bytes to read from a response."""
-_BROKEN = (OSError, HTTPException, ValueError, OverflowError, MemoryError)
-"""Errors caused by an invalid response. The last two mean that its length is larger than the memory."""
+_EXCHANGE_ERRORS = (OSError, HTTPException, ValueError, OverflowError, MemoryError)
+"""Errors from a broken connection or an invalid response. The last two come from a length that exceeds the memory."""
 _PARTIAL_CONTENT = 206
 _UNAUTHORIZED = 401
-_REFUSALS = {_UNAUTHORIZED, 403}
-_HOSTS = {"docker.io": "registry-1.docker.io"}
+_DENIED_STATUSES = {_UNAUTHORIZED, 403}
+_API_HOSTS = {"docker.io": "registry-1.docker.io"}
 """Hosts of registries that have another name in references (DefaultHost in core/remotes/docker/registry.go of
 containerd)."""
 Body = bytes | Callable[[], Iterable[bytes]]
-"""The body of a request. A large one is a function that returns it in pieces, because a request may be repeated."""
+"""The body of a request. A large body is a function that returns its chunks, so that the request can be repeated."""
 _PARAMETER = r'\b(\w{1,40})="([^"]*)"'
 _TITLE = rb"(?i)<title[^<>]{0,200}>([^<]{1,80})"
 
@@ -53,7 +53,7 @@ class Interrupted(ImageError):
 
 
 class RegistryAnswer(NamedTuple):
-    """A server's response."""
+    """An HTTP response from a registry, its token service or its blob storage."""
 
     url: str
     """The URL without its query, for errors. Registries keep state in the query."""
@@ -63,7 +63,7 @@ class RegistryAnswer(NamedTuple):
 
     @property
     def is_html(self) -> bool:
-        """Whether it is an HTML page, and not a redirect, for which some registries add one."""
+        """Whether the response is an HTML page. Redirects do not count, because some registries add HTML to them."""
         if self.status == _PARTIAL_CONTENT:  # a part of a layer can begin with any byte
             return False
         kind = str(self.headers.get("Content-Type", "")).lower()
@@ -71,7 +71,7 @@ class RegistryAnswer(NamedTuple):
 
     @property
     def is_redirect(self) -> bool:
-        """Whether it sends the client to another place, such as the storage of blobs."""
+        """Whether the response redirects the client, for example to the registry's blob storage."""
         return self.status in {301, 302, 303, 307, 308}
 
     @property
@@ -84,7 +84,7 @@ class RegistryAnswer(NamedTuple):
 
     @property
     def errors(self) -> str:
-        """The errors that a registry reports."""
+        """The registry's error codes and messages as one line, or the start of the body if it has no list of errors."""
         try:
             errors = json.loads(self.body)["errors"]
             lines = [f"{error.get('code', '')} {error.get('message', '')}".strip() for error in errors]
@@ -141,15 +141,15 @@ class Registry:
     def __init__(
         self, address: str, *, ca: Path | None = None, login: RegistryLogin | None = None, plain_http: bool = False
     ) -> None:
-        address = _HOSTS.get(address, address)
+        address = _API_HOSTS.get(address, address)
         self.base = f"{'http' if plain_http else 'https'}://{address}"
         self.takes_chunks = True
-        """False after it has refused one: see `nornir_etcd.images.push`."""
+        """Whether to try chunked uploads. `images.push` sets it to False once the registry has rejected a chunk."""
         self._ca = ca
         self._login = login
         self._authorization: Mapping[str, str] = {}
         host = urlsplit(self.base)
-        kind = HTTPConnection if plain_http else partial(HTTPSConnection, context=_context(ca))
+        kind = HTTPConnection if plain_http else partial(HTTPSConnection, context=_tls_context(ca))
         self._connection = kind(host.hostname or "", host.port, timeout=TIMEOUT)
 
     def close(self) -> None:
@@ -166,7 +166,7 @@ class Registry:
         try:
             json.loads(answer.body or b"{}")
         except (ValueError, RecursionError):
-            raise _refused(answer.url, "the API of a registry", answer.beginning) from None
+            raise _unexpected_response_error(answer.url, "the API of a registry", answer.beginning) from None
         answer.having(200)
 
     def ask(self, method: str, target: str, body: Body = b"", headers: Mapping[str, str] = {}) -> RegistryAnswer:
@@ -189,9 +189,11 @@ class Registry:
         if answer.is_html:
             title = re.search(_TITLE, answer.body)
             words = f", '{' '.join(title[1].decode(errors='replace').split())}'" if title else ""
-            raise _refused(answer.url, "the API of a registry", f"HTML with status {answer.status}{words}")
-        if answer.status in _REFUSALS:
-            raise self._unauthorized(answer.url, answer)
+            raise _unexpected_response_error(
+                answer.url, "the API of a registry", f"HTML with status {answer.status}{words}"
+            )
+        if answer.status in _DENIED_STATUSES:
+            raise self._login_error(answer.url, answer)
         return answer
 
     def request(self, method: str, target: str, body: Body = b"", headers: Mapping[str, str] = {}) -> RegistryAnswer:
@@ -228,15 +230,15 @@ class Registry:
             response = connection.getresponse()
             url = f"{self.base}{target.partition('?')[0]}"
             answer = RegistryAnswer(url, response.status, response.headers, response.read(ANSWER_LIMIT))
-        except _BROKEN as error:
+        except _EXCHANGE_ERRORS as error:
             connection.close()
-            raise self._error_of_connection(error) from error
-        # Otherwise the end of a longer response would be read as the next one.
+            raise self._connection_error(error) from error
+        # Close the connection, or the unread rest of this exchange would be mistaken for the next response.
         if not (response.isclosed() and is_sent):
             connection.close()
         return answer
 
-    def _error_of_connection(self, error: Exception) -> ImageError:
+    def _connection_error(self, error: Exception) -> ImageError:
         """Return the error for a connection that failed or broke."""
         if isinstance(error, ssl.SSLCertVerificationError):
             cause = f"its certificate is not trusted: {error.verify_message}"
@@ -256,14 +258,16 @@ class Registry:
         return ImageError(self.base, found=f"cannot connect: {message}", remedy=remedy)
 
     def local(self, target: str, location: str) -> str:
-        """Return path and query from a Location header.
+        """Resolve the Location header of an upload against the request's target, and return its path and query.
 
         Raises:
             ImageError: it redirects to another host.
         """
         url = named_url(f"{self.base}{target}", location)
         if url.hostname != urlsplit(self.base).hostname:
-            raise _refused(self.base, "an upload to the same host", f"one to {url.scheme}://{url.netloc}")
+            raise _unexpected_response_error(
+                self.base, "an upload to the same host", f"one to {url.scheme}://{url.netloc}"
+            )
         return path_and_query(url)
 
     def _authorize(self, answer: RegistryAnswer) -> str:
@@ -275,27 +279,29 @@ class Registry:
         challenges = [str(header) for header in answer.headers.get_all("WWW-Authenticate") or ()]
         for challenge in challenges:
             if challenge.lower().startswith("bearer "):
-                return f"Bearer {self._token(answer.url, dict(re.findall(_PARAMETER, challenge)))}"
+                return f"Bearer {self._fetch_token(answer.url, dict(re.findall(_PARAMETER, challenge)))}"
         if not any(challenge.lower().startswith("basic") for challenge in challenges):
-            raise _refused(answer.url, "Basic or Bearer authentication", ", ".join(challenges) or "neither")
+            raise _unexpected_response_error(
+                answer.url, "Basic or Bearer authentication", ", ".join(challenges) or "neither"
+            )
         if not self._login or self._login.basic in self._authorization.values():
-            raise self._unauthorized(answer.url, answer)
+            raise self._login_error(answer.url, answer)
         return self._login.basic
 
-    def _token(self, url: str, challenge: Mapping[str, str]) -> str:
+    def _fetch_token(self, url: str, challenge: Mapping[str, str]) -> str:
         """Return a token from the service that the registry names."""
         location = challenge.get("realm", "")
         scheme = location.partition("://")[0].lower()
         if scheme != "https" and not (scheme == "http" and self.base.startswith("http:")):
-            raise _refused(url, "a token service over https", location or "none")
+            raise _unexpected_response_error(url, "a token service over https", location or "none")
         realm = named_url(url, location)
         query = urlencode({name: challenge[name] for name in ("service", "scope") if name in challenge})
         target = f"{realm.path or '/'}?{'&'.join(filter(None, (realm.query, query)))}"
         headers = {"Authorization": self._login.basic} if self._login else {}
         with closing(Registry(realm.netloc, ca=self._ca, plain_http=realm.scheme == "http")) as service:
             answer = service.request("GET", target, headers=headers)
-        if answer.status in _REFUSALS:
-            raise self._unauthorized(url, answer)
+        if answer.status in _DENIED_STATUSES:
+            raise self._login_error(url, answer)
         try:
             content = json.loads(answer.body)
             return str(content.get("token") or content["access_token"])
@@ -303,7 +309,7 @@ class Registry:
             actual = f"status {answer.status}: {answer.beginning}"
             raise ImageError(realm.geturl(), expected="a token", found=actual, remedy="check its log") from None
 
-    def _unauthorized(self, url: str, answer: RegistryAnswer) -> ImageError:
+    def _login_error(self, url: str, answer: RegistryAnswer) -> ImageError:
         expected = "a login"
         actual = "none"
         remedy = "pass --user, and the password with --password-env or at the prompt"
@@ -314,13 +320,13 @@ class Registry:
         return ImageError(url, expected=expected, found=actual, remedy=remedy)
 
 
-def _context(ca: Path | None) -> ssl.SSLContext:
+def _tls_context(ca: Path | None) -> ssl.SSLContext:
     try:
         context = ssl.create_default_context(
             cadata=load_pem_file("", str(ca), only_certificates).decode() if ca else None
         )
     except PkiError as error:
-        remedy = error.remedy.replace(FILES, "")  # it only applies to an inventory
+        remedy = error.remedy.replace(FILES, "")  # That part of the remedy only applies to files in an inventory.
         raise ImageError(f"--ca {ca}", expected="certificates as PEM", found=error.found, remedy=remedy) from error
     except ssl.SSLError as error:
         raise ImageError(f"--ca {ca}", expected="certificates as PEM", found=str(error.reason)) from error
@@ -328,25 +334,27 @@ def _context(ca: Path | None) -> ssl.SSLContext:
     return context
 
 
-def named_url(asked: str, location: str) -> SplitResult:
-    """Return the URL that a registry names in its answer to a request for another one.
+def named_url(request_url: str, location: str) -> SplitResult:
+    """Resolve a URL from a registry's response, such as a redirect, against the URL of the request.
 
     Raises:
-        ImageError: it is not that of a web server. The message has no query, which may be signed.
+        ImageError: the result is not a valid HTTP or HTTPS URL. The message omits the query, which may be signed.
     """
-    with suppress(ValueError):  # of an invalid port or IPv6 address
-        url = urlsplit(urljoin(asked, location))
+    with suppress(ValueError):  # urlsplit raises it for an invalid port or IPv6 address.
+        url = urlsplit(urljoin(request_url, location))
         if url.scheme in {"http", "https"} and re.fullmatch(r"[\w.:-]+", url.hostname or "") and url.port != 0:
             return url
-    raise _refused(asked.partition("?")[0], "an HTTP or HTTPS URL", shortened(location.partition("?")[0]))
+    raise _unexpected_response_error(
+        request_url.partition("?")[0], "an HTTP or HTTPS URL", shortened(location.partition("?")[0])
+    )
 
 
 def path_and_query(url: SplitResult) -> str:
-    """Return what a request for a URL contains."""
+    """Return the path and query of a URL, as they appear in an HTTP request line."""
     return f"{url.path}?{url.query}" if url.query else url.path
 
 
-def _refused(url: str, expected: str, actual: str) -> ImageError:
+def _unexpected_response_error(url: str, expected: str, actual: str) -> ImageError:
     remedy = "check address and port of the registry, and any proxy in front of it"
     return ImageError(url, expected=expected, found=actual, remedy=remedy)
 

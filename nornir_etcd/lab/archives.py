@@ -1,4 +1,4 @@
-"""Further releases of etcd for a lab, from a folder of the archives that etcd publishes."""
+"""Adds more etcd releases to a lab, from a folder with etcd's official release archives."""
 
 import gzip
 import re
@@ -33,32 +33,32 @@ def find_archives(folder: Path) -> dict[str, Path]:
 
 
 def unpack_programs(archive: Path, directory: Path) -> list[Path]:
-    """Write an archive's etcd, etcdctl and, from 3.5 on, etcdutl to a directory. They need no library.
+    """Extract etcd, etcdctl and, from 3.5 on, etcdutl into a directory. These binaries need no shared library.
 
     Raises:
         LabError: the archive is damaged, or has no etcd or etcdctl.
     """
-    programs = {}
+    binaries = {}
     try:
         with gzip.open(archive) as stream, tarfile.open(fileobj=stream, mode="r:") as tar:
             for member in tar:
                 name = Path(member.name).name
                 if name in PROGRAMS and member.isfile() and (file := tar.extractfile(member)):
-                    programs[name] = file.read()
+                    binaries[name] = file.read()
             stream.read()  # gzip compares its checksum at the end, and tarfile stops before that
     except (OSError, EOFError, tarfile.TarError, zlib.error) as error:
         raise LabError(f"lab: {archive}: cannot be read ({error}); download it again") from None
-    if missing := [name for name in ("etcd", "etcdctl") if name not in programs]:
+    if missing := [name for name in ("etcd", "etcdctl") if name not in binaries]:
         raise LabError(
             f"lab: {archive}: has no {' and no '.join(missing)}; use the archive of a release, not its source"
         )
-    for name, content in programs.items():
+    for name, content in binaries.items():
         replace_file(directory / name, content, 0o755)
-    return [directory / name for name in programs]
+    return [directory / name for name in binaries]
 
 
 def add_etcd_image(storage: RegistryStorage, tag: str, archive: Path) -> None:
-    """Add the image of an archive to a registry. It replaces Debian's image of the same release."""
+    """Build an image from a release archive, and add it to a registry. It replaces Debian's image of that release."""
     with tempfile.TemporaryDirectory() as directory:
         files = {f"{PROGRAM_DIRECTORY}/{path.name}": path for path in unpack_programs(archive, Path(directory))}
         storage.add_image(REPOSITORY, tag, files, ["etcd"])

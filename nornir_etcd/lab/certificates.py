@@ -1,4 +1,4 @@
-"""Issues certificates with RSA keys through openssl. Each caller decides about names, life and extensions."""
+"""Issues certificates with RSA keys through openssl. The caller chooses the name, the lifetime and the extensions."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class CertificatePaths(NamedTuple):
             name: the certificate's common name.
             days: how long it is valid.
             extensions: as in x509v3_config(5), without the identifiers of the keys.
-            ca: what signs it; None for a certificate that signs itself.
+            ca: the signing CA; None for a self-signed certificate.
         """
         key_format = ["-traditional"] if self.pkcs1 else []
         replace_file(self.key, run_program("openssl", "genrsa", *key_format, "2048").stdout, 0o600)

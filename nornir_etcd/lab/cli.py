@@ -17,7 +17,7 @@ from nornir_etcd.lab.machine import LabError
 from nornir_etcd.lab.records import lab_names
 
 
-class _Commands(TyperGroup):
+class _LabCommands(TyperGroup):
     """Commands that print a LabError as one line and exit with 2, and end with one line on Ctrl-C."""
 
     def invoke(self, ctx: Any) -> Any:
@@ -25,25 +25,25 @@ class _Commands(TyperGroup):
         try:
             return super().invoke(ctx)
         except KeyboardInterrupt:
-            _end()
+            _exit_interrupted()
         except LabError as error:
             typer.echo(str(error), err=True)
             raise typer.Exit(2) from None
 
 
 def _interrupt(*_: object) -> NoReturn:
-    """Let the command remove what it has created. If Ctrl-C is pressed again, end without that."""
-    signal.signal(signal.SIGINT, _end)
+    """Handle the first Ctrl-C, so that the command can clean up. A second Ctrl-C exits without cleaning up."""
+    signal.signal(signal.SIGINT, _exit_interrupted)
     raise KeyboardInterrupt
 
 
-def _end(*_: object) -> NoReturn:
+def _exit_interrupted(*_: object) -> NoReturn:
     os.write(2, b"\ninterrupted; run the same command again: it starts from the beginning\n")
     os._exit(130)
 
 
 app = typer.Typer(
-    cls=_Commands,
+    cls=_LabCommands,
     help="Create test hosts on this machine (requires root).",
     no_args_is_help=True,
     add_completion=False,
@@ -150,9 +150,9 @@ def down(
 @app.command("status")
 def show_labs(name: Annotated[str, typer.Option(help="Show only this lab.")] = "") -> None:
     """Show the labs on this machine and their hosts."""
-    for present in lab_names():
-        if name in {"", present}:
-            _show_lab(Lab(present))
+    for lab_name in lab_names():
+        if name in {"", lab_name}:
+            _show_lab(Lab(lab_name))
 
 
 def _show_lab(lab: Lab) -> None:
@@ -167,7 +167,7 @@ def _build_cluster(lab: Lab, tool: str, version: str) -> None:
     site = clusters.build(lab, tool, version=version)
     first = lab.nodes[0]
     kind = clusters.KINDS[tool]
-    typer.echo(f"etcd {version} runs as {kind.form}")
+    typer.echo(f"etcd {version} runs as {kind.description}")
     typer.echo(f"  nornir-etcd adopt root@{first.address} --key {lab.key_file}")
     typer.echo(f"  nornir-etcd lab ssh --name {lab.name} {first.name} {kind.client(first.name).etcdctl} member list")
     typer.echo(f"  SSH keys of the hosts: {lab.known_hosts}")
@@ -177,10 +177,10 @@ def _build_cluster(lab: Lab, tool: str, version: str) -> None:
 
 def _build_control_plane(lab: Lab, version: str) -> None:
     """Build a control plane, and print its progress and how to continue."""
-    first, *others = lab.nodes
+    first, *joining_nodes = lab.nodes
     typer.echo(f"{first.name}: kubeadm init")
     control_plane.build(lab, version=version, size=1)
-    for node in others:
+    for node in joining_nodes:
         typer.echo(f"{node.name}: kubeadm join")
         control_plane.join(lab, node.name)
     typer.echo(f"Kubernetes {lab.kubernetes_version} runs with etcd {version}")
@@ -197,7 +197,8 @@ def ssh(
 ) -> None:
     """Log in to a host, or run a command there as ssh does."""
     match command:
-        case ["--name", name, "--", *command] | ["--name", name, *command]:  # 927b9dc accepted it after the host, too
+        # The release at commit 927b9dc also accepted --name after the host.
+        case ["--name", name, "--", *command] | ["--name", name, *command]:
             pass
     lab = Lab(name)
     options = [f"UserKnownHostsFile={lab.known_hosts}", "StrictHostKeyChecking=yes", "IdentitiesOnly=yes"]

@@ -1,13 +1,12 @@
-"""What a lab needs from Debian, built once and cached: the registry's storage, the hosts' etcd tools, and cfssl.
+"""Builds and caches the files that a lab takes from Debian: the registry's images, the hosts' etcd tools, and cfssl.
 
 The packages are from several suites, downloaded and unpacked without installing them. apt runs with a separate
-configuration that has the machine's mirror and Debian's archive keyring. So it verifies signatures as usual.
-
-A lab needs only SUITE. FURTHER_SUITES add an older and a newer etcd; a build records why it lacks one of them.
+configuration that has the machine's mirror and Debian's archive keyring. So it verifies signatures as usual. A lab
+needs only SUITE. FURTHER_SUITES add an older and a newer etcd; if one of them fails, the build records why.
 
 The cache is ${XDG_CACHE_HOME:-~/.cache}/nornir-etcd/lab. A build lists its files with their sizes, and is valid if all
-of them match. It is built again after MAX_AGE, because sid changes, or after RETRY if it lacks a suite. If that fails
-or gets fewer suites, for example without a network, the valid old build stays in use.
+of them match. It is built again after MAX_AGE_SECONDS, because sid changes, or after RETRY_SECONDS if it lacks a suite.
+If that fails or gets fewer suites, for example without a network, the valid old build stays in use.
 """
 
 import fcntl
@@ -23,7 +22,7 @@ from typing import NamedTuple
 from nornir_etcd.lab.machine import LabError, run_program
 from nornir_etcd.lab.registry_storage import RegistryStorage, etcd_files, image_architecture
 
-# This stable suite has the role's default versions of etcd and cfssl. Its cfssl needs only libc and libsqlite3.
+# This stable suite has the Ansible role's default versions of etcd and cfssl. Its cfssl needs only libc and libsqlite3.
 SUITE = "trixie"
 FURTHER_SUITES = ("bookworm", "sid")
 ETCD_PACKAGES = ("etcd-server", "etcd-client", "libc6")
@@ -31,7 +30,7 @@ MIRROR_VARIABLE = "LAB_DEBIAN_MIRROR"
 REPOSITORY = "ikubeops/etcd"
 PAUSE = "pause"
 PAUSE_TAG = "3.6"
-# The role's default version. The hosts' etcdctl has this version too.
+# The Ansible role's default version of etcd. The hosts' etcdctl has this version too.
 DEFAULT_VERSION = "3.5.16"
 DAY = 24 * 3600
 MAX_AGE = 7 * DAY
@@ -43,14 +42,14 @@ DOWNLOAD_TIMEOUT = 600
 
 
 class DebianBuild(NamedTuple):
-    """A finished build."""
+    """The cached images and tools that were built from Debian's packages."""
 
     tags: list[str]
     """Tags of the etcd images, oldest first."""
     storage: Path
-    """The registry's storage."""
+    """The storage directory for a registry, with all images."""
     tools: list[Path]
-    """The programs etcdctl and etcdutl for the hosts."""
+    """The binaries etcdctl and etcdutl for the hosts."""
     cfssl: Path
     """The program cfssl, for the controller; its directory can be used as `cfssl_dir`."""
     missing: dict[str, str]
@@ -81,8 +80,10 @@ def ready_build() -> DebianBuild:
         try:
             with tempfile.TemporaryDirectory(prefix=f"{directory.name}.new-", dir=directory.parent) as name:
                 _build_from_packages(Path(name))
-                new = valid_build(Path(name, "build"))
-                is_replaced = new is not None and (cached is None or len(new.missing) <= len(cached.missing))
+                new_build = valid_build(Path(name, "build"))
+                is_replaced = new_build is not None and (
+                    cached is None or len(new_build.missing) <= len(cached.missing)
+                )
                 if is_replaced:
                     if directory.exists():
                         directory.rename(Path(name, "old"))
@@ -93,7 +94,7 @@ def ready_build() -> DebianBuild:
             is_replaced = False
         build = valid_build(directory)
         if build and (build.missing or not is_replaced):
-            # Its age now says when to try again: not at every start.
+            # Backdate the build, so that the next attempt comes after RETRY_SECONDS instead of at every start.
             os.utime(directory / "build.json", times=(time.time(), time.time() - MAX_AGE + RETRY))
     if not build:
         raise LabError(f"lab: {directory}: the build is not valid; remove the directory and try again")

@@ -1,4 +1,4 @@
-"""A host's disk: its own directories and its first files.
+"""Creates and resets the disk of a lab host: its own directories and its initial files.
 
 A host shares the machine's programs, its Python and /sys, all read-only. Every other directory belongs to the host, so
 that its writes never reach the machine. Such a directory is an overlay on the machine's directory, or starts empty if
@@ -16,7 +16,8 @@ from typing import NamedTuple
 
 from nornir_etcd.lab.machine import replace_file, run_program
 
-# Not all of /var/cache: it has the disks of all hosts.
+# Directories that are overlays on the machine's directories. /var/cache as a whole is not, because it contains the
+# disks of all hosts.
 OVERLAID = (
     "/etc",
     "/opt",
@@ -29,11 +30,12 @@ OVERLAID = (
     "/var/log",
     "/var/spool",
 )
-# Empty at first. If the hosts' Python is installed there, it is an overlay instead.
+# Directories that start empty on a host. If the hosts' Python is installed in one of them, that directory is an
+# overlay.
 EMPTY = ("/home", "/srv", "/tmp", "/var/tmp")  # noqa: S108 - directories to hide, not temporary files
 SHARED = ("/bin", "/lib", "/lib64", "/sbin", "/sys", "/usr")
 SYSTEM = (*SHARED, "/dev", "/etc", "/home", "/opt", "/proc", "/root", "/run", "/srv", "/tmp", "/var")  # noqa: S108 - as above
-# Empty at first, although the machine's directory around it is not: the tested program and the runtimes write there.
+# Directories inside the overlays that start empty, because the tested program and the runtimes write there.
 HIDDEN = (
     "/etc/kubernetes",
     "/etc/containerd",
@@ -46,14 +48,16 @@ HIDDEN = (
     "/var/log/journal",
 )
 # Directories of the hosts' Python.
-_PYTHON = (sys.prefix, sys.base_prefix, os.path.realpath(sys.executable))
+_PYTHON_PATHS = (sys.prefix, sys.base_prefix, os.path.realpath(sys.executable))
 # The runtimes create overlays themselves, which need a real file system below them.
 RUNTIME_ROOTS = ("/var/lib/containerd", "/var/lib/docker")
 
 
 def empty_directories() -> list[str]:
     """Return the machine's directories that start empty in a host."""
-    return [top for top in EMPTY if Path(top).is_dir() and not any(Path(path).is_relative_to(top) for path in _PYTHON)]
+    return [
+        top for top in EMPTY if Path(top).is_dir() and not any(Path(path).is_relative_to(top) for path in _PYTHON_PATHS)
+    ]
 
 
 def overlaid_directories() -> list[str]:
@@ -64,7 +68,7 @@ def overlaid_directories() -> list[str]:
 def shared_directories() -> list[str]:
     """Return the top directories that a host shares with the machine: the system's, and those of this Python."""
     overlaid = overlaid_directories()
-    python = [Path(path) for path in _PYTHON if not any(Path(path).is_relative_to(top) for top in overlaid)]
+    python = [Path(path) for path in _PYTHON_PATHS if not any(Path(path).is_relative_to(top) for top in overlaid)]
     paths = {*map(Path, SHARED), *(Path(*path.parts[:2]) for path in python)}
     return sorted(str(path) for path in paths if path.is_dir() and not path.is_symlink())
 
@@ -91,7 +95,7 @@ class HostDisk(NamedTuple):
             os.setxattr(self.inside(path), "trusted.overlay.opaque", b"y")
 
     def inside(self, path: str) -> Path:
-        """Return the path on the disk for a path on the host."""
+        """Return where a path on the host is stored on the machine."""
         if not any(Path(path).is_relative_to(top) for top in (*OVERLAID, *EMPTY)):
             raise ValueError(path)
         return Path(f"{self.directory}/upper{path}")
@@ -105,7 +109,7 @@ class HostDisk(NamedTuple):
         run_program("cp", "-a", f"{self.directory}/upper", f"{self.directory}/new")
 
     def reset(self) -> None:
-        """Make the disk as it was saved, except /root and the runtimes' images. The host must be switched off."""
+        """Restore the disk from the saved copy, except /root and the runtimes' images. The host must be off."""
         for path in (self.directory / "new").iterdir():
             if path.name != "root":
                 shutil.rmtree(self.directory / "upper" / path.name)

@@ -28,14 +28,15 @@ from nornir_etcd.lab.node import REGISTRY, Node
 
 # Seconds to pull all images.
 PULL_TIMEOUT = 600
-_DELAY = r"\d+(\.\d+)?(-\d+(\.\d+)?)?"
-# Removes the lab if the process at the other end has ended without doing so: the read then returns nothing.
-_WATCH = "import sys; from nornir_etcd.lab import Lab; sys.stdin.read() or Lab(sys.argv[1]).down()"
+_DELAY_PATTERN = r"\d+(\.\d+)?(-\d+(\.\d+)?)?"
+# The watcher process for `until_exit`. If its parent ends without calling `down`, the read from stdin returns nothing,
+# and the watcher removes the lab.
+_WATCHER_CODE = "import sys; from nornir_etcd.lab import Lab; sys.stdin.read() or Lab(sys.argv[1]).down()"
 
 
 @dataclass(eq=False)
 class Lab:
-    """The lab with this name. The other arguments apply to the next `up`.
+    """A lab on this machine, identified by its name. All other arguments apply to the next call of `up`.
 
     Args:
         name: up to 30 of a-z, 0-9 and hyphen; several labs may be up at once.
@@ -98,12 +99,12 @@ class Lab:
 
     @property
     def kubernetes_version(self) -> str:
-        """The version of the hosts' real kubelets, such as v1.34.3; empty if they have the lab's own."""
+        """The version of the hosts' real kubelets, such as v1.34.3; empty if they run the lab's replacement."""
         return str(records.read_record(self.name).get("kubernetes", ""))
 
     @property
     def nodes(self) -> list[Node]:
-        """The hosts, in order."""
+        """The lab's hosts in order, without the registry's host."""
         record = records.read_record(self.name)
         systemd = record.get("systemd", False)
         kubernetes = bool(record.get("kubernetes"))
@@ -115,7 +116,7 @@ class Lab:
         return nodes
 
     def node(self, name: str) -> Node:
-        """Return a host, or `registry`.
+        """Return the host with this name. The registry's host is named `registry`.
 
         Raises:
             LabError: there is no such host.
@@ -131,12 +132,12 @@ class Lab:
         if self.name not in records.lab_names():
             return False
         record = records.read_record(self.name)
-        as_expected = all(record.get(name, "") == value for name, value in self._shape().items())
+        as_expected = all(record.get(name, "") == value for name, value in self._host_options().items())
         has_images = self._archives().keys() <= set(record["versions"])
         return as_expected and has_images and all(self.is_running(node.name) for node in self.nodes)
 
-    def _shape(self) -> dict[str, object]:
-        """Return what the record says about the hosts."""
+    def _host_options(self) -> dict[str, object]:
+        """Return the requested number and kind of hosts, as fields of the lab's record."""
         kubernetes = self.kubernetes.version if self.kubernetes else ""
         return {"hosts": self.hosts, "docker": self.docker, "systemd": self.systemd, "kubernetes": kubernetes}
 
@@ -155,7 +156,7 @@ class Lab:
         build = debian.ready_build()
         if self.until_exit and self._watcher is None:
             self._watcher = subprocess.Popen(
-                [sys.executable, "-c", _WATCH, self.name], stdin=subprocess.PIPE, start_new_session=True
+                [sys.executable, "-c", _WATCHER_CODE, self.name], stdin=subprocess.PIPE, start_new_session=True
             )
         with records.lock_labs():
             self._remove_everything()
@@ -167,9 +168,9 @@ class Lab:
 
     def _create_hosts(self, build: debian.DebianBuild, further_releases: dict[str, Path]) -> None:
         index = network.free_index(records.used_indices())
-        # Written before anything else is created, so that the next `up` or `down` can clean an unfinished lab.
+        # The record is written first, so that the next `up` or `down` can clean up an unfinished lab.
         tags = sorted({*build.tags, *further_releases}, key=debian.version_key)
-        records.write_record(self.name, {"index": index, "versions": tags} | self._shape())
+        records.write_record(self.name, {"index": index, "versions": tags} | self._host_options())
         network.add_bridge(index)
         provision.write_registry_certificate(self._state, provision.REGISTRY_NAME)
         provision.write_ssh_key(self.key_file, f"nornir-etcd lab {self.name}")
@@ -198,7 +199,7 @@ class Lab:
             self.each(lambda node: node.run(pull, timeout=PULL_TIMEOUT))
 
     def each(self, action: Callable[[Node], object]) -> None:
-        """Call a function for all hosts at once."""
+        """Call a function for each host, in parallel threads."""
         with ThreadPoolExecutor(max_workers=8) as pool:
             list(pool.map(action, self.nodes))
 
@@ -220,14 +221,14 @@ class Lab:
         if (self._state / "lab.json").exists():
             network.remove_bridge(records.read_record(self.name)["index"])
         processes.remove_cgroups(self.name)
-        for disk in filter(Path.is_mount, self._disks.glob("*")):  # a test can give a host a disk that gets full
+        for disk in filter(Path.is_mount, self._disks.glob("*")):  # A test may have mounted a small disk to fill it.
             run_program("umount", "--lazy", str(disk))
         # The record is removed last: as long as it exists, an interrupted clean-up can be repeated.
         for directory in (self._disks, self._state):
             if directory.is_dir():
                 shutil.rmtree(directory)
             with contextlib.suppress(OSError):
-                directory.parent.rmdir()  # if this was the last lab
+                directory.parent.rmdir()  # This only succeeds for the last lab.
 
     def kill(self, node: str) -> None:
         """Switch off a host or `registry`, as with a power switch: everything in it stops, but its disk stays.
@@ -266,7 +267,7 @@ class Lab:
 
         Args:
             node: the host's name.
-            command: for sh.
+            command: the command line, which sh runs.
             check: raise an error if the exit code is not 0.
             timeout: seconds; then the command is killed and its exit code is 124.
 
@@ -281,7 +282,7 @@ class Lab:
     def wipe(self, node: str) -> None:
         """Reset a host: no Pods, no /var/lib/etcd, only an empty manifests/ in /etc/kubernetes. Images stay.
 
-        A host with systemd boots from its first disk, which removes everything else too, except /root.
+        A host with systemd boots from its initial disk, which removes everything else too, except /root.
 
         Raises:
             LabError: the host is not running, or its kubelet did not stop its Pods.
@@ -305,5 +306,5 @@ def _require_root() -> None:
 
 
 def _check_delay(delay: str) -> None:
-    if not re.fullmatch(_DELAY, delay):
+    if not re.fullmatch(_DELAY_PATTERN, delay):
         raise LabError(f"lab: delay {delay!r}: expected seconds, such as 0.2, or a range of them, such as 7-17")

@@ -1,4 +1,4 @@
-"""This machine: runs its programs, writes its files, and waits for what takes a moment."""
+"""Helpers for the machine that runs the lab: running a program, replacing a file, and polling with a time limit."""
 
 import subprocess
 import time
@@ -14,7 +14,7 @@ class LabError(Exception):
 
 
 def read_template(name: str) -> str:
-    """Return a file for hosts, with the names of its values in braces."""
+    """Return the text of a file in `templates/`, with placeholders for `str.format`."""
     return (TEMPLATES / name).read_text(encoding="utf-8")
 
 
@@ -27,7 +27,7 @@ def run_program(
         argv: the program and its arguments.
         stdin: text for its standard input.
         env: its environment; None for the caller's environment.
-        timeout: seconds.
+        timeout: the time limit in seconds.
         check: raise an error if the exit code is not 0.
 
     Returns:
@@ -51,7 +51,7 @@ def run_program(
 
 
 def replace_file(path: Path, content: str | bytes, mode: int = 0o644) -> None:
-    """Write a new file in one step. A file of this name may be a link or a running program, which stays as it is."""
+    """Replace a file atomically. The old file is not written to, because it may be a link or a running program."""
     path.parent.mkdir(parents=True, exist_ok=True)
     staged = path.with_name(f".{path.name}.new")  # a kubelet ignores this name
     staged.touch(mode=0o600)

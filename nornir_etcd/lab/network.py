@@ -7,7 +7,7 @@ from pathlib import Path
 
 from nornir_etcd.lab.machine import LabError, run_program
 
-# 10.77.N.0/24 and fd77:6e65:N::/64, where N is the lab's index.
+# The possible indices of labs. The lab with the index N has the subnets 10.77.N.0/24 and fd77:6e65:N::/64.
 POOL = range(100)
 BRIDGE_HOST = 1
 REGISTRY_HOST = 2
@@ -16,7 +16,7 @@ MAX_HOSTS = 200
 
 
 def has_ipv6() -> bool:
-    """Return whether an interface can have an IPv6 address."""
+    """Return whether IPv6 is enabled on this machine."""
     switch = Path("/proc/sys/net/ipv6/conf/all/disable_ipv6")
     return switch.exists() and switch.read_text(encoding="ascii").strip() == "0"
 
@@ -63,7 +63,10 @@ def free_index(used: set[int]) -> int:
 def add_bridge(index: int) -> None:
     """Create a lab's bridge, and give it the machine's address in this network."""
     bridge = bridge_name(index)
-    _run_ip(f"link add {bridge} type bridge forward_delay 0 mcast_snooping 0", *_bring_up(index, BRIDGE_HOST, bridge))
+    _run_ip(
+        f"link add {bridge} type bridge forward_delay 0 mcast_snooping 0",
+        *_interface_commands(index, BRIDGE_HOST, bridge),
+    )
 
 
 def connect_host(index: int, host: int, pid: int) -> None:
@@ -74,11 +77,11 @@ def connect_host(index: int, host: int, pid: int) -> None:
     hardware = f"02:6e:65:{index:02x}:00:{host:02x}"
     pair = f"link add {veth} type veth peer name eth0 address {hardware} netns {pid}"
     _run_ip(pair, f"link set {veth} master {bridge_name(index)} up")
-    _run_ip(*_bring_up(index, host, "eth0"), prefix=("nsenter", f"--net=/proc/{pid}/ns/net"))
+    _run_ip(*_interface_commands(index, host, "eth0"), prefix=("nsenter", f"--net=/proc/{pid}/ns/net"))
 
 
-def _bring_up(index: int, host: int, interface: str) -> list[str]:
-    """Return the lines of ip(8) that give an interface a host's addresses, and switch it on."""
+def _interface_commands(index: int, host: int, interface: str) -> list[str]:
+    """Return the commands for `ip -batch` that give an interface a host's addresses and bring it up."""
     ipv6 = [f"address add {ipv6_address(index, host)}/64 dev {interface} nodad"] if has_ipv6() else []
     return [f"address add {ipv4_address(index, host)}/24 dev {interface}", *ipv6, f"link set {interface} up"]
 

@@ -20,8 +20,8 @@ READY_TIMEOUT = 60
 WIPE_TIMEOUT = 60
 SSH = 22
 HTTPS = 443
-# What happens after a host has shut down for a reboot. `kill` removes what is left of it, such as its cgroups.
-_RESTART = """\
+# The code that power.py runs after a host has shut down for a reboot. `kill` removes leftovers such as cgroups.
+_RESTART_CODE = """\
 import sys
 sys.path.insert(0, {library!r})
 from nornir_etcd.lab.node import Node
@@ -55,27 +55,27 @@ class Node:
 
     @property
     def address(self) -> str:
-        """Its IPv4 address."""
+        """The host's IPv4 address."""
         return network.ipv4_address(self.index, self.number)
 
     @property
     def address6(self) -> str:
-        """Its IPv6 address; empty if the kernel has no IPv6."""
+        """The host's IPv6 address; empty if the kernel has no IPv6."""
         return network.ipv6_address(self.index, self.number) if network.has_ipv6() else ""
 
     @property
     def addresses(self) -> list[str]:
-        """All its IP addresses."""
+        """All IP addresses of the host."""
         return [address for address in (self.address, self.address6) if address]
 
     @property
     def disk(self) -> HostDisk:
-        """Its disk, which survives a power cycle."""
+        """The host's disk, which survives a power cycle."""
         return HostDisk(DISKS / self.lab / self.name)
 
     @property
     def cgroup(self) -> str:
-        """Its cgroup, below each hierarchy's root."""
+        """The path of the host's cgroup, below the root of each hierarchy."""
         return f"/{processes.TOP_CGROUP}/{self.lab}/{self.name}"
 
     def _error(self, text: str) -> LabError:
@@ -84,37 +84,37 @@ class Node:
     def _state_file(self, suffix: str) -> Path:
         return STATE / self.lab / f"{self.name}.{suffix}"
 
-    def _last_line(self) -> str:
-        """Return the last line printed by its init, or by the program that started it."""
+    def _last_log_line(self) -> str:
+        """Return the last line that the host's init, or the program that started the init, has printed."""
         log = self._state_file("log")
         text = log.read_text(encoding="utf-8", errors="replace") if log.exists() else ""
         return "".join(text.strip().splitlines()[-1:])
 
     def init(self) -> int:
-        """Return the process ID of its init on this machine.
+        """Return the process ID that the host's init has on this machine.
 
         Raises:
             LabError: it is switched off.
         """
         if (pid := processes.find_init(self.lab, self.name)) is None:
-            raise self._error(f"not running; {self._last_line() or 'start it first'}")
+            raise self._error(f"not running; {self._last_log_line() or 'start it first'}")
         return pid
 
     def root(self) -> Path:
-        """Return the path of its file system on the machine. Absolute links in it lead to the machine's own files."""
+        """Return the machine's path to the host's root directory. Absolute links in it lead to the machine's files."""
         return Path(f"/proc/{self.init()}/root")
 
     def write(self, path: str, content: str | bytes, mode: int = 0o644) -> None:
-        """Write a file to it while it is running."""
+        """Write a file on the host, which must be running."""
         replace_file(self.root() / path[1:], content, mode)
 
     def install(self, services: dict[str, list[str]], folders: Mapping[str, Path] = {}) -> None:
-        """Switch it on for the first time.
+        """Record the host's mounts and services, and boot the host for the first time.
 
         Args:
-            services: the services that start now and after a power cycle: the command of each, by its name. Without
-                systemd, their output is in /var/log/NAME.log.
-            folders: further folders of the machine that it sees, by their path on the host.
+            services: the command of each service that starts at every boot, by name. Without systemd, a service's
+                output is in /var/log/NAME.log.
+            folders: further folders of the machine to mount, by their path on the host.
         """
         spec = {
             "hostname": self.name,
@@ -127,17 +127,17 @@ class Node:
         self.boot()
 
     def boot(self) -> None:
-        """Switch it on. It inherits none of the caller's files or streams. A reboot from inside switches it on again.
+        """Switch the host on. It inherits none of the caller's open files, and comes back by itself after a reboot.
 
         Raises:
-            LabError: it is already running, or its namespaces could not be created.
+            LabError: the host is already running, or its namespaces could not be created.
         """
         if processes.find_init(self.lab, self.name) is not None:
             raise self._error("already running; kill it first")
         programs = Path(__file__).parent / "host"
         init = [sys.executable, "-I", str(programs / "boot.py"), str(self._state_file("json"))]
         boot = ["unshare", "--mount", "--uts", "--ipc", "--net", "--pid", *init]
-        restart = [sys.executable, "-I", "-c", _RESTART.format(library=str(programs.parents[2]), node=self)]
+        restart = [sys.executable, "-I", "-c", _RESTART_CODE.format(library=str(programs.parents[2]), node=self)]
         argv = [sys.executable, "-IS", str(programs / "power.py"), json.dumps(boot), json.dumps(restart)]
         env = processes.marked_environment(self.lab, self.name)
         with self._state_file("log").open("ab") as log:
@@ -145,11 +145,11 @@ class Node:
                 argv, env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, check=False
             )
         if process.returncode != 0:
-            raise self._error(f"boot: exit code {process.returncode}: {self._last_line()}")
+            raise self._error(f"boot: exit code {process.returncode}: {self._last_log_line()}")
         network.connect_host(self.index, self.number, self.init())
 
     def wait(self) -> None:
-        """Wait until its services answer: the registry, or sshd and the runtime's CRI.
+        """Wait until the host's services answer: the registry, or sshd and the runtime's CRI.
 
         Raises:
             LabError: they do not answer in time.
@@ -157,7 +157,7 @@ class Node:
         problem: Exception | None = None
         for _ in attempts(READY_TIMEOUT):
             try:
-                self._ask_services()
+                self._probe_services()
             except (OSError, RuntimeCallError, LabError) as error:  # noqa: PERF203 - a retry
                 # The init cannot be found while it becomes systemd: for that moment, its environment is empty.
                 problem = error
@@ -165,8 +165,8 @@ class Node:
                 return
         raise self._error(f"expected its services within {READY_TIMEOUT} s, found {problem}")
 
-    def _ask_services(self) -> None:
-        """Ask each service once, and sshd last, so that only one attempt reaches it.
+    def _probe_services(self) -> None:
+        """Probe each service once. sshd comes last, so that retries for other services do not connect to it.
 
         From OpenSSH 9.8 on, sshd refuses an address for a while after 15 connections without a login
         (PerSourcePenalties in sshd_config(5)).
@@ -181,7 +181,7 @@ class Node:
                 connection.recv(1)
 
     def kill(self) -> None:
-        """Switch it off, as with a power switch: everything in it stops, but its disk stays.
+        """Switch the host off, as with a power switch: all its processes stop, but its disk stays.
 
         Raises:
             LabError: a process could not be killed.
@@ -191,7 +191,7 @@ class Node:
         processes.remove_cgroups(self.lab, self.name)
 
     def run(self, command: str, *, check: bool = True, timeout: float = 30) -> subprocess.CompletedProcess[str]:
-        """Run a shell command on it as root, without SSH.
+        """Run a shell command on the host as root, without SSH.
 
         Raises:
             LabError: it is not running, or `check` is set and the command failed or took too long.
@@ -207,16 +207,17 @@ class Node:
         return process
 
     def wipe(self) -> None:
-        """Reset it: no Pods, no /var/lib/etcd, only an empty manifests/ in /etc/kubernetes. Images stay.
+        """Reset the host: no Pods, no /var/lib/etcd, only an empty manifests/ in /etc/kubernetes. Images stay.
 
-        With systemd, it boots from a new disk, so that no unit, user or program stays either. /root stays.
+        A host with systemd boots from its initial disk, which also removes added units, users and programs. /root
+        stays.
 
         Raises:
-            LabError: it is not running, or its kubelet did not stop its Pods.
+            LabError: the host is not running, or its kubelet did not stop its Pods.
         """
         if self.systemd:
-            self._boot_from_first_disk()
-        if self.kubernetes:  # the rest is a request to the lab's own kubelet
+            self._boot_from_initial_disk()
+        if self.kubernetes:  # A real kubelet does not understand the wipe request below.
             return
         request = f"{LAB_RUN}/wipe"
         stop_pods = f"rm -rf /etc/kubernetes/manifests/*; touch {request}; while test -e {request}; do sleep 0.02; done"
@@ -231,9 +232,9 @@ class Node:
             timeout=WIPE_TIMEOUT,
         )
 
-    def _boot_from_first_disk(self) -> None:
-        """Boot it from its disk as it was at first. Its containers are still there, but do not run."""
-        if self.runtime == "docker":  # it would start some of them again
+    def _boot_from_initial_disk(self) -> None:
+        """Reset the host's disk to its initial state, and boot. containerd's containers remain, but do not run."""
+        if self.runtime == "docker":  # Docker would restart some containers after the boot.
             self.run("docker ps -aq | xargs --no-run-if-empty docker rm --force", check=False, timeout=WIPE_TIMEOUT)
         self.kill()
         self.disk.reset()

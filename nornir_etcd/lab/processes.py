@@ -30,7 +30,7 @@ def marked_processes(lab: str, node: str | None = None) -> Iterator[int]:
     """Yield the process IDs of a lab or of one of its hosts on this machine, without zombies."""
     marker = f"{MARKER}={lab}/{f'{node}/' if node else ''}".encode()
     for directory in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # it has ended; a zombie's environment reads as empty
+        with contextlib.suppress(OSError):  # The process may have ended. A zombie's environment reads as empty.
             if marker in (directory / "environ").read_bytes():
                 yield int(directory.name)
 
@@ -38,7 +38,7 @@ def marked_processes(lab: str, node: str | None = None) -> Iterator[int]:
 def find_init(lab: str, node: str) -> int | None:
     """Find a host's init: the marked process that is PID 1 in its own namespace."""
     for pid in marked_processes(lab, node):
-        with contextlib.suppress(OSError):  # it has ended
+        with contextlib.suppress(OSError):  # The process may have ended.
             if re.search(r"^NSpid:(\t\d+)+\t1$", Path(f"/proc/{pid}/status").read_text(errors="replace"), re.MULTILINE):
                 return pid
     return None
@@ -72,7 +72,7 @@ def remove_cgroups(lab: str, node: str = "", timeout: float = 10) -> None:
         for cgroup in cgroups:
             _remove_unused(cgroup)
             if not node:
-                with contextlib.suppress(OSError):  # other labs still use it
+                with contextlib.suppress(OSError):  # Other labs may still use the parent cgroup.
                     cgroup.parent.rmdir()
         remaining = [cgroup for cgroup in cgroups if cgroup.is_dir()]
         if not remaining:
@@ -81,7 +81,7 @@ def remove_cgroups(lab: str, node: str = "", timeout: float = 10) -> None:
 
 
 def _remove_unused(cgroup: Path) -> None:
-    """Remove a cgroup and those in it that no process uses. A process that was just killed may still be ending."""
+    """Remove a cgroup and its descendants, except cgroups that still have a process, such as one that is ending."""
     for directory, _, _ in os.walk(cgroup, topdown=False):
         with contextlib.suppress(OSError):
             # In cgroup v1, a signal does not kill a frozen process.

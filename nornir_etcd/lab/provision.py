@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 REGISTRY_NAME = "registry.ikubeops.local"
 PAUSE_IMAGE = f"{REGISTRY_NAME}/{debian.PAUSE}:{debian.PAUSE_TAG}"
 ETCD_IMAGE = f"{REGISTRY_NAME}/{debian.REPOSITORY}"
-# The name of a real control plane. It has the addresses of all hosts, and clients take the first that answers.
+# The host name of a real control plane's API. It resolves to all hosts, and clients use the first that answers.
 API_NAME = "api"
 KUBERNETES = "/usr/local/lib/kubernetes"
 # The configuration files of the lab's hosts, by type of host and by path.
@@ -46,10 +46,10 @@ sys.path.insert(0, {library!r})
 from nornir_etcd.lab.host.{program} import main
 main()
 """
-# For a host without systemd; see host/boot.py.
+# The `reboot` command of a host without systemd; see host/boot.py.
 REBOOT = "#!/bin/sh\nkill -HUP 1\n"
 SYSTEMD = Path("/lib/systemd")
-# The machine's units that a host needs. Without the others, it boots in few seconds.
+# The machine's units that a host needs. All other units are masked, so that the host boots in a few seconds.
 KEPT_UNITS = {"dbus.service", "dbus.socket", "systemd-journal-flush.service", "systemd-journald.service"}
 KEPT_UNITS |= {"systemd-journald.socket", "systemd-journald-dev-log.socket"}
 UNIT = read_template("host.service")
@@ -68,7 +68,11 @@ def check_programs(*, docker: bool, systemd: bool) -> None:
     python = sys.executable
     if " " in python or len(python) > MAX_INTERPRETER:
         raise LabError(f"lab: Python at {python!r}: expected a shorter path without spaces for the hosts' scripts")
-    expected = PROGRAMS + " dockerd docker" * docker + f" {SYSTEMD}/systemd dbus-daemon" * systemd
+    expected = PROGRAMS
+    if docker:
+        expected += " dockerd docker"
+    if systemd:
+        expected += f" {SYSTEMD}/systemd dbus-daemon"
     missing = [name for name in expected.split() if not shutil.which(name, path=processes.PATH)]
     if missing:
         for_docker = ", `.ci/packages docker.io` Docker" if docker else ""
@@ -116,7 +120,7 @@ def create_node(node: Node, hosts: str, delay: str, tools: list[Path]) -> None:
         "/etc/hosts": hosts,
         DELAY_FILE: f"{delay}\n",
         registry_ca: (lab_keys / "tls.crt").read_text(encoding="ascii"),
-        # These are empty, so that the machine's own files have no effect.
+        # These files are empty, so that the machine's own files have no effect.
         "/etc/resolv.conf": "",
         **{f"/root/{name}": "" for name in (".bashrc", ".bash_profile", ".bash_login", ".profile", ".bash_history")},
     }
@@ -148,7 +152,7 @@ def create_node(node: Node, hosts: str, delay: str, tools: list[Path]) -> None:
 
 
 def kubernetes_folder(lab: str) -> Path:
-    """Return the machine's folder with the programs of Kubernetes that a lab's hosts share."""
+    """Return the machine's folder with the Kubernetes binaries that a lab's hosts share."""
     return DISKS / lab / "kubernetes"
 
 
@@ -185,10 +189,10 @@ def create_registry(node: Node, storage: Path) -> RegistryStorage:
 
 
 def _write_configuration(disk: HostDisk, host_type: str) -> None:
-    """Write the configuration files for a type of host, a directory in FILES.
+    """Copy the configuration files in the directory `FILES / host_type` to a host's disk.
 
-    `node` is for every node, `containerd` and `docker` for those with that runtime, `kubernetes` for those
-    with the real kubelet.
+    The type `node` is for every node, `containerd` and `docker` are for nodes with that runtime, and `kubernetes` is
+    for nodes with the real kubelet.
     """
     for path in (FILES / host_type).rglob("*"):
         if path.is_file():
@@ -200,7 +204,7 @@ def _install_host_programs(disk: HostDisk) -> None:
     library = disk.inside(LIBRARY)
     programs = library / "nornir_etcd/lab/host"
     shutil.copytree(Path(__file__).parent / "host", programs, ignore=shutil.ignore_patterns("__pycache__"))
-    # Empty packages, so that the programs start quickly.
+    # The parent packages get empty __init__.py files, so that the programs start quickly.
     for package in programs.parents[:2]:
         (package / "__init__.py").touch()
     compileall.compile_dir(library, quiet=2, stripdir=str(library), prependdir=LIBRARY)
@@ -211,9 +215,10 @@ def _install_host_programs(disk: HostDisk) -> None:
 
 
 def _write_units(node: Node, services: dict[str, list[str]]) -> None:
-    """Write what systemd reads at boot.
+    """Write systemd's configuration and a unit for each service to a host's disk.
 
-    The machine's units are masked, except KEPT_UNITS, and its own ones are hidden with /etc/systemd.
+    The machine's units in /lib/systemd are masked, except KEPT_UNITS. The disk already hides the machine's
+    /etc/systemd.
     """
     disk = node.disk
     environment = " ".join(

@@ -10,7 +10,7 @@ from typing import Any
 from nornir_etcd.lab.machine import LabError, attempts, replace_file
 
 STATE = Path("/run/nornir-etcd-lab")
-# On disk, not in /run, which may be in memory: this holds images and etcd's data.
+# The hosts' disks hold images and etcd's data, so they are not in /run, which may be in memory.
 DISKS = Path("/var/cache/nornir-etcd-lab")
 LOCK_TIMEOUT = 120
 
@@ -47,7 +47,9 @@ def used_indices() -> set[int]:
 
 @contextlib.contextmanager
 def lock_labs() -> Iterator[None]:
-    """Allow only one process at a time to create or remove labs. An abstract socket ends with its process.
+    """Hold the lock that allows only one process at a time to create or remove labs.
+
+    The lock is an abstract Unix socket, which the kernel releases when its process ends.
 
     Raises:
         LabError: another process holds the lock for too long.

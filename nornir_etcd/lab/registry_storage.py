@@ -42,7 +42,7 @@ def etcd_files(root: Path) -> dict[str, Path]:
         LabError: a file is missing from the packages.
     """
     files = {f"{PROGRAM_DIRECTORY}/{name}": root / "usr/bin" / name for name in ("etcd", "etcdctl")}
-    if (root / "usr/bin/etcdutl").exists():  # 3.4 has none
+    if (root / "usr/bin/etcdutl").exists():  # etcd 3.4 has no etcdutl.
         files[f"{PROGRAM_DIRECTORY}/etcdutl"] = root / "usr/bin/etcdutl"
     loaders = sorted(root.rglob("ld-linux*.so.*"), key=lambda path: len(path.parts))
     libraries = [path for path in root.rglob("libc.so.6") if not path.is_symlink()]
@@ -72,13 +72,13 @@ def pack_layer(files: dict[str, Path]) -> bytes:
 
 
 class RegistryStorage:
-    """The storage directory of a registry, written without the registry."""
+    """The storage directory of a Docker registry. Images are written directly to it, not through the registry's API."""
 
     def __init__(self, directory: Path) -> None:
         self._root = directory / "docker/registry/v2"
 
     def add_image(self, repository: str, tag: str, files: dict[str, Path], command: list[str]) -> None:
-        """Add an image.
+        """Build an image with one layer from the files, and store it under a tag.
 
         Args:
             repository: e.g. ikubeops/etcd.
@@ -118,7 +118,7 @@ class RegistryStorage:
             replace_file(self._root / "repositories" / repository / "_manifests" / link / "link", digest)
 
     def read_file(self, repository: str, tag: str, path: str) -> bytes:
-        """Return a file of an image, or nothing if the image does not have it."""
+        """Return the content of a file in an image; empty if the image has no such file."""
         (layer,) = json.loads(self._blob_path(self._digest(repository, tag)).read_bytes())["layers"]
         with tarfile.open(self._blob_path(layer["digest"])) as tar:
             file = tar.extractfile(path) if path in tar.getnames() else None

@@ -1,11 +1,14 @@
-"""Etcd clusters on lab hosts as other tools build them, written after those tools' own templates.
+"""Builds etcd clusters on lab hosts as other tools do, following those tools' own templates.
+
+`adopt` has to recognise clusters that this program did not build. To test that realistically, nothing in this package
+uses the program's own templates. For example:
 
     lab = Lab("mine", systemd=True)
     lab.up()
     build(lab, "kubespray")
     lab.run("node-1", f"{KINDS['kubespray'].client('node-1').etcdctl} member list")
 
-Nothing here uses the program's own templates, so that its `adopt` meets what it meets in the field.
+Begin reading at `KINDS`, which names the function for each tool. `site.py` has the code that they share.
 """
 
 import shutil
@@ -23,19 +26,19 @@ DEFAULT_VERSION = f"{debian.DEFAULT_VERSION}-0"
 
 
 class ClusterKind(NamedTuple):
-    """A way in which others build clusters.
+    """A kind of cluster that another tool, such as kubeadm or kubespray, builds.
 
     Attributes:
-        build: builds it.
-        files: a client's files on a host.
-        form: how etcd runs, for users.
+        build: the function that builds such a cluster.
+        files: the paths of a client's TLS files on a host.
+        description: a phrase for users that says how etcd runs.
         systemd: whether the hosts need systemd.
         docker: whether the hosts need Docker.
     """
 
     build: Callable[[Site], None]
     files: ClientFiles
-    form: str
+    description: str
     systemd: bool = False
     docker: bool = False
 
@@ -90,27 +93,29 @@ def build(
     """Build a cluster on the hosts of a lab as another tool does, and wait until it is healthy.
 
     Args:
-        lab: its hosts are new or wiped, or have this cluster of kubespray, whose playbook then runs again.
+        lab: a lab with new or wiped hosts. For kubespray the cluster may exist, and the playbook then runs again.
         kind_name: a name in KINDS.
         version: a tag in `lab.versions`.
-        directory: for what the tool keeps on the controller (generate_certs_dir of the role). It must not exist. The
-            default is in the lab's state and disappears with the lab.
+        directory: the folder for the tool's files on the controller (generate_certs_dir of the Ansible role). It must
+            not exist. The default is in the lab's state and disappears with the lab.
         size: how many of the hosts get a member; all if None.
 
     Raises:
-        LabError: the kind or version is unknown, the hosts do not fit, or the cluster did not become healthy.
+        LabError: the kind or version is unknown, the hosts lack systemd or Docker, or the cluster is not healthy.
     """
     kind = find_kind(kind_name)
     check_version(lab, version)
     for node in lab.nodes:
         if (kind.systemd and not node.systemd) or (kind.docker and node.runtime != "docker"):
-            options = "--systemd" + f" --docker {len(lab.nodes)}" * kind.docker
+            options = "--systemd"
+            if kind.docker:
+                options += f" --docker {len(lab.nodes)}"
             raise LabError(
                 f"lab {lab.name}: {node.name}: {kind_name} needs other hosts; run `nornir-etcd lab up {options}`"
             )
     if directory is None:
         directory = lab.key_file.with_name("certs")
-        shutil.rmtree(directory, ignore_errors=True)  # from a cluster that was wiped
+        shutil.rmtree(directory, ignore_errors=True)  # A wiped cluster may have left the directory behind.
     site = Site(lab, version, directory, tuple(node.name for node in lab.nodes[:size]))
     kind.build(site)
     site.await_health(kind.client(site.hosts[0]).etcdctl)

@@ -1,4 +1,4 @@
-"""Etcd as many have set it up by hand: a unit with flags, a user of its own, and certificates in /etc/etcd/pki."""
+"""Builds a typical hand-made cluster: a systemd unit with flags, an etcd user, and certificates in /etc/etcd/pki."""
 
 from nornir_etcd.lab.clusters.kubeadm import member_flags, write_certificates
 from nornir_etcd.lab.clusters.site import ClientFiles, Site, start_flags
@@ -10,7 +10,7 @@ UNIT = read_template("hand-made.service")
 
 
 def build_service(site: Site) -> None:
-    """Build the cluster."""
+    """Install etcd's binaries, certificates and etcd.service on every host, and start the service."""
     site.install_programs()
     write_certificates(site, PKI, PKI)
     for node in site.nodes:

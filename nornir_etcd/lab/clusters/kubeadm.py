@@ -1,6 +1,6 @@
-"""Stacked etcd, as kubeadm makes it: static Pods, and a certificate for each purpose.
+"""Builds stacked etcd as kubeadm does: static Pods, and a certificate for each purpose.
 
-After kubernetes/kubernetes: cmd/kubeadm/app/phases/etcd/local.go, phases/certs/certlist.go, util/pkiutil.
+Sources in kubernetes/kubernetes: cmd/kubeadm/app/phases/etcd/local.go, phases/certs/certlist.go, util/pkiutil.
 """
 
 from pathlib import Path
@@ -20,9 +20,9 @@ CA_DAYS = 3650
 DAYS = 365
 USAGE = "keyUsage=critical,digitalSignature,keyEncipherment"
 RESTART_TIMEOUT = 120
-# The API server's files.
+# The TLS files that the API server uses as a client of etcd.
 CLIENT = ClientFiles(f"{PKI}/etcd/ca.crt", f"{PKI}/apiserver-etcd-client.crt", f"{PKI}/apiserver-etcd-client.key")
-# Flags that depend on etcd's release. Later releases have those of 3.6.
+# Flags that depend on etcd's release series. Later series get the flags of 3.6.
 RELEASE_FLAGS = {
     "3.4": {},
     "3.5": {"experimental-initial-corrupt-check": "true", "experimental-watch-progress-notify-interval": "5s"},
@@ -31,17 +31,17 @@ RELEASE_FLAGS = {
 
 
 def build_stacked_etcd(site: Site) -> None:
-    """Build the cluster.
+    """Write kubeadm's certificates and etcd manifests on every host, and wait until the members run.
 
-    `kubeadm join` adds members one by one, and etcd accepts one in 5 s. Here they start together. Then the manifests
-    get the flags that joined members have.
+    `kubeadm join` adds members one by one, and etcd accepts only one new member in 5 s. To save that time, all members
+    start together here. Afterwards their manifests get the flags that joined members have.
     """
     write_certificates(site, PKI, f"{PKI}/etcd")
     for node in site.nodes:
         (node.root() / DATA[1:]).mkdir(mode=0o700)
         write_kubeadm_manifest(site, node, {"initial-cluster": site.initial_cluster()})
     site.await_health(CLIENT.etcdctl)
-    if len(site.nodes) == 1:  # nobody has joined
+    if len(site.nodes) == 1:  # A single member has not joined, so its manifest is final.
         return
     first_containers = _running_containers(site)
     for count, node in enumerate(site.nodes):
@@ -66,7 +66,7 @@ def write_certificates(site: Site, pki: str, etcd_pki: str) -> None:
     Args:
         site: the hosts.
         pki: the folder for the API server's client certificate.
-        etcd_pki: the folder for the others.
+        etcd_pki: the folder for all other certificates.
     """
     ca = certificate_paths(site.nodes[0], f"{etcd_pki}/ca")
     extensions = ["basicConstraints=critical,CA:TRUE", f"{USAGE},keyCertSign", "subjectAltName=DNS:etcd-ca"]
@@ -93,12 +93,12 @@ def write_member_certificates(node: Node, ca: CertificatePaths, pki: str, etcd_p
 
 
 def certificate_paths(node: Node, path: str) -> CertificatePaths:
-    """Return the paths of a host's certificate and key, without .crt and .key."""
+    """Return this machine's paths to a certificate and its key on a host. `path` lacks the .crt or .key."""
     return CertificatePaths(Path(f"{node.root()}{path}.crt"), Path(f"{node.root()}{path}.key"), pkcs1=True)
 
 
 def member_flags(node: Node, pki: str) -> dict[str, str]:
-    """Return the flags of a member, without those for its start.
+    """Return the flags of a member, except the `initial-cluster*` flags for its first start.
 
     Args:
         node: the member's host.
@@ -127,7 +127,7 @@ def member_flags(node: Node, pki: str) -> dict[str, str]:
 
 
 def write_kubeadm_manifest(site: Site, node: Node, start: dict[str, str]) -> None:
-    """Write the static Pod of a host.
+    """Write the manifest of etcd's static Pod to a host.
 
     Args:
         site: the hosts.
@@ -141,7 +141,7 @@ def write_kubeadm_manifest(site: Site, node: Node, start: dict[str, str]) -> Non
 
 
 def kubeadm_manifest(node: Node, image: str, flags: dict[str, str], *, has_livez: bool = True) -> dict[str, Any]:
-    """Return the static Pod of a host.
+    """Return kubeadm's manifest of etcd's static Pod for a host.
 
     Args:
         node: the host.

@@ -1,7 +1,7 @@
-"""Etcd as kubespray makes it: etcd.service with /etc/etcd.env. Building it again is the next run of its playbook.
+"""Builds etcd as kubespray does: etcd.service with /etc/etcd.env. A second build acts like a rerun of the playbook.
 
-After kubernetes-sigs/kubespray of August 2026: roles/etcd, roles/etcd_defaults and
-roles/adduser, and what they wrote on real hosts.
+Sources: roles/etcd, roles/etcd_defaults and roles/adduser in kubernetes-sigs/kubespray of August 2026, and the files
+that these roles wrote on real hosts.
 """
 
 from collections.abc import Mapping
@@ -14,7 +14,7 @@ from nornir_etcd.lab.machine import read_template
 from nornir_etcd.lab.node import Node
 
 PKI = "/etc/ssl/etcd/ssl"
-# The administrator's files.
+# The TLS files that kubespray creates for an administrator.
 CLIENT = ClientFiles(f"{PKI}/ca.pem", f"{PKI}/admin-{{host}}.pem", f"{PKI}/admin-{{host}}-key.pem")
 DAYS = 36500
 SERVICE_NAMES = ["etcd.kube-system.svc.cluster.local", "etcd.kube-system.svc", "etcd.kube-system", "etcd"]
@@ -26,7 +26,7 @@ WRAPPER = read_template("kubespray-docker-wrapper")
 
 
 class Inventory(NamedTuple):
-    """What kubespray's inventory contains, as far as it concerns etcd.
+    """The settings in kubespray's inventory that concern etcd.
 
     Attributes:
         members: `etcd_member_name` of each host in its group `etcd`, in the group's order; empty for all hosts.
@@ -50,11 +50,11 @@ def run_playbook_for_docker(site: Site) -> None:
 
 
 def run_playbook(site: Site, inventory: Inventory = DEFAULTS) -> None:
-    """Do what the playbook `cluster.yml` does to etcd: on new hosts, or on those of a cluster.
+    """Imitate the etcd part of kubespray's playbook `cluster.yml`, on new hosts or on an existing cluster.
 
-    A member restarts if its program had another release than the site's, which is `etcd_version`, or if its environment
-    has changed. Its certificates alone restart nothing. They are new each time: `force_etcd_cert_refresh` is on by
-    default.
+    A member restarts if its binary had another release than `site.release` (kubespray's `etcd_version`), or if its
+    environment file has changed. Certificates are reissued in every run, because `force_etcd_cert_refresh` is on by
+    default, but that alone restarts nothing.
     """
     members = inventory.members or {node.name: f"etcd{number}" for number, node in enumerate(site.nodes, 1)}
     site = site._replace(hosts=tuple(members))
@@ -62,11 +62,13 @@ def run_playbook(site: Site, inventory: Inventory = DEFAULTS) -> None:
     user = "useradd --system --no-create-home --comment 'Etcd user' --shell /sbin/nologin etcd"
     site.run_on_all(f"id etcd >/dev/null 2>&1 || {user}")
     _write_certificates(site)
-    services = ("etcd", "etcd-events")[: 1 + inventory.events]
-    changed = set(product(_install_programs(site, inventory), services))
+    services = ["etcd", "etcd-events"] if inventory.events else ["etcd"]
+    changed = set(product(_install_binaries(site, inventory), services))
     first = site.nodes[0]
-    new = {service for service in services if first.run(f"systemctl is-active {service}", check=False).returncode}
-    for bootstrapped in (new, set[str]()):
+    new_services = {
+        service for service in services if first.run(f"systemctl is-active {service}", check=False).returncode
+    }
+    for bootstrapped in (new_services, set[str]()):
         for node, service in product(site.nodes, services):
             unit = DOCKER_UNIT if inventory.docker else HOST_UNIT
             text = unit.format(service=service, name=members[node.name])
@@ -79,15 +81,16 @@ def run_playbook(site: Site, inventory: Inventory = DEFAULTS) -> None:
                 changed.add((node.name, service))
         site.run_on_all(f"systemctl daemon-reload && systemctl enable --now {' '.join(services)}")
         site.await_health(CLIENT.on(first.name).etcdctl)
-    for node, service in product(site.nodes, services):  # one by one: an election of all takes up to 10 s
+    # Restart the members one by one: if all restart at once, the election takes up to 10 s.
+    for node, service in product(site.nodes, services):
         if (node.name, service) in changed:
             save = f"{CLIENT.on(node.name).etcdctl} snapshot save $folder/snapshot.db"
             node.run(f"folder=/var/backups/etcd-$(date +%F_%T) && mkdir -p -m 600 $folder && {save}")
             node.run(f"systemctl restart {service}", timeout=HEALTH_TIMEOUT)
 
 
-def _install_programs(site: Site, inventory: Inventory) -> set[str]:
-    """Install the programs, and return the hosts that had another release."""
+def _install_binaries(site: Site, inventory: Inventory) -> set[str]:
+    """Install etcd's binaries or the Docker wrapper, and return the hosts that had another release."""
     show_version = "docker ps --filter name=etcd" if inventory.docker else "/usr/local/bin/etcd --version"
     outdated = {node.name for node in site.nodes if site.release not in node.run(show_version, check=False).stdout}
     if inventory.docker:
@@ -133,9 +136,9 @@ def _environment(site: Site, inventory: Inventory, node: Node, service: str, sta
 
 
 def _write_certificates(site: Site) -> None:
-    """Write the certificates and keys. Each etcd host gets those of all hosts, and the CA's key.
+    """Write the certificates and keys. Each etcd host gets the files of all hosts, and the CA's key.
 
-    The first host signs them. If it has no key of a CA, it makes a new CA.
+    The first host signs the certificates. If it has no CA key, it creates a new CA.
     """
     first, *joined = site.nodes
     names = ["localhost", *(node.name for node in site.nodes), *SERVICE_NAMES]

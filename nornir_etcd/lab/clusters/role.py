@@ -1,8 +1,8 @@
-"""Etcd as the Ansible role `etcd` deploys it: static Pods with one certificate for all members, signed by cfssl's CA.
+"""Builds etcd as the Ansible role `etcd` does: static Pods with one certificate for all members, signed with cfssl.
 
-The role itself is not here. Its manifest is written after its contract: names and paths of files, ports, image, data
-directory. The rest is what such roles usually have: files mounted one by one, a liveness probe, no check of the data.
-Files have the modes that Ansible's `copy` and `file` give them.
+The role itself is not part of this project. The manifest follows the role's contract: names and paths of files, ports,
+image and data directory. The other details are typical of such roles: files mounted one by one, a liveness probe, and
+no corruption check. Files have the modes that Ansible's `copy` and `file` give them.
 """
 
 import json
@@ -19,7 +19,7 @@ from nornir_etcd.util import yaml_writer
 PKI = "/etc/kubernetes/pki"
 # The certificate that members and clients share.
 CLIENT = ClientFiles(f"{PKI}/ca.pem", f"{PKI}/etcd.pem", f"{PKI}/etcd-key.pem")
-# A hundred years, as is usual with cfssl.
+# The certificates are valid for a hundred years, as is usual with cfssl.
 LIFE = "876000h"
 PROFILE = {"usages": ["signing", "key encipherment", "server auth", "client auth"], "expiry": LIFE}
 CA_CONFIG = {"signing": {"default": {"expiry": LIFE}, "profiles": {"kubernetes": PROFILE}}}
@@ -30,7 +30,7 @@ SUBJECT = {
 
 
 def apply_role(site: Site) -> None:
-    """Build the cluster. `site.directory` is generate_certs_dir, which the role creates."""
+    """Create certificates in `site.directory` (generate_certs_dir), and write them and a manifest to each host."""
     _create_certificates(site.directory, [node.address for node in site.nodes])
     for node in site.nodes:
         for path in CLIENT:
@@ -41,7 +41,7 @@ def apply_role(site: Site) -> None:
 
 
 def role_manifest(node: Node, image: str, initial_cluster: str) -> str:
-    """Return the static Pod of a host."""
+    """Return the role's manifest of etcd's static Pod for a host."""
     template = read_template("role-etcd.yaml")
     return template.format(name=node.name, address=node.address, image=yaml_writer.scalar(image), peers=initial_cluster)
 

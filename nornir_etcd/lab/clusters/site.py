@@ -1,4 +1,4 @@
-"""The hosts on which a cluster is built: installs etcd's programs, and waits for its members."""
+"""Code that all cluster builders share: installs etcd's binaries on lab hosts, and waits for healthy members."""
 
 from __future__ import annotations
 
@@ -26,23 +26,23 @@ class ClientFiles(NamedTuple):
     key: str
 
     def on(self, host: str) -> ClientFiles:
-        """Return the paths on a host."""
+        """Return the paths with the host's name filled in."""
         return ClientFiles(*(path.format(host=host) for path in self))
 
     @property
     def etcdctl(self) -> str:
-        """The command etcdctl that uses them for this host's member."""
+        """The etcdctl command line that uses these files to reach the member on the same host."""
         tls = f"--cacert={self.ca} --cert={self.certificate} --key={self.key}"
         return f"etcdctl --endpoints=https://127.0.0.1:2379 {tls}"
 
 
 class Site(NamedTuple):
-    """Where a cluster is built.
+    """The lab hosts and the etcd version with which a cluster is built.
 
     Attributes:
         lab: the lab.
-        version: tag of etcd's image.
-        directory: what the tool keeps on the controller; only the role keeps anything.
+        version: the tag of etcd's image.
+        directory: the folder for the tool's files on the controller; only the Ansible role uses it.
         hosts: the hosts that get a member; empty for all.
     """
 
@@ -53,17 +53,17 @@ class Site(NamedTuple):
 
     @property
     def nodes(self) -> list[Node]:
-        """The hosts, the first one first."""
+        """The hosts that get a member, in order."""
         return [self.lab.node(host) for host in self.hosts] or self.lab.nodes
 
     @property
     def image(self) -> str:
-        """The etcd image."""
+        """The full reference of the etcd image in the lab's registry."""
         return f"{ETCD_IMAGE}:{self.version}"
 
     @property
     def release(self) -> str:
-        """The version of etcd, without the image's own number."""
+        """The version of etcd without the image's build number: 3.5.16 for the tag 3.5.16-0."""
         return self.version.partition("-")[0]
 
     def initial_cluster(self, names: Mapping[str, str] = {}) -> str:

@@ -22,7 +22,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-# Created in /run at each start, with these modes.
+# The directories that are created in /run at each boot, with their modes.
 RUN = {"sshd": 0o755, "lock": 0o1777, "containerd": 0o711}
 SYSTEMD = "/lib/systemd/systemd"
 DEVICES = ("full", "null", "random", "tty", "urandom", "zero")
@@ -33,14 +33,14 @@ DEVICE_LINKS = {
     "stderr": "/proc/self/fd/2",
     "ptmx": "pts/ptmx",
 }
-# From mount_setattr(2). The C library has no function for this system call before version 2.36.
+# These constants are from mount_setattr(2). The C library has no function for this system call before version 2.36.
 SYS_MOUNT_SETATTR = 442
 AT_FDCWD = -100
 AT_RECURSIVE = 0x8000
 MOUNT_ATTR_RDONLY = 1
 NETWORK_TIMEOUT = 30
 SHUTDOWN_TIMEOUT = 10
-REBOOTED = 133  # see power.py
+REBOOTED = 133  # This exit code makes power.py switch the host on again.
 
 
 def main() -> None:
@@ -67,7 +67,7 @@ def main() -> None:
 
 
 def _shut_down(*_: object) -> None:
-    """Ask all processes of the host to end, and end for a reboot. The kernel kills those that are left."""
+    """Send SIGTERM to all processes of the host, and exit for a reboot. The kernel kills any that are left."""
     os.kill(-1, signal.SIGTERM)
     deadline = time.monotonic() + SHUTDOWN_TIMEOUT
     with contextlib.suppress(ChildProcessError):
@@ -112,7 +112,7 @@ def _mount_all(root: str, mounts: list[tuple[str, str, str]], cgroup: str) -> No
 
 
 def _copy_layout(root: str) -> None:
-    """Give the host the links and, empty, the directories that the machine has in / and /var."""
+    """Recreate the entries of the machine's / and /var on the host: symlinks as they are, and directories empty."""
     for entry in (*Path("/").iterdir(), *Path("/var").iterdir()):
         target = Path(f"{root}{entry}")
         if entry.is_symlink() and not target.is_symlink():
@@ -130,7 +130,7 @@ def _mount_proc(root: str) -> None:
 
 
 def _mount_dev(root: str) -> None:
-    """Mount a /dev of the host's own. It has none of the machine's disks."""
+    """Mount a private /dev for the host, without the machine's disks."""
     dev = Path(root, "dev")
     _mount("-t", "tmpfs", "-o", "mode=0755", "tmpfs", str(dev))
     for name in DEVICES:
@@ -151,7 +151,7 @@ def _mount(*arguments: str) -> None:
 
 
 def _set_read_only(path: str, *, read_only: bool) -> None:
-    """Change a mount and all mounts below it. The program `mount` changes only the first, before version 2.39."""
+    """Make a mount and all mounts below it read-only or writable. Before 2.39, mount(8) changes only the top mount."""
     to_set = MOUNT_ATTR_RDONLY if read_only else 0
     to_clear = 0 if read_only else MOUNT_ATTR_RDONLY
     attributes = struct.pack("4Q", to_set, to_clear, 0, 0)
@@ -181,7 +181,7 @@ def _enter_cgroup(root: str, cgroup: str) -> None:
             for file in ("cpuset.cpus", "cpuset.mems"):
                 if (parent / "cgroup.clone_children").exists() and (parent / file).exists():
                     (directory / file).write_bytes((parent / file).read_bytes())
-        (directory / "cgroup.procs").write_text("0", encoding="ascii")  # 0 is the writer
+        (directory / "cgroup.procs").write_text("0", encoding="ascii")  # PID 0 means the writing process.
     if Path("/sys/fs/cgroup") not in hierarchies:
         _mount("-t", "tmpfs", "-o", "mode=0755", "tmpfs", f"{root}/sys/fs/cgroup")
     for hierarchy in hierarchies:
@@ -190,17 +190,18 @@ def _enter_cgroup(root: str, cgroup: str) -> None:
 
 
 def _become_systemd() -> None:
-    """Replace this process with systemd, as soon as the network is there."""
+    """Wait until the host has its network interface, then replace this process with systemd."""
     deadline = time.monotonic() + NETWORK_TIMEOUT
     while "eth0" not in Path("/proc/net/route").read_text(encoding="ascii"):
         if time.monotonic() > deadline:
             raise OSError(f"eth0 did not appear within {NETWORK_TIMEOUT} s")
         time.sleep(0.01)
-    # Outside a container, a shutdown makes file systems read-only, and the host shares them with the machine. The file
-    # is for programs that lack the variable below (https://systemd.io/CONTAINER_INTERFACE).
+    # systemd must know that it is in a container. Otherwise its shutdown makes the file systems read-only, which the
+    # host shares with the machine. This file is for programs that do not inherit the variable `container`
+    # (https://systemd.io/CONTAINER_INTERFACE).
     Path("/run/host").mkdir()
     Path("/run/host/container-manager").write_text("lab\n", encoding="ascii")
-    # It sees its own cgroup as the root.
+    # In a new cgroup namespace, systemd sees its own cgroup as the root.
     argv = ["unshare", "--cgroup", SYSTEMD]
     os.execvpe(argv[0], argv, {**os.environ, "container": "lab"})  # noqa: S606 - it must be PID 1
 

@@ -35,7 +35,7 @@ def call_cri(
     Args:
         method: name of the rpc, e.g. ListContainers.
         request: its request in protobuf's JSON form.
-        timeout: seconds.
+        timeout: the time limit in seconds.
         path: the gateway's socket.
 
     Returns:

@@ -19,14 +19,14 @@ from nornir_etcd.lab.host.cri_client import RuntimeCallError
 DOCKER_SOCKET = "/run/docker.sock"
 # The API version of dockerd 20.10 (Debian 12). Later versions accept it too.
 API = "/v1.41"
-_CODES = {404: "NotFound", 400: "InvalidArgument", 409: "AlreadyExists"}
+_GRPC_CODES = {404: "NotFound", 400: "InvalidArgument", 409: "AlreadyExists"}
 # Seconds between SIGTERM and SIGKILL for a sandbox.
 SANDBOX_GRACE = 10
 Json = dict[str, Any]
 
 
 def call_docker(pause_image: str, method: str, request: Json, timeout: float) -> Json:
-    """Call a CRI method.
+    """Carry out a CRI call with requests to dockerd.
 
     Args:
         pause_image: the image of a Pod's sandbox.
@@ -47,7 +47,7 @@ def call_docker(pause_image: str, method: str, request: Json, timeout: float) ->
 
 
 class _CriMethods(NamedTuple):
-    """The methods of the CRI, in snake case. Those without a response return nothing."""
+    """The CRI's methods for Docker, named in snake case. A method with an empty response returns None."""
 
     pause_image: str
     timeout: float
@@ -91,7 +91,7 @@ class _CriMethods(NamedTuple):
             return None
         if status >= http.client.BAD_REQUEST:
             reason = (answer or {}).get("message", f"status {status}")
-            raise RuntimeCallError(_CODES.get(status, "Unknown"), f"Error response from daemon: {reason}")
+            raise RuntimeCallError(_GRPC_CODES.get(status, "Unknown"), f"Error response from daemon: {reason}")
         return answer
 
     def version(self, _: Json) -> Json:
@@ -184,5 +184,5 @@ class _CriMethods(NamedTuple):
         image = self._inspect_image(reference)
         if "error" in answer or image is None:
             raise RuntimeCallError("Unknown", str(answer.get("error", "the image was pulled, but is missing")))
-        # As in cri-dockerd: the digest from the registry if there is one. Containers are created from it.
+        # Like cri-dockerd, prefer the registry's digest to the image ID. Containers are created from this reference.
         return {"imageRef": next(iter(image["repoDigests"]), image["id"])}

@@ -1,4 +1,4 @@
-"""Starts the lab's crictl through its server. Only a client: whatever this module loads would delay every command."""
+"""The `crictl` command on lab hosts: a thin client for the server in gateway.py, because imports delay every call."""
 
 import _socket
 import sys
@@ -14,7 +14,7 @@ def main() -> None:
         server.connect(CRICTL_SOCKET)
         server.sendmsg(["\0".join(sys.argv).encode()], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, streams)])
         code = server.recv(1)
-    except OSError:  # only root reaches the server
+    except OSError:  # Only root may connect to the server.
         code = b""
     if code:
         sys.exit(code[0])

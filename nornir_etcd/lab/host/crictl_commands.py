@@ -20,13 +20,13 @@ from typing import Any, NoReturn
 from nornir_etcd.lab.host.cri_client import RuntimeCallError, call_cri, go_quote, klog, pull_cri_image
 
 # crictl's settings for text/tabwriter: the minimum width of a cell, and the space after the longest text.
-_MIN_CELL = 20
+_MIN_CELL_WIDTH = 20
 _PADDING = 3
 
 
 @functools.cache
 def crictl_parser() -> argparse.ArgumentParser:
-    """Build the command line."""
+    """Return the parser for crictl's command line."""
     parser = argparse.ArgumentParser(prog="crictl", description="stand-in for crictl on a lab host")
     commands = parser.add_subparsers(required=True)
     for name, action in (
@@ -82,7 +82,7 @@ def _check_runtime() -> None:
 
 
 def _list_containers(options: argparse.Namespace) -> None:
-    """Crictl ps: running containers, or all with -a or --latest."""
+    """Run `crictl ps`: list running containers, or containers in any state with -a or --latest."""
     state = options.state or ("" if options.all or options.latest else "running")
     containers = _list_selected(options, state and f"container_{state}", "containers", "ListContainers", "containers")
     head = ["CONTAINER", "IMAGE", "CREATED", "STATE", "NAME", "ATTEMPT", "POD ID", "POD", "NAMESPACE"]
@@ -104,7 +104,7 @@ def _list_containers(options: argparse.Namespace) -> None:
 
 
 def _list_pods(options: argparse.Namespace) -> None:
-    """Crictl pods."""
+    """Run `crictl pods`: list the Pod sandboxes."""
     state = options.state and f"sandbox_{options.state}"
     pods = _list_selected(options, state, "pod sandboxes", "ListPodSandbox", "items")
     rows = []
@@ -116,7 +116,7 @@ def _list_pods(options: argparse.Namespace) -> None:
 
 
 def _list_images(options: argparse.Namespace) -> None:
-    """Crictl images."""
+    """Run `crictl images`: list the runtime's images."""
     images = _call_list("images", "ListImages", "images", {})
     images.sort(key=lambda image: image["repoTags"] + image["repoDigests"])
     rows = []
@@ -159,7 +159,7 @@ def _print_listing(
 def print_columns(head: list[str], rows: Iterable[list[str]]) -> None:
     """Print a table like Go's text/tabwriter."""
     lines = [head, *rows]
-    widths = [max(_MIN_CELL, *(len(line[column]) + _PADDING for line in lines)) for column in range(len(head))]
+    widths = [max(_MIN_CELL_WIDTH, *(len(line[column]) + _PADDING for line in lines)) for column in range(len(head))]
     for line in lines:
         cells = [cell.ljust(width) for cell, width in zip(line, widths, strict=True)]
         _print_lines("".join(cells[:-1]) + line[-1])
@@ -178,14 +178,14 @@ def human_size(size: int) -> str:
 
 
 def _inspect_container(options: argparse.Namespace) -> None:
-    """Crictl inspect. Unlike the real one, it prints the times in `status` as numbers."""
+    """Run `crictl inspect`. Unlike the real crictl, this prints the times in `status` as numbers."""
     response = call_cri("ContainerStatus", {"containerId": options.id, "verbose": True})
     details = {name: json.loads(text) for name, text in response.get("info", {}).items()}
     _print_lines(json.dumps({**details, "status": response["status"]}, indent=2, sort_keys=True))
 
 
 def _print_logs(options: argparse.Namespace) -> None:
-    """Crictl logs: print the CRI log file. Its lines are `time stream P|F text`; after P, the next line continues."""
+    """Run `crictl logs`: print the CRI log file. Its lines are `time stream P|F text`; P marks a partial line."""
     try:
         path = call_cri("ContainerStatus", {"containerId": options.id})["status"]["logPath"]
     except RuntimeCallError as error:
@@ -205,7 +205,7 @@ def _print_logs(options: argparse.Namespace) -> None:
 
 
 def _pull_image(options: argparse.Namespace) -> None:
-    """Crictl pull."""
+    """Run `crictl pull`: pull an image and print its reference."""
     try:
         _print_lines(f"Image is up to date for {pull_cri_image(options.image)}")
     except RuntimeCallError as error:
@@ -213,7 +213,7 @@ def _pull_image(options: argparse.Namespace) -> None:
 
 
 def _print_version(_: argparse.Namespace) -> None:
-    """Crictl version."""
+    """Run `crictl version`: print the name and versions of the runtime."""
     response = call_cri("Version")
     for name in ("version", "runtimeName", "runtimeVersion", "runtimeApiVersion"):
         _print_lines(f"{name[0].upper()}{name[1:]}:  {response[name]}")

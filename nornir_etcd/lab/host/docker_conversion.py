@@ -1,4 +1,4 @@
-"""Converts a kubelet's Pods and containers to Docker's and back, like cri-dockerd. Pure.
+"""Converts a kubelet's Pods and containers to Docker's and back, like cri-dockerd.
 
 Names, labels and defaults are from its core/naming.go, helpers.go, sandbox_helpers.go, container_create.go and
 convert.go (github.com/Mirantis/cri-dockerd). Docker's list has seconds, the CRI has nanoseconds. These are 64-bit
@@ -16,11 +16,11 @@ LOG_PATH = "io.kubernetes.container.logpath"
 SANDBOX_NAME = "POD"
 
 _STATES = {"Up": "RUNNING", "Exited": "EXITED", "Created": "CREATED"}
-_INTERNAL = {TYPE, SANDBOX_ID, LOG_PATH}
+_INTERNAL_LABELS = {TYPE, SANDBOX_ID, LOG_PATH}
 
 
 def container_name(pod: dict[str, Any], container: dict[str, Any]) -> str:
-    """Return a container's name, from the metadata of its Pod's sandbox and its own. A sandbox is also a container."""
+    """Return the Docker name of a container or sandbox, given the metadata of its Pod and its own metadata."""
     return f"k8s_{container['name']}_{pod['name']}_{pod['namespace']}_{pod['uid']}_{container['attempt']}"
 
 
@@ -93,13 +93,15 @@ def _read_common(container: dict[str, Any]) -> dict[str, Any]:
     return {
         "id": container["Id"],
         "createdAt": str(container["Created"] * 10**9),
-        "labels": {name: labels[name] for name in labels if name not in _INTERNAL and not name.startswith(ANNOTATION)},
+        "labels": {
+            name: labels[name] for name in labels if name not in _INTERNAL_LABELS and not name.startswith(ANNOTATION)
+        },
         "annotations": {name.removeprefix(ANNOTATION): labels[name] for name in labels if name.startswith(ANNOTATION)},
     }
 
 
 def read_sandbox(container: dict[str, Any]) -> dict[str, Any]:
-    """Read a PodSandbox from Docker's list."""
+    """Convert an entry in Docker's list of containers to a CRI PodSandbox."""
     _, _, name, namespace, uid, attempt = container["Names"][0].split("_")[:6]
     return _read_common(container) | {
         "metadata": {"name": name, "uid": uid, "namespace": namespace, "attempt": int(attempt)},
@@ -108,7 +110,7 @@ def read_sandbox(container: dict[str, Any]) -> dict[str, Any]:
 
 
 def read_container(container: dict[str, Any]) -> dict[str, Any]:
-    """Read a Container from Docker's list."""
+    """Convert an entry in Docker's list of containers to a CRI Container."""
     _, name, _, _, _, attempt = container["Names"][0].split("_")[:6]
     # cri-dockerd reads the state from this text, so a paused container counts as running: "Up 2 minutes (Paused)".
     state = next((state for word, state in _STATES.items() if container["Status"].startswith(word)), "UNKNOWN")
@@ -122,7 +124,7 @@ def read_container(container: dict[str, Any]) -> dict[str, Any]:
 
 
 def read_image(image: dict[str, Any]) -> dict[str, Any]:
-    """Read an Image from Docker's list or from `inspect`."""
+    """Convert an image from Docker's list or from `inspect` to a CRI Image."""
     return {
         "id": image["Id"],
         "repoTags": image["RepoTags"] or [],

@@ -35,8 +35,8 @@ def main() -> None:
     (pause_image,) = sys.argv[1:]
     Path(cri_client.LAB_RUN).mkdir(mode=0o700, exist_ok=True)
     os.umask(0o177)
-    if os.fork() == 0:  # before gRPC is loaded: its threads do not survive a fork
-        crictl_commands.crictl_parser()  # cached
+    if os.fork() == 0:  # Fork before gRPC is loaded, because its threads do not survive a fork.
+        crictl_commands.crictl_parser()  # Build the cached parser once for all forked commands.
         gc.disable()  # a collection would copy all memory that the processes share
         _CrictlServer(CRICTL_SOCKET, _CrictlCommand).serve_forever()
     cri: Cri
@@ -58,7 +58,7 @@ class _Gateway(socketserver.ThreadingUnixStreamServer):
 
 
 class _CriCalls(socketserver.StreamRequestHandler):
-    """The calls of one client."""
+    """Answers the CRI calls on one client connection, one JSON line each."""
 
     def __init__(self, cri: Cri, *connection: Any) -> None:
         self._cri = cri
@@ -80,7 +80,7 @@ class _CrictlServer(socketserver.ForkingMixIn, socketserver.UnixStreamServer):
 
 
 class _CrictlCommand(socketserver.BaseRequestHandler):
-    """One command, in a process of its own: a client sends its arguments and its three streams."""
+    """Runs one crictl command in a forked process. The client sends its arguments, stdin, stdout and stderr."""
 
     def handle(self) -> None:
         arguments, streams, _, _ = socket.recv_fds(self.request, 65536, 3)
@@ -102,6 +102,6 @@ class _CrictlCommand(socketserver.BaseRequestHandler):
         os._exit(0)
 
     def _end_with_client(self) -> None:
-        """End this process as soon as its client has ended: it was killed, for example by timeout(1)."""
+        """Exit as soon as the client disconnects, for example because timeout(1) has killed it."""
         self.request.recv(1)
         os._exit(1)

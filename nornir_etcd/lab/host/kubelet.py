@@ -47,25 +47,25 @@ def main() -> None:
 
 
 class LabKubelet:
-    """The Pods of one directory."""
+    """Runs the static Pods of one manifest directory, with a worker thread for each Pod."""
 
     def __init__(self, directory: Path, cgroup_parent: str) -> None:
         self._directory = directory
         self._cgroup_parent = cgroup_parent
         self._workers: dict[str, PodWorker] = {}
-        self._replaced: set[str] = set()
+        self._replacing_uids: set[str] = set()
         self._mirrors = MirrorPods()
-        self._collected = time.monotonic()
+        self._last_cleanup = time.monotonic()
 
     def run(self) -> None:
-        """Sync until killed."""
+        """Keep the running Pods in sync with the manifests, until the process is killed."""
         threading.Thread(target=self._create_mirrors, daemon=True).start()
         while True:
             try:
                 if WIPE_FILE.exists():
                     self._wipe()
                 self._sync()
-                if time.monotonic() >= self._collected + COLLECT_AFTER:
+                if time.monotonic() >= self._last_cleanup + COLLECT_AFTER:
                     self._remove_old_sandboxes()
             except (RuntimeCallError, OSError) as error:
                 klog("kubelet.go:2500", f'"Skipping pod synchronization" err={go_quote(str(error))}')
@@ -80,7 +80,7 @@ class LabKubelet:
                     self._mirrors.create(worker.pod)
 
     def _sync(self) -> None:
-        """Stop the Pods that are no longer expected and start the others, never two with the same name at a time."""
+        """Stop Pods whose manifest is gone or changed, and start new Pods. Two Pods with one name never overlap."""
         expected = self._read_manifests()
         for uid, worker in list(self._workers.items()):
             if not worker.is_alive():
@@ -92,16 +92,16 @@ class LabKubelet:
                 continue
             names = {(worker.pod.namespace, worker.pod.name) for worker in self._workers.values()}
             if (pod.namespace, pod.name) in names:
-                self._replaced.add(uid)
+                self._replacing_uids.add(uid)
                 continue
-            delay = _read_delay() if uid in self._replaced else 0.0
-            self._replaced.discard(uid)
+            delay = _read_delay() if uid in self._replacing_uids else 0.0
+            self._replacing_uids.discard(uid)
             self._workers[uid] = PodWorker(pod, self._cgroup_parent, delay, self._mirrors)
             self._workers[uid].start()
         self._mirrors.delete_orphans([*expected.values(), *(worker.pod for worker in self._workers.values())])
 
     def _read_manifests(self) -> dict[str, HostPod]:
-        """Read the directory. Return Pods by uid."""
+        """Return the Pods in the manifest directory, by uid."""
         pods = {}
         for path in sorted(self._directory.glob("[!.]*")):
             # The file was renamed or removed in the meantime, or is a directory. Kubelets skip these too.
@@ -112,7 +112,7 @@ class LabKubelet:
 
     def _remove_old_sandboxes(self) -> None:
         """Remove the sandboxes of Pods that no longer exist, with their containers."""
-        self._collected = time.monotonic()
+        self._last_cleanup = time.monotonic()
         for sandbox in call_cri("ListPodSandbox")["items"]:
             if sandbox["metadata"]["uid"] not in self._workers:
                 for method in ("StopPodSandbox", "RemovePodSandbox"):
@@ -130,7 +130,7 @@ class LabKubelet:
             worker.join(timeout=30)
         self._workers.clear()
         self._mirrors.forget()
-        self._replaced.clear()
+        self._replacing_uids.clear()
         _read_pod.cache_clear()
         self._remove_old_sandboxes()
         WIPE_FILE.unlink()
@@ -138,7 +138,7 @@ class LabKubelet:
 
 @functools.lru_cache
 def _read_pod(path: Path, content: bytes) -> HostPod | None:
-    """Read a manifest. Thanks to the cache, an unchanged file is parsed, and reported if it is not a Pod, only once."""
+    """Parse a manifest; return None if it is invalid. An unchanged file is parsed and reported only once."""
     time_read = dt.datetime.now(dt.timezone.utc).isoformat()
     try:
         return parse_pod(content.decode(), str(path), socket.gethostname(), time_read)
@@ -148,6 +148,6 @@ def _read_pod(path: Path, content: bytes) -> HostPod | None:
 
 
 def _read_delay() -> float:
-    """Return a random delay from the file's range, "0.2" or "7-17", in seconds."""
+    """Return a random delay in seconds from the range in `DELAY_FILE`, such as "0.2" or "7-17"."""
     low, _, high = Path(DELAY_FILE).read_text(encoding="ascii").strip().partition("-")
     return random.uniform(float(low), float(high or low))  # noqa: S311 - a delay is no secret

@@ -15,7 +15,10 @@ PORT = 6443
 HANDSHAKE_TIMEOUT = 10.0
 """Seconds for a TLS handshake (TLSHandshakeTimeout in client-go)."""
 REQUEST_TIMEOUT = 60.0
-"""The kubelet sets no limit of its own. An API server answers a write after 34 s, and any request after 60 s."""
+"""Time limit for a response from the API server.
+
+A real kubelet sets no limit, but an API server answers a write within 34 s, and any request within 60 s.
+"""
 
 
 class MirrorPods:
@@ -25,7 +28,7 @@ class MirrorPods:
         self._mirrored: dict[tuple[str, str], HostPod] = {}
 
     def create(self, pod: HostPod) -> None:
-        """Give a Pod its mirror, unless it has one."""
+        """Create the mirror Pod of a static Pod, unless it exists."""
         self.delete_outdated(pod)
         body = json.dumps({"metadata": {"name": pod.name}})
         if _key(pod) not in self._mirrored and _request("POST", pod, "", body) == HTTPStatus.CREATED:
@@ -37,7 +40,7 @@ class MirrorPods:
             self._delete(mirrored)
 
     def delete_orphans(self, pods: list[HostPod]) -> None:
-        """Delete the mirrors of all other Pods than these. A kubelet does nothing else meanwhile."""
+        """Delete each mirror Pod whose static Pod is not in `pods`. This blocks, as it does in a real kubelet."""
         for key, mirrored in self._mirrored.copy().items():
             if key not in map(_key, pods):
                 self._delete(mirrored)
@@ -62,7 +65,7 @@ def _key(pod: HostPod) -> tuple[str, str]:
 
 
 def _request(method: str, pod: HostPod, path: str, body: str = "") -> int:
-    """Return the status of the API server's answer; 0 if there is none."""
+    """Send a request to the local API server, and return the HTTP status; 0 if there is no response."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE

@@ -15,16 +15,17 @@ from nornir_etcd.lab.host.static_pod import HostPod, PodError, container_config,
 
 # A real kubelet lists the runtime's containers once a second; this one does so twice.
 PERIOD = 0.5
-# Crash loop and image pull (pkg/kubelet/kubelet.go): 10 s, doubled up to 5 min. The first restart is not delayed.
+# The back-off for crash loops and image pulls starts at 10 s and doubles up to 5 min (pkg/kubelet/kubelet.go). The
+# first restart is not delayed.
 BACKOFF = 10.0
 MAX_BACKOFF = 300.0
-# After a failed mount or call. A real kubelet waits for up to 2 min.
+# The pause after a failed mount or CRI call. A real kubelet waits for up to 2 min.
 RETRY = 1.0
 START_TIMEOUT = 60.0
 
 
 def next_backoff(pause: float) -> float:
-    """Return the next pause in seconds: BACKOFF, then twice the previous one up to MAX_BACKOFF."""
+    """Return the next back-off in seconds: the initial value after 0, then twice `pause`, up to the maximum."""
     return min(MAX_BACKOFF, pause * 2 or BACKOFF)
 
 
@@ -75,7 +76,7 @@ class PodWorker(threading.Thread):
         self._prober: Prober | None = None
 
     def run(self) -> None:
-        """Sync until `stopping` is set, then terminate."""
+        """Keep the Pod running until `stopping` is set, then stop the Pod."""
         self.stopping.wait(self._delay)
         self._mirrors.delete_outdated(self.pod)
         self.has_begun = True
@@ -95,7 +96,7 @@ class PodWorker(threading.Thread):
         klog("pod_workers.go:1324", message)
 
     def _sync(self) -> None:
-        """Do what is due now."""
+        """Probe the Pod's container if it is running. Otherwise start a new container, once the back-off is over."""
         containers = self._list_newest_first("ListContainers", "containers")
         latest = containers[0] if containers else None
         if latest and latest["state"] == "CONTAINER_RUNNING":

@@ -15,7 +15,8 @@ import subprocess
 import sys
 
 PR_SET_CHILD_SUBREAPER = 36
-# How an init ends for a reboot: by the kernel, or with this exit code (boot.py, and systemd without CAP_SYS_BOOT).
+# The exit statuses of an init that mean a reboot: SIGHUP from the kernel, or the exit code 133 from boot.py and from
+# systemd without CAP_SYS_BOOT.
 REBOOTED = (-signal.SIGHUP, 133)
 
 

@@ -13,11 +13,11 @@ from nornir_etcd.lab.host.cri_client import klog
 
 
 def probe_http(target: dict[str, Any], timeout: float) -> str | None:
-    """Probe once.
+    """Send the request of an HTTP probe once.
 
     Args:
         target: the probe's httpGet in the manifest.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Returns:
         Why it failed, or None.
@@ -56,13 +56,16 @@ class Prober(threading.Thread):
         self._container = container
 
     def run(self) -> None:
-        """Probe startup until it succeeds, then liveness."""
+        """Run the startup probe until it succeeds, then the liveness probe."""
         for kind in ("startup", "liveness"):
-            if f"{kind}Probe" in self._container and not self._succeeds(kind, self._container[f"{kind}Probe"]):
+            if f"{kind}Probe" in self._container and not self._repeat_probe(kind, self._container[f"{kind}Probe"]):
                 return
 
-    def _succeeds(self, kind: str, probe: dict[str, Any]) -> bool:
-        """Probe until startup has succeeded, or a probe has failed too often. The defaults are from the Pod API."""
+    def _repeat_probe(self, kind: str, probe: dict[str, Any]) -> bool:
+        """Repeat a probe, with the defaults of the Pod API. Return True as soon as a startup probe succeeds.
+
+        Return False if the probe reaches its failure threshold, or if `stopping` is set.
+        """
         name = self._container["name"]
         failures = 0
         due = time.monotonic() + probe.get("initialDelaySeconds", 0)

@@ -1,4 +1,4 @@
-"""A static Pod: its manifest, and the kubelet's requests to run it. Pure. Rejects Pods that cannot run.
+"""Parses the manifest of a static Pod, and builds the CRI requests that run it. Rejects Pods that cannot run.
 
 Names, labels, annotations and paths are those of a kubelet 1.36 (recorded with `crictl inspect` and `inspectp`).
 CPU and memory requests have no effect, because all hosts share one machine.
@@ -13,7 +13,8 @@ import yaml
 
 LOG_ROOT = "/var/log/pods"
 POD_ROOT = "/var/lib/kubelet/pods"
-# What a kubelet adds to every Pod (pkg/apis/core/v1/defaults.go). A manifest that has it too is the same Pod.
+# The defaults that a kubelet adds to every Pod (pkg/apis/core/v1/defaults.go). Writing them into a manifest does not
+# change the Pod's identity.
 DEFAULTS = {"restartPolicy": "Always", "dnsPolicy": "ClusterFirst", "terminationGracePeriodSeconds": 30}
 _MASKED = "asound acpi interrupts kcore keys latency_stats timer_list timer_stats sched_debug scsi"
 MASKED_PATHS = [*(f"/proc/{name}" for name in _MASKED.split()), "/sys/firmware", "/sys/devices/virtual/powercap"]
@@ -37,22 +38,22 @@ class HostPod(NamedTuple):
 
     @property
     def full_name(self) -> str:
-        """Its name in the kubelet's log."""
+        """The Pod's name as it appears in the kubelet's log."""
         return f"{self.name}_{self.namespace}({self.uid})"
 
     @property
     def directory(self) -> str:
-        """The directory with the files that the kubelet mounts into it."""
+        """The directory with the files that the kubelet mounts into the Pod."""
         return f"{POD_ROOT}/{self.uid}"
 
     @property
     def container(self) -> dict[str, Any]:
-        """Its container, as in the manifest."""
+        """The Pod's only container, as the manifest defines it."""
         return dict(self.spec["containers"][0])
 
     @property
     def grace(self) -> int:
-        """Seconds between SIGTERM and SIGKILL."""
+        """The Pod's grace period: the seconds between SIGTERM and SIGKILL."""
         return int(self.spec["terminationGracePeriodSeconds"])
 
     @property
@@ -62,7 +63,7 @@ class HostPod(NamedTuple):
 
 
 def parse_pod(text: str, path: str, hostname: str, time: str) -> HostPod:
-    """Read a manifest.
+    """Parse the manifest of a static Pod.
 
     Args:
         text: YAML or JSON.

@@ -1,1 +1,1 @@
-"""A real control plane on lab hosts: the programs of Kubernetes, and kubeadm, which builds it."""
+"""Runs a real Kubernetes control plane on lab hosts: `programs` finds the binaries, `control_plane` runs kubeadm."""

@@ -22,10 +22,11 @@ from nornir_etcd.lab.provision import API_NAME, ETCD_IMAGE, FILES, REGISTRY_NAME
 from nornir_etcd.util import yaml_writer
 
 CONFIG = "/root/kubeadm.yaml"
-"""What kubeadm got on a host."""
+"""The path of kubeadm's configuration file on each host."""
 # kubeadm's own limit is four minutes for each thing that it waits for.
 KUBEADM_TIMEOUT = 600
-# A lab host has the machine's kernel, cores and swap, and forwards no packets. It may already run an external etcd.
+# kubeadm's preflight checks that a lab host may fail: it has the machine's kernel, cores and swap, forwards no packets,
+# and may already run an external etcd.
 IGNORED_CHECKS = """[SystemVerification, NumCPU, Swap, FileContent--proc-sys-net-ipv4-ip_forward,
     FileAvailable--etc-kubernetes-manifests-etcd.yaml]"""
 
@@ -34,9 +35,9 @@ def build(lab: Lab, *, version: str = DEFAULT_VERSION, size: int | None = None) 
     """Run `kubeadm init` on the first host, and `kubeadm join --control-plane` on the others.
 
     Args:
-        lab: its hosts are new or wiped.
-        version: of etcd; a tag in `lab.versions`.
-        size: how many of the hosts become part of it; all if None.
+        lab: a lab with new or wiped hosts.
+        version: the version of etcd; a tag in `lab.versions`.
+        size: how many of the hosts become part of the control plane; all if None.
 
     Raises:
         LabError: the lab has no Kubernetes or not this version of etcd, or kubeadm failed.
@@ -52,7 +53,7 @@ def init(lab: Lab, etcd: Mapping[str, object]) -> None:
 
     Args:
         lab: the lab.
-        etcd: that part of kubeadm's ClusterConfiguration, with `local` or `external`.
+        etcd: the `etcd` section of kubeadm's ClusterConfiguration, with `local` or `external`.
 
     Raises:
         LabError: the lab has no Kubernetes, or kubeadm failed.
@@ -83,17 +84,17 @@ def join(lab: Lab, host: str) -> None:
     _let_root_use_kubectl(node)
 
 
-def run_kubeadm(node: Node, words: str) -> str:
+def run_kubeadm(node: Node, arguments: str) -> str:
     """Run kubeadm on a host, and return its output.
 
     Raises:
         LabError: it failed. The message has its errors, which are rarely its last lines.
     """
-    process = node.run(f"kubeadm {words}", check=False, timeout=KUBEADM_TIMEOUT)
+    process = node.run(f"kubeadm {arguments}", check=False, timeout=KUBEADM_TIMEOUT)
     if process.returncode != 0:
         errors = re.findall(r"^\s*((?:\[ERROR|error).*)", process.stdout + process.stderr, re.MULTILINE)
         reason = "; ".join(errors) or f"exit code {process.returncode}"
-        raise LabError(f"lab {node.lab}: {node.name}: kubeadm {words}: {reason}")
+        raise LabError(f"lab {node.lab}: {node.name}: kubeadm {arguments}: {reason}")
     return process.stdout
 
 

@@ -1,4 +1,4 @@
-"""The programs of Kubernetes: from a folder that the user names, or installed from conda-forge and cached."""
+"""Finds the Kubernetes binaries in a folder that the user names, or installs them from conda-forge into a cache."""
 
 import fcntl
 import os
@@ -14,7 +14,7 @@ from nornir_etcd.lab.registry_storage import PROGRAM_DIRECTORY, RegistryStorage
 VARIABLE = "LAB_KUBERNETES"
 """The environment variable that names the folder, for the command line and for the tests."""
 RELEASE = "1.34.3"
-"""The release that is installed."""
+"""The Kubernetes release that is installed if the user names no folder."""
 ON_HOSTS = ("kubeadm", "kubectl", "kubelet")
 IN_IMAGES = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 INSTALLERS = ("micromamba", "conda")
@@ -23,18 +23,18 @@ INSTALL_TIMEOUT = 1200
 
 
 class Programs(NamedTuple):
-    """A folder with all programs, and their version, such as v1.34.3."""
+    """A folder with all Kubernetes binaries that a lab needs, and their version, such as v1.34.3."""
 
     folder: Path
     version: str
 
     def add_images(self, storage: RegistryStorage) -> None:
-        """Add an image for each program of the control plane to a registry."""
+        """Add an image for each component of the control plane to a registry."""
         for name in IN_IMAGES:
             program = self.folder / name
             files = {f"{PROGRAM_DIRECTORY}/{name}": program} | _libraries(program)
             storage.add_image(name, self.version, files, [name])
-        # kubeadm pulls its own tag of this image, although the runtime chooses the one that is used.
+        # kubeadm pulls the pause image by a tag of its own, although the runtime decides which tag is used.
         listing = run_program(
             str(self.folder / "kubeadm"), "config", "images", "list", "--kubernetes-version", self.version
         )
@@ -42,18 +42,18 @@ class Programs(NamedTuple):
             storage.add_tag(debian.PAUSE, debian.PAUSE_TAG, tag)
 
     def copy_for_hosts(self, directory: Path) -> None:
-        """Create a directory with the programs that run outside containers."""
+        """Create a directory with the binaries that run outside containers: kubeadm, kubectl and kubelet."""
         directory.mkdir()
         for name in ON_HOSTS:
             program = (self.folder / name).resolve()
             try:
                 os.link(program, directory / name)
-            except OSError:  # another file system
+            except OSError:  # A hard link cannot cross file systems.
                 shutil.copy2(program, directory)
 
 
 def find_programs(folder: Path | None = None) -> Programs:
-    """Return the programs in a folder. Without a folder, return the cached ones, and install them first if needed.
+    """Return the Kubernetes binaries in a folder. Without a folder, use the cache, and install them there if needed.
 
     Raises:
         LabError: a program is missing or does not run, or they could not be installed.
@@ -76,7 +76,7 @@ def _install() -> Path:
 
 
 def install_packages(name: str, packages: list[str]) -> Path | None:
-    """Return the folder with the programs of these packages of conda-forge, which are cached under a name.
+    """Install conda-forge packages into the cache under `name`, unless they are there. Return their bin folder.
 
     Returns None if they are not cached, and the machine has no installer.
 
