@@ -10,13 +10,13 @@ from nornir_etcd.report.model import BackupReport, StepReport, StepStatus
 
 @dataclass
 class Applied:
-    """The outcome of a plan."""
+    """The outcome of carrying out a plan: a report of each step, and what the steps have produced."""
 
     steps: list[StepReport] = field(default_factory=list)
     images: dict[str, frozenset[str]] = field(default_factory=dict)  # digests of the expected image, by host
-    stopped: bool = False  # by the operator, between two members
-    notes: tuple[str, ...] = ()  # other results of the steps for the operator
-    backup: BackupReport | None = None  # the one that a step has saved
+    stopped: bool = False  # whether the operator stopped the run between two members
+    notes: tuple[str, ...] = ()  # messages from the steps for the operator
+    backup: BackupReport | None = None  # the backup that a step has saved
 
     def add(self, later: Applied) -> None:
         """Add the outcome of a later plan in the same run."""
@@ -33,12 +33,12 @@ class Applied:
 
     @property
     def failed(self) -> bool:
-        """Whether a step failed."""
+        """Whether any step has failed."""
         return any(step.status is StepStatus.FAILED for step in self.steps)
 
     @property
     def has_ended(self) -> bool:
-        """Whether no further step may start."""
+        """Whether no further step may start, because a step has failed or the operator has stopped the run."""
         return self.failed or self.stopped
 
     @property

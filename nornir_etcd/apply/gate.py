@@ -1,4 +1,4 @@
-"""What comes before a wave that disturbs a member: a new observation, trial starts, and the gate's answer."""
+"""Runs the safety checks before a wave disturbs a member: a new observation, trial starts, and the gate."""
 
 import time
 from collections.abc import Mapping, Sequence
@@ -33,7 +33,7 @@ from nornir_etcd.unknown import Maybe
 RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
 """Actions that may start a healthy member with a different manifest."""
 MAINTENANCE = (Action.COMPACT, Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE, Action.DISARM_NOSPACE)
-"""Before each of these steps, a new observation must show that all members are healthy and have the same data."""
+"""The actions that require a new observation in which all members are healthy and have the same data."""
 AGAIN = "run the same command again"
 
 Trials = Mapping[str, Maybe[Trial]]
@@ -42,14 +42,19 @@ Trials = Mapping[str, Maybe[Trial]]
 def pass_gate(
     context: Context, wave: Sequence[Step], observation: ClusterObservation, trials: Trials, applied: Applied
 ) -> Refusal | None:
-    """Ask the gate, and take the leadership from a member that is about to stop. Return why the wave must not begin."""
+    """Run the safety checks for a wave. Return the refusal, or None if the wave may begin.
+
+    If the member to stop has become the leader since planning, this also transfers the leadership.
+    """
     if not any(step.action.disturbance or step.action in MAINTENANCE for step in wave):
         return None
     state = cluster_state(context.cluster, observation)
-    hand_over = _move_new_leader(wave[0], state, applied)
-    of_the_gate, notes = answer([replace(question, trials=trials) for question in _questions(context, wave, state)])
-    refusal = blocked(context, wave, applied) or _unwell(context, wave, state) or of_the_gate
-    refusal = refusal or _refused(context, wave, hand_over, state)
+    hand_over = _leader_transfer_steps(wave[0], state, applied)
+    gate_refusal, notes = answer(
+        [replace(question, trials=trials) for question in _gate_questions(context, wave, state)]
+    )
+    refusal = blocked(context, wave, applied) or _maintenance_refusal(context, wave, state) or gate_refusal
+    refusal = refusal or _transfer_or_plan_refusal(context, wave, hand_over, state)
     if not refusal:
         applied.notes += tuple(notes)
     if hand_over and not refusal:
@@ -57,43 +62,46 @@ def pass_gate(
     return refusal
 
 
-def _questions(context: Context, wave: Sequence[Step], state: ClusterState) -> list[Question]:
+def _gate_questions(context: Context, wave: Sequence[Step], state: ClusterState) -> list[Question]:
     return wave_questions(wave, state, context.desired.definitions, accept_downtime=context.desired.accept_downtime)
 
 
 def observe_and_try(
     context: Context, wave: Sequence[Step], earlier: ClusterObservation
 ) -> tuple[ClusterObservation, Trials]:
-    """Return a new observation, and the trials of the starts that the running members do not prove."""
-    observation = _observe_before(context, wave[0], earlier)
-    questions = _questions(context, wave, cluster_state(context.cluster, observation))
+    """Observe the cluster again, and run a trial start for each member whose next start is in doubt. Return both."""
+    observation = _observe_before_step(context, wave[0], earlier)
+    questions = _gate_questions(context, wave, cluster_state(context.cluster, observation))
     began = time.monotonic()
     trials = try_starts(context.nr, [start for question in questions for start in starts_to_try(question)])
     if time.monotonic() - began > FRESH_SECONDS:
-        observation = _observe_before(context, wave[0], observation)
+        observation = _observe_before_step(context, wave[0], observation)
     return observation, trials
 
 
 def needs_new_observation(wave: Sequence[Step], observation: ClusterObservation) -> bool:
-    """Whether a wave may disturb a member that serves. Without a quorum, a plan only starts members that do not."""
+    """Return whether the cluster must be observed again, because the wave may disturb a member that serves clients.
+
+    Without a quorum, a plan only starts members that do not serve clients.
+    """
     if any(step.disruptive or step.action in MAINTENANCE for step in wave):
         return True
     return any(step.action.disturbance for step in wave) and live_list(observation) is not None
 
 
 def observe_again(context: Context, *, deep: bool = False) -> tuple[ClusterObservation, ClusterState]:
-    """Return a new observation for the gate, and its state."""
+    """Observe the cluster for the gate. Return the observation, and the cluster state that follows from it."""
     observation = observe_for_gate(context.nr, context.cluster, deep=deep)
     context.announce("observed")
     return observation, cluster_state(context.cluster, observation)
 
 
-def _observe_before(context: Context, step: Step, earlier: ClusterObservation) -> ClusterObservation:
-    """Observe before a member is disturbed. If its API server stops with it, wait for the others first.
+def _observe_before_step(context: Context, step: Step, earlier: ClusterObservation) -> ClusterObservation:
+    """Observe the cluster before a step. If the step interrupts an API server, first wait for the other API servers.
 
-    One that stays away does not keep etcd from being changed.
+    An API server that does not come back in time does not block the change of etcd.
     """
-    # Only the hashes may show whose data a CORRUPT alarm is about.
+    # It may take the members' hashes to tell whose data a CORRUPT alarm is about.
     deep = step.action in MAINTENANCE or bool(corrupt_alarms(earlier.endpoints.values()))
     observation, state = observe_again(context, deep=deep)
     if step.action in RESTARTS:
@@ -110,7 +118,7 @@ def _observe_before(context: Context, step: Step, earlier: ClusterObservation) -
 
 
 def apiserver_away(context: Context, step: Step) -> Refusal | None:
-    """Before an API server gets other endpoints, wait for the others. Return why it must not restart, or nothing."""
+    """Wait for the other API servers before a step changes one's endpoints. Return a refusal if it must not restart."""
     if step.action is not Action.REPLACE_ETCD_SERVERS:
         return None
     observation, away = await_turn(context.nr, context.cluster, step.host, observe_again(context)[0])
@@ -135,7 +143,7 @@ def apiserver_away(context: Context, step: Step) -> Refusal | None:
 
 
 def blocked(context: Context, wave: Sequence[Step], applied: Applied) -> Refusal | None:
-    """Return why the wave must not begin, regardless of the members' state; None if it may begin."""
+    """Return a refusal if a lock may be lost, or if the wave starts members and the hosts have different images."""
     name = context.cluster.name
     if lost := context.lost():
         return Refusal(
@@ -152,21 +160,23 @@ def blocked(context: Context, wave: Sequence[Step], applied: Applied) -> Refusal
     return None
 
 
-def _unwell(context: Context, wave: Sequence[Step], state: ClusterState) -> Refusal | None:
+def _maintenance_refusal(context: Context, wave: Sequence[Step], state: ClusterState) -> Refusal | None:
     return step_refusal(wave[0], state, context.desired) if wave[0].action in MAINTENANCE else None
 
 
-def _refused(context: Context, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState) -> Refusal | None:
-    """Return why the leader cannot hand over, or why the plan is outdated; None if neither holds."""
+def _transfer_or_plan_refusal(
+    context: Context, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState
+) -> Refusal | None:
+    """Return a refusal if the leadership cannot be transferred, or if the plan is outdated; otherwise None."""
     desired = context.desired
     if refusal := wave_refusal(hand_over, state, accept_downtime=desired.accept_downtime):
         return refusal
     restarts = [step for step in wave if step.disruptive and step.action.disturbance == "restart"]
-    return _outdated(restarts, state, desired) if restarts else None
+    return _outdated_plan_refusal(restarts, state, desired) if restarts else None
 
 
-def _outdated(restarts: Sequence[Step], state: ClusterState, desired: Desired) -> Refusal | None:
-    """Return why a planned manifest must no longer be rolled out; None if it may."""
+def _outdated_plan_refusal(restarts: Sequence[Step], state: ClusterState, desired: Desired) -> Refusal | None:
+    """Return a refusal if a change since planning, such as an edited manifest or a crash, forbids these restarts."""
     if state.live is None:
         return Refusal(
             "quorum.none", restarts[0].host, "not changed: the cluster has no quorum", remedy="check the other members"
@@ -184,7 +194,7 @@ def _outdated(restarts: Sequence[Step], state: ClusterState, desired: Desired) -
     return next(iter(restart_refusals(state, hosts) if hosts & state.healthy else ()), None)
 
 
-def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> list[Step]:
+def _leader_transfer_steps(step: Step, state: ClusterState, applied: Applied) -> list[Step]:
     """Return the step that transfers leadership, if the member to stop has become the leader since planning."""
     candidates = state.healthy - {step.host}
     moved = any(report.id == f"{step.host}/move-leader" for report in applied.steps)

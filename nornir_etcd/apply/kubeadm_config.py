@@ -28,7 +28,7 @@ _URL = f"/api/v1/namespaces/kube-system/configmaps/{NAME}"
 
 
 def observe_kubeadm_config(nr: Nornir, cluster: Cluster, name: str) -> Maybe[str]:
-    """Return kubeadm's configuration of the cluster.
+    """Read kubeadm's ClusterConfiguration from the ConfigMap kubeadm-config.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
@@ -46,7 +46,7 @@ def observe_kubeadm_config(nr: Nornir, cluster: Cluster, name: str) -> Maybe[str
 def update_kubeadm_config(task: Task, cluster: Cluster) -> Result:
     """Write the expected version into the ConfigMap kubeadm-config, as the image tag of etcd.
 
-    It then holds for every later `kubeadm join` and `kubeadm upgrade`. If another user changes the ConfigMap in the
+    The tag then applies to every later `kubeadm join` and `kubeadm upgrade`. If another user changes the ConfigMap in the
     meantime, the API server refuses this change.
 
     Args:
@@ -60,25 +60,29 @@ def update_kubeadm_config(task: Task, cluster: Cluster) -> Result:
         StepFailed: the configuration cannot be edited, or kubeadm could not start etcd with it.
         RemoteError: the API server refuses the request, or cannot be reached from the host.
     """
-    return _edit(task, cluster, lambda text: with_image_tag(text, cluster.member(task.host.name).settings.etcd_image))
+    return _edit_config_map(
+        task, cluster, lambda text: with_image_tag(text, cluster.member(task.host.name).settings.etcd_image)
+    )
 
 
 def update_kubeadm_servers(task: Task, cluster: Cluster) -> Result:
     """Write all members into the ConfigMap, as the endpoints of API servers. Works like `update_kubeadm_config`."""
-    return _edit(task, cluster, lambda text: with_etcd_servers(text, [member.client_url for member in cluster.members]))
+    return _edit_config_map(
+        task, cluster, lambda text: with_etcd_servers(text, [member.client_url for member in cluster.members])
+    )
 
 
 def update_kubeadm_metrics(task: Task, cluster: Cluster) -> Result:
     """Write etcd_metrics_address into the ConfigMap, as a flag of etcd. Works like `update_kubeadm_config`."""
     settings = [member.settings for member in cluster.members]
-    return _edit(task, cluster, lambda text: with_metrics_address(text, shared_metrics_address(settings)))
+    return _edit_config_map(task, cluster, lambda text: with_metrics_address(text, shared_metrics_address(settings)))
 
 
-def _edit(task: Task, cluster: Cluster, edited: Callable[[str], str]) -> Result:
+def _edit_config_map(task: Task, cluster: Cluster, edit: Callable[[str], str]) -> Result:
     config_map = _read_config_map(task, cluster)
     before = config_map["data"][KEY]
     try:
-        after = edited(before)
+        after = edit(before)
     except ValueError as error:
         raise StepFailed(f"the ConfigMap {NAME} was not changed: {error}", host=task.host.name) from error
     diff = definition_diff(before, after, NAME)
@@ -101,5 +105,7 @@ def _kubectl(task: Task, cluster: Cluster, verb: str, *options: str, payload: by
     purpose = f"access the ConfigMap {NAME}"
     timeout = settings.etcd_host_timeout
     with naming_timeout():
-        done = run_script(task.host, task.nornir.config, script, deadline=timeout, purpose=purpose, payload=payload)
-    return done.stdout
+        completed = run_script(
+            task.host, task.nornir.config, script, deadline=timeout, purpose=purpose, payload=payload
+        )
+    return completed.stdout

@@ -1,4 +1,4 @@
-"""Carries out the steps of one wave in parallel, and reports each."""
+"""Carries out the steps of one wave in parallel, and records a report for each step."""
 
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -29,7 +29,7 @@ PROGRESS_PAUSE = 1.0
 
 
 class Context(NamedTuple):
-    """What all steps of a run on one cluster share.
+    """The hosts, desired state and callbacks that all steps of a run on one cluster share.
 
     Attributes:
         nr: Nornir with exactly the hosts of the cluster.
@@ -68,7 +68,7 @@ class _Running:
     announced: float = 0.0  # when progress was last announced
 
     def work(self, observation: ClusterObservation) -> Work:
-        """Return the input of the step."""
+        """Return the argument for the function in `apply.actions` that carries out this step."""
         context = self.context
         hosts = context.nr.inventory.hosts if context.ssh else {}
         return Work(self.step, context.desired, observation, hosts, self.tell)
@@ -89,7 +89,7 @@ class _Running:
         return result
 
     def tell(self, done: int, total: int) -> None:
-        """Announce how many bytes were transferred, at most once a second. An interrupted backup ends here."""
+        """Announce the bytes transferred, at most once a second. Raise StepFailed to abort an interrupted backup."""
         step = self.step
         now = time.monotonic()
         if step.action is Action.SAVE_BACKUP and self.context.interrupted():
@@ -99,7 +99,7 @@ class _Running:
             self.context.announce("step-progress", host=step.host, step=step.id, done=done, total=total)
 
     def report(self, **fields: object) -> StepReport:
-        """Return the step's outcome."""
+        """Return the step's report, with its status, its timing and the given fields."""
         fields["changed"] = self.step.action.changes if self.status is StepStatus.DONE else None
         return step_report(self.step, status=self.status, started_at=self.started_at, seconds=self.seconds, **fields)
 
@@ -119,7 +119,8 @@ def on_controller(context: Context, step: Step, observation: ClusterObservation,
     except NornirEtcdError as error:
         message = str(error)
     else:
-        for host in context.nr.inventory.hosts.values():  # their connections may use the old certificate
+        # The open etcd connections may still use a client certificate that the step has replaced.
+        for host in context.nr.inventory.hosts.values():
             disconnect(host)
     applied.steps.append(running.report(error=message))
 
@@ -129,11 +130,11 @@ def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObserva
     nr = context.nr
     steps = {worker(context, step, observation): _Running(step, context) for step in wave}
     nr.data.reset_failed_hosts()
-    chosen = nr.filter(filter_func=lambda host: host.name in steps)
-    results = chosen.run(task=_carry_out, on_failed=True, steps=steps, observation=observation)
+    wave_hosts = nr.filter(filter_func=lambda host: host.name in steps)
+    results = wave_hosts.run(task=_carry_out, on_failed=True, steps=steps, observation=observation)
     errors = {name: error_line(name, multi) for name, multi in results.items() if multi.failed}
     not_started = sorted(name for name in errors if steps[name].step.action.starts)
-    logs, remedy = _container_logs(context) if not_started else ({}, "")
+    logs, remedy = _read_container_logs(context) if not_started else ({}, "")
     if remedy:
         errors[not_started[0]] += f"; {remedy}"
     for name, running in steps.items():
@@ -174,7 +175,8 @@ def worker(context: Context, step: Step, observation: ClusterObservation) -> str
     state = cluster_state(context.cluster, observation)
     voters = [member.name for member in state.on(state.healthy) if member.entry in state.voters]
     voter = min(voters, key=lambda name: (name == step.host, name != state.leader, name), default=None)
-    return voter or context.cluster.members[0].name  # its answer explains why no voter answers
+    # If no voter is healthy, any member will do: its error explains why.
+    return voter or context.cluster.members[0].name
 
 
 def error_line(host: str, results: MultiResult) -> str:
@@ -187,15 +189,15 @@ def error_line(host: str, results: MultiResult) -> str:
     error: BaseException | None = results[0].exception
     while isinstance(error, NornirSubTaskError):
         error = error.result.exception
-    if isinstance(error, EtcdError) and not error.host:  # a client knows only the address
+    if isinstance(error, EtcdError) and not error.host:  # The etcd client knows only the address, not the host.
         return f"{host}: {error}"
     if isinstance(error, NornirEtcdError):
         return str(error)
     return f"{host}: internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"
 
 
-def _container_logs(context: Context) -> tuple[dict[str, list[str]], str]:
-    """Return the container's log on each host, and how to fix certificates that peers reject.
+def _read_container_logs(context: Context) -> tuple[dict[str, list[str]], str]:
+    """Read etcd's log on each host. Return the logs, and a remedy if peers reject a member's certificate.
 
     If peers reject a member, only their logs show it.
     """

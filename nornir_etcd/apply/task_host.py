@@ -1,4 +1,4 @@
-"""What tasks do with their host: read it, write files, and repeat a check until nothing is wrong."""
+"""Helpers for Nornir tasks: read the task's host, write files to it, and poll a check until it passes."""
 
 import time
 from collections.abc import Callable, Sequence
@@ -13,15 +13,17 @@ from nornir_etcd.observe.host import observe_host
 from nornir_etcd.ssh.push import Item, push_items
 
 PUSH_DEADLINE = 30.0
-"""Seconds to copy about 10 KB. A slower disk is too slow for etcd, which elects a new leader if a write to its log
-takes a second."""
+"""Time limit for writing about 10 KB of files to a host.
+
+A slower disk is too slow for etcd, which elects a new leader if a write to its WAL takes a second.
+"""
 
 
 def member_state(task: Task, cluster: Cluster, observation: ClusterObservation | None = None) -> MemberState:
     """Return the host's member and the known state of its host. Reads the host again if there is no observation.
 
     Raises:
-        RemoteError: it could not be read.
+        RemoteError: the host could not be read.
     """
     name = task.host.name
     host: HostObservation = observation.hosts[name] if observation else observe_host(task, cluster).result
@@ -34,14 +36,14 @@ def write_to_host(task: Task, items: Sequence[Item]) -> None:
     """Write files, directories and links on the task's host: all of them or none.
 
     Raises:
-        RemoteError: they could not be written.
+        RemoteError: the items could not be written.
     """
     push_items(task.host, task.nornir.config, items, deadline=PUSH_DEADLINE)
 
 
 def remaining_problem(check: Callable[[], str], seconds: float, pause: float) -> str:
-    """Repeat a check until nothing is wrong, for at most this many seconds. Return what is still wrong."""
-    end = time.monotonic() + seconds
-    while (problem := check()) and time.monotonic() < end:
+    """Call `check` until it returns an empty string, for at most `seconds`. Return the problem that remains, if any."""
+    deadline = time.monotonic() + seconds
+    while (problem := check()) and time.monotonic() < deadline:
         time.sleep(pause)
     return problem

@@ -1,4 +1,7 @@
-"""Divides a plan into the turns of its members, around which a user's runbook can run its own tasks."""
+"""Divides a plan into turns. A turn consists of the consecutive waves that disturb one member.
+
+A user's runbook can run its own tasks before and after each turn.
+"""
 
 from collections.abc import Generator, Iterator, Sequence
 from typing import NamedTuple, TypeVar
@@ -14,11 +17,11 @@ _Result = TypeVar("_Result")
 
 
 class Turn(NamedTuple):
-    """A moment between two waves at which the turn of a member begins, or has ended.
+    """The point between two waves at which the work on one member (its turn) begins or ends.
 
     Attributes:
         host: the member that is disturbed next; empty at the end of a turn.
-        applied: the steps so far. If the caller adds a failed one, or sets `stopped`, no further wave starts.
+        applied: the steps so far. If the caller adds a failed step, or sets `stopped`, no further wave starts.
     """
 
     host: str
@@ -26,7 +29,7 @@ class Turn(NamedTuple):
 
 
 def finished(turns: Generator[object, None, _Result]) -> _Result:
-    """Let all turns pass, and return the result."""
+    """Run a generator of turns to its end, ignoring what it yields, and return its return value."""
     try:
         while True:
             next(turns)
@@ -36,7 +39,7 @@ def finished(turns: Generator[object, None, _Result]) -> _Result:
 
 
 def list_in_turns(cluster: Cluster, plan: Plan) -> Generator[Turn, None, Applied]:
-    """List the steps of a dry run, with the turns that `apply_in_turns` would have."""
+    """Yield the turns of a dry run as `apply_in_turns` would, and return the steps as planned, without running them."""
     applied = Applied()
     turn = ""
     for wave in plan.waves:
@@ -49,7 +52,10 @@ def list_in_turns(cluster: Cluster, plan: Plan) -> Generator[Turn, None, Applied
 
 
 def whose_turn(cluster: Cluster, wave: Sequence[Step]) -> str:
-    """Return the member that a wave disturbs, if it is one alone. Nothing may come between the waves of a restore."""
+    """Return the name of the single member that a wave disturbs; empty if the wave is not part of a member's turn.
+
+    The waves that swap data in a restore belong to no turn, because no user task may run between them.
+    """
     step = wave[0]
     is_member = any(member.name == step.host for member in cluster.members)
     is_turn = len(wave) == 1 and is_member and changes_member(step) and step.action not in EXCHANGE
@@ -57,7 +63,10 @@ def whose_turn(cluster: Cluster, wave: Sequence[Step]) -> str:
 
 
 def between(last: str, following: str, applied: Applied) -> Iterator[Turn]:
-    """Yield the end of one member's turn and the beginning of the next one's, if there are such."""
+    """Yield the end of the turn of `last` and the start of the turn of `following`, if these hosts differ.
+
+    An empty host name means that there is no such turn.
+    """
     if last and last != following:
         yield Turn("", applied)
     if following and last != following:

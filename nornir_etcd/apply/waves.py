@@ -1,6 +1,26 @@
-"""Carries out a plan's waves in order. Before a wave disturbs a member, the gate must allow it on a new observation.
+"""Carries out the waves of a plan in order, and rolls back a step that fails.
 
-If a step fails, it is undone if that is safe; otherwise the step's error explains why not.
+A wave is a group of steps that may run in parallel. The plan was safe when it was made, but the cluster may have
+changed by the time a wave is due, and any step may fail halfway.
+
+These invariants hold:
+
+- Before a wave disturbs a member that serves clients, the gate must allow it on a new observation.
+- After a step has failed or was refused, all later waves are reported as skipped.
+- A failed start, join or restore is rolled back if that is safe. Otherwise the step's error explains why it is not.
+- Ctrl-C stops the run between two waves, unless a restore has begun to stop members and swap their data.
+
+For example, a plan gives the members a, b and c a new manifest, and b does not start with it:
+
+    a  replace the manifest   done
+    b  replace the manifest   failed
+    b  roll back              done      (this step was not in the plan)
+    c  replace the manifest   skipped
+
+Only one member was down at a time. Member a keeps its new manifest, and the next run plans from that state.
+
+A plan may have a horizon: the index of the first wave that is only a forecast. This module stops there, and the caller
+observes and plans again.
 """
 
 from collections.abc import Generator, Sequence
@@ -36,7 +56,7 @@ from nornir_etcd.report.refusal import refusal_report
 from nornir_etcd.util.threads import ThreadPool
 
 JOINS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
-"""If one of these steps fails, the learner is removed again."""
+"""The actions of a join after whose failure the learner is removed again."""
 
 
 def apply_in_turns(context: Context, plan: Plan, observation: ClusterObservation) -> Generator[Turn, None, Applied]:
@@ -50,42 +70,43 @@ def apply_in_turns(context: Context, plan: Plan, observation: ClusterObservation
         observation: the observation that the plan is based on.
     """
     applied = Applied(images=image_digests(cluster_state(context.cluster, observation)))
-    numbers = range(len(plan.waves))
-    if first := _before_first_start(plan):
-        (pull,) = (number for number in first if plan.waves[number][0].action is Action.PULL_IMAGE)
-        others = [number for number in first if number != pull]
-        pulled = Applied()
+    indexes = range(len(plan.waves))
+    if preparation := _preparation_waves(plan):
+        (pull_index,) = (index for index in preparation if plan.waves[index][0].action is Action.PULL_IMAGE)
+        other_indexes = [index for index in preparation if index != pull_index]
+        pull_outcome = Applied()
         with ThreadPool(max_workers=1, thread_name_prefix="pull") as pool:
-            pulling = pool.submit(finished, _in_order(context, plan, [pull], observation, pulled))
-            finished(_in_order(context, plan, others, observation, applied))
-        pulling.result()
-        position = sum(map(len, plan.waves[:pull]))
-        applied.steps[position:position] = pulled.steps
-        applied.images |= pulled.images
-        applied.stopped |= pulled.stopped
-    yield from _in_order(context, plan, numbers[len(first) :], observation, applied)
+            pull_future = pool.submit(finished, _run_waves(context, plan, [pull_index], observation, pull_outcome))
+            finished(_run_waves(context, plan, other_indexes, observation, applied))
+        pull_future.result()
+        position = sum(map(len, plan.waves[:pull_index]))
+        applied.steps[position:position] = pull_outcome.steps
+        applied.images |= pull_outcome.images
+        applied.stopped |= pull_outcome.stopped
+    yield from _run_waves(context, plan, indexes[len(preparation) :], observation, applied)
     return applied
 
 
-def _before_first_start(plan: Plan) -> range:
-    """Return the waves that give new hosts image, certificates and files, if the plan begins with all of these.
+def _preparation_waves(plan: Plan) -> range:
+    """Return the indexes of the first waves, if they issue certificates, pull the image and prepare new hosts.
 
-    No member runs there yet, and only its start needs the image. So it is pulled beside the others.
+    No member runs on those hosts yet, and only its start needs the image. So the pull can run in parallel with the
+    other waves in this range. The range is empty if the plan begins differently.
     """
     actions = [wave[0].action for wave in plan.waves[: plan.horizon]]
     issuing = len(list(takewhile(lambda action: action.touches == "controller", actions)))
     return range(issuing + 2 if actions[issuing : issuing + 2] == [Action.PULL_IMAGE, Action.PREPARE_MEMBER] else 0)
 
 
-def _in_order(
-    context: Context, plan: Plan, numbers: Sequence[int], observation: ClusterObservation, applied: Applied
+def _run_waves(
+    context: Context, plan: Plan, indexes: Sequence[int], observation: ClusterObservation, applied: Applied
 ) -> Generator[Turn, None, None]:
-    """Carry out the waves with these numbers."""
+    """Carry out the waves at these indexes of the plan, and yield before and after each member's turn."""
     changed_hosts: set[str] = set()
     turn = ""
-    for number in numbers:
-        wave = plan.waves[number]
-        if number == plan.horizon and not applied.has_ended:  # later waves are planned again
+    for index in indexes:
+        wave = plan.waves[index]
+        if index == plan.horizon and not applied.has_ended:  # The later waves will be planned again.
             break
         host = whose_turn(context.cluster, wave)
         if host != turn:
@@ -93,14 +114,15 @@ def _in_order(
             turn = ""
         hosts = {step.host for step in wave if changes_member(step)}
         if context.pause is not None and not applied.has_ended and changed_hosts and hosts - changed_hosts:
-            applied.stopped = not context.pause(_question(context, plan, wave))
+            applied.stopped = not context.pause(_pause_prompt(context, plan, wave))
         if not applied.has_ended and not context.interrupted():
             yield from between(turn, host, applied)
             turn = host
-        if context.interrupted() and not any(step.action in EXCHANGE for step in applied.steps):  # no member runs then
+        # Once a restore has begun to swap data, no member runs, so Ctrl-C must not stop the run.
+        if context.interrupted() and not any(step.action in EXCHANGE for step in applied.steps):
             applied.stopped = True
         if applied.has_ended:
-            _not_started(context, wave, applied, StepStatus.SKIPPED)
+            _record_not_started(context, wave, applied, StepStatus.SKIPPED)
             continue
         changed_hosts |= hosts
         context.announce("wave-started")
@@ -111,22 +133,22 @@ def _in_order(
 def _run_wave(
     context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
 ) -> ClusterObservation:
-    """Carry out a wave if nothing prevents it; return the latest observation."""
+    """Run the safety checks, carry out the wave, and roll it back if it fails. Return the latest observation."""
     if refusal := apiserver_away(context, wave[0]) or blocked(context, wave, applied):
-        _not_started(context, wave, applied, StepStatus.FAILED, refusal)
+        _record_not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
     trials: Trials = {}
     if needs_new_observation(wave, observation):
         observation, trials = observe_and_try(context, wave, observation)
     if refusal := pass_gate(context, wave, observation, trials, applied):
-        _not_started(context, wave, applied, StepStatus.FAILED, refusal)
+        _record_not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
-    if applied.failed:  # leadership could not be transferred, so the leader is not stopped
-        _not_started(context, wave, applied, StepStatus.SKIPPED)
+    if applied.failed:  # The leadership could not be transferred, so the leader is not stopped.
+        _record_not_started(context, wave, applied, StepStatus.SKIPPED)
     elif wave[0].host:
         on_hosts(context, wave, observation, applied)
         if applied.failed and wave[0].action in EXCHANGE:
-            _restore_former_state(context, applied, observation)
+            _roll_back_restore(context, applied, observation)
         elif applied.failed:
             take_back(context, wave[0], applied)
     else:
@@ -136,14 +158,17 @@ def _run_wave(
     return observation
 
 
-def _question(context: Context, plan: Plan, wave: Sequence[Step]) -> str:
-    """Return the question for the operator. It names the restart, not the transfer of leadership before it."""
+def _pause_prompt(context: Context, plan: Plan, wave: Sequence[Step]) -> str:
+    """Return the prompt that asks whether to continue with the next member.
+
+    The prompt describes the member's restart, even if the wave only transfers the leadership before that restart.
+    """
     host = wave[0].host
     restart = next((step for step in plan.steps if step.host == host and step.disruptive), wave[0])
     return f"{context.cluster.name}: next {host}: {restart.reason}" + (f"; {restart.margin}" if restart.margin else "")
 
 
-def _not_started(
+def _record_not_started(
     context: Context, wave: Sequence[Step], applied: Applied, status: StepStatus, refusal: Refusal | None = None
 ) -> None:
     fields = refusal_report(refusal, context.cluster.name) if refusal else None
@@ -153,7 +178,7 @@ def _not_started(
 
 
 def take_back(context: Context, failed: Step, applied: Applied) -> None:
-    """Roll back a member that did not start with a new manifest, or remove a learner that could not become a voter."""
+    """Roll back a failed start or join, unless a lock may be lost. If that is not done, add why to the step's error."""
     rolls_back = _can_roll_back(failed)
     if not rolls_back and failed.action not in JOINS:
         return
@@ -166,21 +191,21 @@ def take_back(context: Context, failed: Step, applied: Applied) -> None:
         applied.add_details(reason)
 
 
-def _restore_former_state(context: Context, applied: Applied, before: ClusterObservation) -> None:
-    """After a failed restore, put the former state back on all hosts. If that is not safe, the error says so.
+def _roll_back_restore(context: Context, applied: Applied, before: ClusterObservation) -> None:
+    """Roll back a failed restore on all hosts if that is safe, and add the outcome to the failed step's error.
 
     Args:
         context: the run on its cluster.
         applied: what the run has done; new steps are added to it.
         before: the observation from before the restore.
     """
-    failed = len(applied.steps) - 1
+    failed_index = len(applied.steps) - 1
     observation, state = observe_again(context)
     lost_hosts = context.desired.get(Recovery, default=Recovery()).lost
-    unread = [
+    unreadable_hosts = [
         member.name for member in state.members if member.host.error is not None and member.name not in lost_hosts
     ]
-    if reason := context.lost() or (f"{', '.join(unread)} cannot be read" if unread else ""):
+    if reason := context.lost() or (f"{', '.join(unreadable_hosts)} cannot be read" if unreadable_hosts else ""):
         applied.add_details(f"the former state was not put back: {reason}; {AGAIN}")
         return
     was_live = cluster_state(context.cluster, before).life == "live"
@@ -190,11 +215,11 @@ def _restore_former_state(context: Context, applied: Applied, before: ClusterObs
         if any(step.status is StepStatus.FAILED for step in applied.steps[-len(wave) :]):
             outcome = f"the former state could not be put back; {AGAIN}"
             break
-    applied.add_details(outcome, failed)
+    applied.add_details(outcome, failed_index)
 
 
 def _can_roll_back(failed: Step) -> bool:
-    """Whether a step has replaced a manifest, or continues after one was replaced."""
+    """Return whether a failed step leaves a previous manifest or unit to which the member can be rolled back."""
     if failed.action in {Action.REPLACE_MANIFEST, Action.START_MEMBER}:
         return not failed.creates_definition
     return failed.action in {Action.MOVE_MEMBER, Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.PUT_MANIFEST_BACK}
@@ -209,7 +234,7 @@ def undo(context: Context, failed: Step, applied: Applied) -> str:
         applied: what the run has done; new steps are added to it.
 
     Returns:
-        Why nothing was undone, in one line; empty if it was.
+        The reason why no rollback was attempted, in one line; otherwise an empty string.
     """
     rolls_back = _can_roll_back(failed)
     observation, state = observe_again(context, deep=rolls_back)
@@ -222,10 +247,12 @@ def undo(context: Context, failed: Step, applied: Applied) -> str:
         steps = withdrawal(state, failed)
     if isinstance(steps, str):
         return steps
-    # The data may show why it failed. Only removed members are purged.
+    # Keep the data even with --purge, which is meant for removed members: it may show why the step failed.
     context = context._replace(desired=context.desired.with_inputs(Removal(purge=False)))
     for step in steps if isinstance(steps, tuple) else (steps,):
         on_hosts(context, [step], observation, applied)
         if applied.steps[-1].status is StepStatus.FAILED:
-            break  # without the learner, its data would belong to no member, and no run would change it
+            # The learner must stay listed. Otherwise its data would belong to no member, and no later run would touch
+            # it.
+            break
     return ""

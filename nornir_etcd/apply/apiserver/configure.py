@@ -1,4 +1,4 @@
-"""Configures a host's API server to use our etcd: certificate files, flags and endpoints."""
+"""Configures a host's API server to use the etcd cluster: certificate files, flags and endpoints."""
 
 from collections.abc import Sequence
 
@@ -58,7 +58,7 @@ def place_apiserver_files(
 def write_apiserver_manifest(
     task: Task, cluster: Cluster, *, trust: str | None = None, dry_run: bool | None = None
 ) -> Result:
-    """Make the host's API server use our etcd's CA and its own client certificate, and wait until it runs with them.
+    """Make the host's API server use etcd's CA and its own client certificate, and wait until it runs with them.
 
     Always reads the host again, because another tool made the manifest and may have changed it. If the API server does
     not start, see `replace_manifest`.
@@ -71,8 +71,8 @@ def write_apiserver_manifest(
         dry_run: overrides Nornir's setting.
 
     Returns:
-        changed and the unified diff, if the manifest differs. The result is why it is unknown whether the API server is
-        ready; empty if it is ready.
+        changed and the unified diff, if the manifest differs. `result` is empty if the API server is ready, and
+        otherwise explains why its readiness is unknown.
 
     Raises:
         StepFailed: the manifest cannot be edited, or the API server cannot start or did not start with it.
@@ -84,12 +84,12 @@ def write_apiserver_manifest(
     if trust is None:
         trust = host.files[paths.trusted_ca].sha256 if paths.trusted_ca in host.files else ""
     try:
-        present = apiserver.parse_apiserver(pod.text)
-        flags = {name: path for name, path in apiserver.expected_flags(paths).items() if present.files[name] != path}
+        server = apiserver.parse_apiserver(pod.text)
+        flags = {name: path for name, path in apiserver.expected_flags(paths).items() if server.files[name] != path}
         expected = edited_manifest(pod.text, flags=flags, annotations={TRUSTED_CA: trust})
-        conflicts = obstacles(present, paths, host)
+        conflicts = obstacles(server, paths, host)
     except ValueError as error:
-        raise _not_editable(pod, error, "--etcd-cafile, --etcd-certfile and --etcd-keyfile") from error
+        raise _not_editable_error(pod, error, "--etcd-cafile, --etcd-certfile and --etcd-keyfile") from error
     return replace_manifest(pod, expected, "our files", conflicts, dry_run=task.is_dry_run(dry_run))
 
 
@@ -109,13 +109,13 @@ def replace_etcd_servers(
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
-        observation: from before the membership changed; it has the endpoints of members that have left.
-        all_members: also if it has only one endpoint, as with `etcd_apiserver_endpoints: all`.
+        observation: the state before the membership changed, which has the endpoints of members that have left.
+        all_members: list all members even if there is only one endpoint now, as with `etcd_apiserver_endpoints: all`.
         dry_run: overrides Nornir's setting. In a dry run, members may still have to join.
 
     Returns:
-        changed and the unified diff, if the endpoints differ. The result is why it is unknown whether the API server is
-        ready; empty if it is ready.
+        changed and the unified diff, if the endpoints differ. `result` is empty if the API server is ready, and
+        otherwise explains why its readiness is unknown.
 
     Raises:
         StepFailed: a member in the inventory is not a live voter, the manifest cannot be edited, or the API server did
@@ -125,63 +125,69 @@ def replace_etcd_servers(
     pod = read_pod(task, cluster)
     is_dry_run = task.is_dry_run(dry_run)
     member = pod.member
-    live = _live_members(pod)
+    member_list = _read_member_list(pod)
     if not is_dry_run:
-        _require_voters(cluster, member, live)
-    before = live_list(observation) if observation else None
+        _require_voters(cluster, member, member_list)
+    previous_list = live_list(observation) if observation else None
     hosts = {**(observation.hosts if observation else {}), member.name: member.host}
-    owners = endpoint_owners(cluster, (live, before) if before else (live,), hosts)
+    owners = endpoint_owners(cluster, (member_list, previous_list) if previous_list else (member_list,), hosts)
     try:
         servers = apiserver.parse_apiserver(pod.text).etcd_servers
         stale = stale_client(member, servers, owners, all_members=all_members)
         expected = pointed_at(pod.text, stale.expected) if stale else pod.text
     except ValueError as error:
-        raise _not_editable(pod, error, f"--{FLAG}") from error
+        raise _not_editable_error(pod, error, f"--{FLAG}") from error
     if stale and not is_dry_run:
         _require_connections(pod, [peer for peer in cluster.members if peer.client_url in stale.missing])
     return replace_manifest(pod, expected, "these endpoints", [], dry_run=is_dry_run)
 
 
-def _live_members(pod: ApiServerPod) -> MemberList:
+def _read_member_list(pod: ApiServerPod) -> MemberList:
     """Return the member list from the host's own member, confirmed by a quorum."""
     endpoint: EndpointObservation = observe_endpoint(pod.task, pod.cluster).result
-    live = live_list(ClusterObservation(0.0, {}, {pod.member.name: endpoint}))
-    if live is None:
+    member_list = live_list(ClusterObservation(0.0, {}, {pod.member.name: endpoint}))
+    if member_list is None:
         answers = (endpoint.blind, endpoint.status, endpoint.read_seconds, endpoint.members)
         reasons = (answer.reason for answer in answers if isinstance(answer, Unknown))
         cause = f"the member list cannot be read: {next(reasons, 'the member has no leader')}"
-        raise _not_changed(pod.member, cause, "get this host's member running first; see `nornir-etcd verify`")
-    return live
+        raise _not_changed_error(pod.member, cause, "get this host's member running first; see `nornir-etcd verify`")
+    return member_list
 
 
-def _require_voters(cluster: Cluster, member: Member, live: MemberList) -> None:
-    """Refuse endpoints that are not voters yet: they may belong to another etcd, and a learner accepts no writes."""
-    voters = {url for info in live.members if info.client_urls and not info.is_learner for url in info.peer_urls}
+def _require_voters(cluster: Cluster, member: Member, member_list: MemberList) -> None:
+    """Raise StepFailed unless every member of the inventory is a voter.
+
+    Any other endpoint may belong to another etcd cluster, or to a learner, which accepts no writes.
+    """
+    voters = {url for info in member_list.members if info.client_urls and not info.is_learner for url in info.peer_urls}
     if missing := [peer.name for peer in cluster.members if peer.peer_url not in voters]:
         cause = f"the cluster has no voting member for {', '.join(missing)}"
-        raise _not_changed(member, cause, "change the membership first; see `nornir-etcd members plan`")
+        raise _not_changed_error(member, cause, "change the membership first; see `nornir-etcd members plan`")
 
 
 def _require_connections(pod: ApiServerPod, peers: Sequence[Member]) -> None:
-    """Refuse endpoints that the host cannot reach: the API server would be ready, but stop with its own member."""
+    """Raise StepFailed if the host cannot connect to the client port of each of these members.
+
+    Otherwise the API server would become ready, but would fail as soon as the member on its own host stops.
+    """
     calls = [shell_call("can_connect", peer.address, str(peer.client_port)) for peer in peers]
     script = "\n".join([load_scripts("apply/apiserver/connect.sh", seconds=pod.member.settings.etcd_timeout), *calls])
     deadline = PUSH_DEADLINE + len(peers) * pod.member.settings.etcd_timeout
-    tried = run_script(
+    completed = run_script(
         pod.task.host, pod.task.nornir.config, script, deadline=deadline, purpose="connect to the members"
     )
-    if closed := tried.stdout.decode(errors="replace").split():
-        cause = f"the host cannot connect to {', '.join(closed)}"
+    if unreachable := completed.stdout.decode(errors="replace").split():
+        cause = f"the host cannot connect to {', '.join(unreachable)}"
         remedy = "open the firewall between the hosts for this port"
-        raise _not_changed(pod.member, cause, remedy)
+        raise _not_changed_error(pod.member, cause, remedy)
 
 
-def _not_changed(member: Member, cause: str, remedy: str) -> StepFailed:
+def _not_changed_error(member: Member, cause: str, remedy: str) -> StepFailed:
     problem = f"the API server's --{FLAG} was not changed"
     return StepFailed(problem, host=member.name, found=cause, remedy=remedy)
 
 
-def _not_editable(pod: ApiServerPod, error: ValueError, flags: str) -> StepFailed:
+def _not_editable_error(pod: ApiServerPod, error: ValueError, flags: str) -> StepFailed:
     problem = f"{pod.member.paths.apiserver_manifest} cannot be edited"
     remedy = f"set {flags} in it by hand"
     return StepFailed(problem, host=pod.member.name, found=str(error), remedy=remedy)

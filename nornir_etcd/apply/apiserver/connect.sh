@@ -1,8 +1,8 @@
 # shellcheck shell=sh
-# Tries the ports of other members from this host. Without bash and timeout, it reports nothing.
+# Checks that this host can connect to the ports of other members. It reports nothing if bash or timeout is missing.
 : "${seconds?}"
 
-# can_connect ADDRESS PORT: prints both if there is no connection.
+# can_connect ADDRESS PORT: prints ADDRESS:PORT if the connection fails.
 can_connect() {
     command -v bash >/dev/null && command -v timeout >/dev/null || return 0
     # shellcheck disable=SC2016 # bash expands it

@@ -1,4 +1,7 @@
-"""Ends an API server before its only member restarts: `plan.deployment.restart_method` decides when."""
+"""Stops an API server before the only etcd member that it uses is restarted.
+
+`plan.deployment.restart_method` decides when that is needed.
+"""
 
 import logging
 from collections.abc import Iterator
@@ -21,20 +24,20 @@ from nornir_etcd.util.shell_scripts import load_scripts
 logger = logging.getLogger(__name__)
 
 DRAIN_SECONDS = 120
-"""Seconds for an API server to close its port. With --shutdown-delay-duration, it serves on for up to 70 s or so."""
+"""Time for an API server to close its port. With --shutdown-delay-duration, it keeps serving for up to about 70 s."""
 
 
 @contextmanager
 def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | None) -> Iterator[bool]:
-    """Prepare the restart of the host's member, and yield whether its manifest may be taken out.
+    """Prepare the restart of the host's member, and yield whether to stop its Pod by moving the manifest away.
 
-    The block writes the manifest and waits for the member. If the host's API server has no other member, it is ended
-    before, and this waits until it is ready again.
+    The caller's block writes the manifest and waits for the member. If the host's API server uses no other member, the
+    API server is stopped before the block. After the block, this waits until the API server is ready again.
 
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
-        observation: a new observation of the whole cluster. Without one, nothing is prepared.
+        observation: a new observation of the whole cluster. If None, nothing is prepared.
 
     Raises:
         StepFailed: the API server did not start again.
@@ -48,25 +51,25 @@ def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | N
     method = restart_method(state.member(name), state)
     pod = None
     if method == "end-apiserver" and name in observation.possible_apiservers:
-        with suppress(StepFailed):  # its manifest cannot be read: the restart only takes longer
+        with suppress(StepFailed):  # If the API server's manifest is unreadable, the restart only takes longer.
             pod = read_pod(task, cluster)
-    if pod is None or not pod.containers or not _end_apiserver(pod):
+    if pod is None or not pod.containers or not _terminate_apiserver(pod):
         yield method == "take-out"
         return
     try:
         yield False
     finally:
-        # It waits up to 60 s for open watches, and the kubelet starts the next one only after that. Killed earlier,
-        # the next one would open its port without etcd, and the kubelet's call would hang again. Taking its
-        # manifest out instead is no quicker: it then takes 30 s to stop.
+        # After SIGTERM, the API server waits up to 60 s for open watches, and the kubelet starts its successor only
+        # after that. If it were killed earlier, the successor would open its port without etcd, and the kubelet's call
+        # would hang again. Moving the API server's manifest away is no quicker: it then takes 30 s to stop.
         with suppress(NornirEtcdError):
             kill = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id)
             run_script(task.host, task.nornir.config, kill, deadline=PUSH_DEADLINE, purpose="stop the API server")
     await_ready(pod, parse_apiserver(pod.text), pod.containers, "the restarted member")
 
 
-def _end_apiserver(pod: ApiServerPod) -> bool:
-    """Send SIGTERM to the API server, and wait until it has answered what it has begun. Return whether it was sent."""
+def _terminate_apiserver(pod: ApiServerPod) -> bool:
+    """Send SIGTERM to the API server, and wait for its requests in flight. Return whether the signal was sent."""
     task = pod.task
     port = parse_apiserver(pod.text).port
     terminate = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id, "SIGTERM")
@@ -74,7 +77,7 @@ def _end_apiserver(pod: ApiServerPod) -> bool:
     try:
         deadline = DRAIN_SECONDS + PUSH_DEADLINE
         run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="stop the API server")
-    except (CommandFailed, CommandMissing) as error:  # the restart only takes longer
+    except (CommandFailed, CommandMissing) as error:  # The member's restart still works, but takes longer.
         logger.warning("%s", error)
         return False
     return True

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Ends an API server with the command `terminate`, and waits until nothing listens on its `port` (hexadecimal).
+# Stops an API server with the command `terminate`, and waits until nothing listens on its `port` (hexadecimal).
 : "${terminate?}" "${port?}" "${seconds?}"
 
 eval "$terminate" || exit
@@ -8,5 +8,5 @@ while grep -qE "^ *[0-9]+: [0-9A-F]+:$port [0-9A-F]+:0000 0A " /proc/net/tcp /pr
     [ "$(date +%s)" -lt "$until_" ] || break
     sleep 0.1 2>/dev/null || sleep 1
 done
-# For the requests that it has begun.
+# Give the API server time to answer the requests in flight.
 sleep 0.5 2>/dev/null || sleep 1

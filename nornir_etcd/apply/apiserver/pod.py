@@ -1,4 +1,4 @@
-"""A host's API server as a static Pod: read it, replace its manifest, wait until it is ready."""
+"""Reads the static Pod of a host's API server, replaces its manifest, and waits until it is ready."""
 
 import hashlib
 import posixpath
@@ -27,30 +27,32 @@ from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown
 
 READY_PAUSE = 0.5
-"""Seconds between requests to the API server."""
+"""Pause between two readiness requests to the API server."""
 SETTLED = 30.0
-"""If the API server cannot be queried but still runs after this many seconds, it has reached etcd. Otherwise it would
-have given up after 20 s (dialTimeout in k8s.io/apiserver/pkg/storage/storagebackend/factory/etcd3.go)."""
+"""Time after which an API server that still runs, but cannot be queried, is assumed to have reached etcd.
+
+Without etcd, it exits after 20 s (dialTimeout in k8s.io/apiserver/pkg/storage/storagebackend/factory/etcd3.go).
+"""
 
 
 class ApiServerPod(NamedTuple):
-    """A host's API server before a change."""
+    """The manifest and the containers of a host's API server, as read before a change."""
 
     task: Task
     cluster: Cluster
     member: MemberState
-    state: FileState  # of its manifest
+    state: FileState  # kind, mode, time and hash of the manifest file
     text: str
     containers: tuple[Container, ...]
 
     def manifest(self, text: str) -> WriteFile:
-        """Return a step that atomically replaces its manifest with this text."""
+        """Return the item for `write_to_host` that atomically replaces the API server's manifest with this text."""
         paths = self.member.paths
         return WriteFile(paths.apiserver_manifest, text.encode(), self.state.mode, staging=paths.staging)
 
 
 def read_pod(task: Task, cluster: Cluster) -> ApiServerPod:
-    """Read the host again, because another tool made the manifest and may have changed it.
+    """Read the API server's manifest and containers from the host. Another tool may have changed them at any time.
 
     Raises:
         StepFailed: there is no manifest, or it could not be read completely.
@@ -64,7 +66,7 @@ def read_pod(task: Task, cluster: Cluster) -> ApiServerPod:
     if state is None or text is None or state.sha256 != hashlib.sha256(text.encode()).hexdigest():
         actual = "does not exist" if state and state.kind == "absent" else "could not be read completely"
         raise StepFailed(f"the API server's manifest {path} {actual}", host=member.name)
-    return ApiServerPod(task, cluster, member, state, text, _containers(member))
+    return ApiServerPod(task, cluster, member, state, text, _apiserver_containers(member))
 
 
 def replace_manifest(
@@ -80,14 +82,14 @@ def replace_manifest(
         pod: the current API server.
         expected: the new manifest.
         change: a short description of the change.
-        conflicts: reasons why the API server could not start with it.
+        conflicts: reasons why the API server could not start with the new manifest.
         dry_run: only report what would change.
 
     Returns:
-        changed and the unified diff. The result is why it is unknown whether the API server is ready.
+        changed and the unified diff. If the API server's readiness is unknown, `result` has the reason.
 
     Raises:
-        StepFailed: the API server cannot start with it, or did not start.
+        StepFailed: the API server cannot start with the new manifest, or did not start.
         RemoteError: the host could not be read or changed.
     """
     path = pod.member.paths.apiserver_manifest
@@ -100,22 +102,22 @@ def replace_manifest(
     note = None
     if not dry_run:
         server = apiserver.parse_apiserver(expected)
-        earlier = pod.containers if diff else _outdated(pod)
-        kept = _write_manifest(pod, expected) if diff else ""
+        old_containers = pod.containers if diff else _outdated(pod)
+        backup_path = _write_manifest(pod, expected) if diff else ""
         try:
-            note = await_ready(pod, server, earlier, change)
+            note = await_ready(pod, server, old_containers, change)
         except StepFailed as error:
             if not diff:
                 raise
-            raise _put_back(pod, change, kept, error) from error
+            raise _roll_back_manifest(pod, change, backup_path, error) from error
     return Result(pod.task.host, changed=bool(diff), diff=diff, result=note)
 
 
 def _outdated(pod: ApiServerPod) -> tuple[Container, ...]:
-    """Return the containers that the kubelet is about to replace because the manifest is new.
+    """Return the containers that the kubelet is about to replace because the manifest was written recently.
 
-    This lets a run continue after an interrupted one. An old manifest proves nothing: the kubelet does not restart a
-    Pod if its file is rewritten without changes.
+    This lets a run continue after an interruption. If the manifest was written long ago, an older container is not
+    outdated: the kubelet does not restart a Pod whose file is rewritten without changes.
     """
     if pod.member.host.clock - pod.state.mtime >= pod.member.settings.etcd_start_timeout:
         return ()
@@ -126,60 +128,60 @@ def _write_manifest(pod: ApiServerPod, expected: str) -> str:
     """Back up the old manifest, and atomically write the new one. Return the backup's path."""
     stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     paths = pod.member.paths
-    kept = f"{paths.staging}/{posixpath.basename(paths.apiserver_manifest)}.nornir-etcd-{stamp}"
-    write_to_host(pod.task, [WriteFile(kept, pod.text.encode(), MANIFEST_MODE), pod.manifest(expected)])
-    return kept
+    backup_path = f"{paths.staging}/{posixpath.basename(paths.apiserver_manifest)}.nornir-etcd-{stamp}"
+    write_to_host(pod.task, [WriteFile(backup_path, pod.text.encode(), MANIFEST_MODE), pod.manifest(expected)])
+    return backup_path
 
 
-def _put_back(pod: ApiServerPod, change: str, kept: str, error: StepFailed) -> StepFailed:
-    """Restore the old manifest and wait for its container. Return an error that reports both failures."""
+def _roll_back_manifest(pod: ApiServerPod, change: str, backup_path: str, error: StepFailed) -> StepFailed:
+    """Restore the old manifest and wait for its container. Return `error` with the outcome of this rollback added."""
     try:
-        earlier = _containers(member_state(pod.task, pod.cluster))
+        old_containers = _apiserver_containers(member_state(pod.task, pod.cluster))
         write_to_host(pod.task, [pod.manifest(pod.text)])
-        note = await_ready(pod, apiserver.parse_apiserver(pod.text), earlier, change)
+        note = await_ready(pod, apiserver.parse_apiserver(pod.text), old_containers, change)
         outcome = f"the previous manifest was restored and its container runs{note and f', but {note}'}"
     except NornirEtcdError as second_error:
-        outcome = f"the previous manifest, kept as {kept}, could not be restored: {second_error}"
+        outcome = f"the previous manifest, kept as {backup_path}, could not be restored: {second_error}"
     return StepFailed(error.thing, host=error.host, expected=error.expected, found=error.found, remedy=outcome)
 
 
 def await_ready(pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequence[Container], change: str) -> str:
-    """Wait until a container other than the earlier ones runs and the API server is ready.
+    """Wait until the API server is ready, and runs in a container that is not in `earlier`.
 
     Returns:
-        Why it is unknown whether it is ready; empty if it is ready.
+        An empty string if the API server is ready, and otherwise the reason why its readiness is unknown.
 
     Raises:
-        StepFailed: it did not start in time.
+        StepFailed: the API server did not start in time.
         RemoteError: the host could not be read or changed.
     """
-    ids = [container.id for container in earlier]
+    old_ids = [container.id for container in earlier]
     seconds = pod.member.settings.etcd_health_timeout
-    await_container(pod.task, pod.member, ids, apiserver.CONTAINER)
-    start = next_look = time.monotonic()
+    await_container(pod.task, pod.member, old_ids, apiserver.CONTAINER)
+    start = next_check = time.monotonic()
     # Use a separate tunnel, so that the connection to etcd is not affected.
     with closing(Tunnel(pod.task.host, pod.task.nornir.config)) as tunnel:
         while True:
             ready, answer = readiness_on_host(pod.task, tunnel, server)
             waited = time.monotonic() - start
-            if ready or time.monotonic() >= next_look or waited >= seconds:
-                looked = time.monotonic()
-                containers = _containers(member_state(pod.task, pod.cluster))
-                next_look = next_look_after(looked, time.monotonic())
-                container = next((container for container in containers if container.id not in ids), None)
+            if ready or time.monotonic() >= next_check or waited >= seconds:
+                check_began = time.monotonic()
+                containers = _apiserver_containers(member_state(pod.task, pod.cluster))
+                next_check = next_look_after(check_began, time.monotonic())
+                container = next((container for container in containers if container.id not in old_ids), None)
                 running = container is not None and container.running
                 if running and (ready or (ready is None and waited >= SETTLED)):
                     return "" if ready else answer
                 if waited >= seconds or (not running and container is not None and container.attempt >= CRASHES):
-                    raise _not_ready(pod, change, container, answer)
+                    raise _diagnose_failed_start(pod, change, container, answer)
             time.sleep(READY_PAUSE)
 
 
-def _containers(member: MemberState) -> tuple[Container, ...]:
+def _apiserver_containers(member: MemberState) -> tuple[Container, ...]:
     """Return the API server's containers, newest first.
 
     Raises:
-        RemoteError: they could not be listed.
+        RemoteError: the containers could not be listed.
     """
     state = member.host.apiserver
     if state is None:
@@ -191,7 +193,7 @@ def _containers(member: MemberState) -> tuple[Container, ...]:
     return containers
 
 
-def _not_ready(pod: ApiServerPod, change: str, container: Container | None, answer: str) -> StepFailed:
+def _diagnose_failed_start(pod: ApiServerPod, change: str, container: Container | None, answer: str) -> StepFailed:
     """Return an error with the state of the API server and the last line of its log."""
     settings = pod.member.settings
     actual = "no new container appeared"

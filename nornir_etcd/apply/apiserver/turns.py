@@ -1,4 +1,4 @@
-"""Lets only one API server be away at a time, also if an interrupted run has stopped one."""
+"""Waits so that only one API server is down at a time, even if an interrupted run has left one restarting."""
 
 import time
 
@@ -18,24 +18,26 @@ PAUSE = 2.0
 def await_turn(
     nr: Nornir, cluster: Cluster, host: str, observation: ClusterObservation
 ) -> tuple[ClusterObservation, list[str]]:
-    """Wait until no API server on another host is about to return, unless the host's own one is away anyway.
+    """Wait for the API servers that are restarting on other hosts, unless this host's API server is down anyway.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster.
-        host: whose API server is stopped next.
+        host: the host whose API server is stopped next.
         observation: a new observation.
 
     Returns:
-        The latest observation, with the API servers that are ready, and the hosts that were waited for in vain.
+        The latest observation, including the API servers' readiness, and the hosts whose API server is still down.
     """
-    end = time.monotonic() + cluster.member(host).settings.etcd_health_timeout
+    deadline = time.monotonic() + cluster.member(host).settings.etcd_health_timeout
     while True:
         observation = with_readiness(nr, observation)
         state = cluster_state(cluster, observation)
-        others = [member.name for member in state.members if member.name != host and is_returning(member, state)]
-        away = others if host in observation.possible_apiservers else []
-        if not away or time.monotonic() >= end:
-            return observation, away
+        restarting_hosts = [
+            member.name for member in state.members if member.name != host and is_returning(member, state)
+        ]
+        awaited_hosts = restarting_hosts if host in observation.possible_apiservers else []
+        if not awaited_hosts or time.monotonic() >= deadline:
+            return observation, awaited_hosts
         time.sleep(PAUSE)
         observation = observe(nr, cluster)

@@ -1,4 +1,4 @@
-"""Renews certificates in clusters that others built. They keep their names, usages, paths, modes and owners."""
+"""Renews certificates in clusters that another tool built, keeping their names, usages, paths, modes and owners."""
 
 import posixpath
 from collections.abc import Iterator, Sequence
@@ -31,7 +31,7 @@ from nornir_etcd.ssh.push import MakeDirectory, MakeUser, WriteFile
 
 
 def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation, renewal: Renewal) -> Result:
-    """Issue the certificates again that are due on the host, with its CA. Does not change the host.
+    """Reissue the host's certificates that are due for renewal, with the existing CA. The host is not changed.
 
     Args:
         task: the Nornir task.
@@ -63,7 +63,7 @@ def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation
 
 
 def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation, *, first_start: bool) -> Result:
-    """Replace certificates on the host by their renewed ones, and check that the member serves them.
+    """Copy the renewed certificates to the host, and check that the member serves them.
 
     Each file is replaced by one rename, the key directly before its certificate. It keeps its mode and owner.
 
@@ -109,9 +109,9 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
 
 
 def _renewed_files(certificate: ExistingCertificate, copy: Copy) -> Iterator[WriteFile]:
-    """Yield the renewed key and certificate for a host, with the mode and owner of the present files.
+    """Yield the renewed key and certificate for a host, with the mode and owner of the files that they replace.
 
-    The files of a new host are as those of its sibling.
+    A new host has no such files, so the files of an existing member serve as the model.
     """
     model = copy if copy.info is not None else certificate.like
     pair = certificate.pair or Pair()
@@ -126,7 +126,7 @@ def _renewed_files(certificate: ExistingCertificate, copy: Copy) -> Iterator[Wri
             raise PkiError(f"{model_path} is a link, not a file", host=member.name, remedy=remedy)
         # The IDs of users may differ between hosts, except for root's.
         new_owner = "" if file.owner in {"", "0:0"} else member.paths.user
-        # The Ansible role's Pods mount each file by itself.
+        # The Pods of the Ansible role mount single files, not their folder.
         is_mounted = path in {mount.host_path for mount in member.mounts}
         owner = file.owner if model is copy else new_owner
         yield WriteFile(path, pem or b"", file.mode or mode, owner=owner, is_mounted=is_mounted)

@@ -17,7 +17,7 @@ from nornir_etcd.signers.sign import find_cfssl, sign
 from nornir_etcd.signers.store import store_of
 
 MAX_NAME = 40
-"""Maximum letters of the cluster's name in its CA's common name, which is limited to 64 (RFC 5280, appendix A.1)."""
+"""Maximum characters of the cluster's name in its CA's common name, which is limited to 64 (RFC 5280, appendix A.1)."""
 
 
 def make_ca(cluster: Cluster) -> None:
@@ -37,14 +37,14 @@ def issue_client(cluster: Cluster) -> None:
     """
     store = store_of(cluster)
     request = controller_request(cluster)
-    if layout(cluster.members[0].settings).foreign and (present := store.read().client.certificate):
-        info = describe(present)  # --client-cert-allowed-hostname may require its names
+    if layout(cluster.members[0].settings).foreign and (current_pem := store.read().client.certificate):
+        info = describe(current_pem)  # --client-cert-allowed-hostname may require the names of the current certificate.
         request = request.with_names((*info.dns_names, *info.ip_addresses))
     store.write_client(_sign(cluster, request))
 
 
 def make_etcd_ca(cluster: Cluster) -> None:
-    """Create a CA of etcd's own: the first one of a cluster without certificates, or the next one of a rotation.
+    """Create a dedicated CA for etcd: the first CA of a cluster without certificates, or the new CA of a rotation.
 
     Raises:
         PkiError: a rotation is already in progress, or the folder cannot be written.

@@ -62,7 +62,7 @@ def place_files(
         if first_start:
             items += [MakeDirectory(path, DIRECTORY_MODE, paths.user) for path in (paths.data, paths.guard)]
         write_to_host(task, items)
-        if not is_roles(member):  # the Ansible role mounts single files, so its Pod keeps the old content
+        if not is_roles(member):  # The Ansible role mounts single files, so its Pod keeps the old content.
             certificate = content.placeable(content.leaves, member.name)[0]
             await_served(task, member, {member.client_port: certificate, PEER_PORT: certificate})
     return Result(task.host, changed=bool(differences), diff="".join(f"{line}\n" for line in differences))
@@ -74,14 +74,16 @@ def await_served(task: Task, member: Member, expected: Mapping[int, bytes]) -> N
     Args:
         task: the Nornir task.
         member: the member on the task's host.
-        expected: the new certificate in PEM by port. Ports that do not answer are left out.
+        expected: the new certificate in PEM by port. Ports that do not answer are skipped.
 
     Raises:
         StepFailed: a port serves another certificate.
     """
     certificates = {port: describe(pem) for port, pem in expected.items()}
     seconds = member.settings.etcd_timeout
-    if problem := remaining_problem(lambda: _other_certificates(task, member, certificates), seconds, SERVED_PAUSE):
+    if problem := remaining_problem(
+        lambda: _find_wrong_certificates(task, member, certificates), seconds, SERVED_PAUSE
+    ):
         serials = dict.fromkeys(f"serial {certificate.serial}" for certificate in certificates.values())
         raise StepFailed(
             "the new certificate is not served",
@@ -92,8 +94,8 @@ def await_served(task: Task, member: Member, expected: Mapping[int, bytes]) -> N
         )
 
 
-def _other_certificates(task: Task, member: Member, expected: Mapping[int, CertificateInfo]) -> str:
-    """Return which ports serve another certificate; empty if none does."""
+def _find_wrong_certificates(task: Task, member: Member, expected: Mapping[int, CertificateInfo]) -> str:
+    """Describe the ports that serve a certificate other than the expected one; empty if there are no such ports."""
     certificates = {
         port: describe(pem)
         for port, pem in served_certificates(task.host, task.nornir.config, member).items()

@@ -1,4 +1,4 @@
-"""Saves a backup of a cluster: the database of a member and, if it is encrypted, what a new machine needs."""
+"""Saves a backup of a cluster: a member's database and, in an encrypted backup, the files to rebuild its hosts."""
 
 import time
 from collections.abc import Callable, Mapping
@@ -35,19 +35,18 @@ from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown
 
 RESERVE = 64 * 1024 * 1024
-"""Bytes to keep free besides the backup: the database may grow before the stream begins, and others use the disk
-too."""
+"""Space to keep free besides the backup: the database may still grow, and other programs use the disk too."""
 
 
 class SavedBackup(NamedTuple):
     """A backup that was saved.
 
     Attributes:
-        manifest: its content.
+        manifest: the description of the backup's content.
         place: folder or URL of its store.
-        notes: what it lacks, one line each.
+        notes: remarks such as what the backup lacks, one line each.
         removed: files of older backups that were removed after it was saved, as paths in the store.
-        has_mutual_tls: whether `restore` accepts its cluster.
+        has_mutual_tls: whether the cluster uses mutual TLS, which `restore` requires.
     """
 
     manifest: BackupManifest
@@ -58,32 +57,32 @@ class SavedBackup(NamedTuple):
 
     @property
     def id(self) -> str:
-        """Its ID, as `restore` takes it."""
+        """The backup's ID, which you can pass to `restore`."""
         return self.manifest.backup.id
 
     @property
     def path(self) -> str:
-        """The path or URL of its archive."""
+        """The path or URL of the backup's archive."""
         return self.manifest.path_in(self.place)
 
     @property
     def size(self) -> int:
-        """Bytes of its archive."""
+        """The size of the archive in bytes."""
         return self.manifest.archive.size if self.manifest.archive else 0
 
     @property
     def report(self) -> BackupReport:
-        """What a report has of it."""
+        """The backup's entry for a report."""
         return BackupReport(newest_at=self.manifest.created_at, id=self.id, path=self.path, size=self.size)
 
     @property
     def diff(self) -> str:
-        """The new archive, and the backups that were removed."""
+        """A diff that lists the new archive, and the files of older backups that were removed."""
         return "".join((f"+ {self.path} ({size(self.size)})\n", *(f"- {self.place}/{path}\n" for path in self.removed)))
 
     @property
     def lines(self) -> tuple[str, ...]:
-        """What to tell the operator."""
+        """The messages for the operator: what was saved, how to restore it, and any warnings."""
         saved = self.manifest
         name = self.manifest.cluster
         older = ", ".join(sorted({PurePosixPath(path).name.partition(".")[0] for path in self.removed}))
@@ -121,7 +120,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     An encrypted backup also has the CAs with their keys, the manifests and the API servers' encryption configuration,
     unless etcd_backup_content is `database`.
 
-    If the cluster does not continue the backups before, the new one records that break (`manifest.line.breaks`).
+    If the data does not descend from the earlier backups, the new backup records that break (`manifest.line.breaks`).
 
     Args:
         task: the Nornir task.
@@ -129,7 +128,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         observation: known state of the hosts. Without it, the backup does not list the member's flags and image.
         hosts: the hosts from which to read these files, by name; if None, those of the task's inventory.
         tell: called with the bytes of the database that have arrived, and their total.
-        accept_new_line: the present data is right: this backup closes all breaks.
+        accept_new_line: accept the current data as a new lineage, so that this backup closes all breaks.
         dry_run: overrides Nornir's setting.
 
     Returns:
@@ -147,21 +146,22 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     store = backup_store(member.settings)
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"+ {store.place}/{cluster.name}: a backup\n")
-    files, notes = _private_files(task, cluster, task.nornir.inventory.hosts if hosts is None else hosts)
+    files, notes = _read_private_files(task, cluster, task.nornir.inventory.hosts if hosts is None else hosts)
     state = None if observation is None else MemberState.of(member, observation.hosts[member.name])
-    history = _history(store, cluster)
+    history = _read_history(store, cluster)
     try:
         client = etcd_client(task.host, task.nornir.config, member)
         breaks = () if isinstance(history, Unknown) else open_breaks(client, history, cluster, member, observation)
-        created_at = _unused_time(store, cluster.name)
+        created_at = _await_unused_time(store, cluster.name)
         timeout = settings.etcd_snapshot_timeout
-        patience = settings.etcd_timeout
-        with streamed(client, timeout=timeout, patience=patience, tell=tell) as database:
+        request_timeout = settings.etcd_timeout
+        with streamed(client, timeout=timeout, patience=request_timeout, tell=tell) as database:
             manifest = _backup_manifest(created_at, cluster, member, state, database)
-            if accept_new_line or not isinstance(history, Unknown):  # otherwise, it is judged when the store is read
+            # If the history is unreadable, no lineage is recorded. It is then evaluated when the store is read.
+            if accept_new_line or not isinstance(history, Unknown):
                 still_open = () if accept_new_line else breaks
-                line = Line(breaks=still_open, raft_index=database.status.raft_index, sample=database.sample)
-                manifest = manifest.model_copy(update={"line": line})
+                lineage = Line(breaks=still_open, raft_index=database.status.raft_index, sample=database.sample)
+                manifest = manifest.model_copy(update={"line": lineage})
             sources = [SourceFile(DATABASE, KEY_MODE, database.size, database.chunks)]
             sources += [SourceFile(file.name, file.mode, len(file.content), [file.content]) for file in files]
             manifest = save_archive(store, manifest, sources, settings.etcd_backup_recipients)
@@ -178,8 +178,8 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
 
 
-def _history(store: Store, cluster: Cluster) -> Maybe[History]:
-    """Return the line of the backups. An account may be allowed to save backups, but not to read them."""
+def _read_history(store: Store, cluster: Cluster) -> Maybe[History]:
+    """Read the history of the cluster's backups. It is unknown if, for example, the account may write but not read."""
     try:
         return history_of(store, cluster.name, (member.peer_url for member in cluster.members))
     except BackupError as error:
@@ -199,32 +199,33 @@ def check_store(settings: Settings, cluster: str, database: int) -> None:
     """Check that a backup can be saved: the store answers and, if it is a folder, has enough space.
 
     Args:
-        settings: of the cluster.
+        settings: the cluster's settings.
         cluster: name of the cluster.
         database: size of the database in bytes.
 
     Raises:
-        BackupError: it cannot be saved.
+        BackupError: the store does not work, or has too little space.
     """
     store = backup_store(settings)
-    saved = backups(store, cluster)
+    saved_backups = backups(store, cluster)
     free = store.room(cluster)
     if free is None:
         return
     needed = float(database)
-    with suppress(BackupError):  # a damaged manifest is a finding of `backup check`
-        last = backup_manifest_of(store, saved[-1]) if saved else None
-        unpacked = sum(file.size for file in last.files if file.name == DATABASE) if last else 0
-        if last and last.archive and unpacked:  # they compress to a fifth, and less if they are encrypted themselves
-            needed *= last.archive.size / unpacked
+    with suppress(BackupError):  # `backup check` reports a damaged manifest.
+        last_manifest = backup_manifest_of(store, saved_backups[-1]) if saved_backups else None
+        unpacked = sum(file.size for file in last_manifest.files if file.name == DATABASE) if last_manifest else 0
+        # Assume the last backup's ratio. A database compresses to a fifth, but less well if its values are encrypted.
+        if last_manifest and last_manifest.archive and unpacked:
+            needed *= last_manifest.archive.size / unpacked
     if free < needed + RESERVE:
         expected = f"{size(needed + RESERVE)} free for a backup"
         remedy = "free space there, or set etcd_backup_store"
         raise BackupError(store.place, expected=expected, found=size(free), remedy=remedy)
 
 
-def _unused_time(store: Store, cluster: str) -> datetime:
-    """Return the current time in whole seconds, which name a backup. Waits if the last one was saved in this second."""
+def _await_unused_time(store: Store, cluster: str) -> datetime:
+    """Return the current time in whole seconds, which names a backup. Wait if a backup already has that name."""
     used = {backup.time for backup in backups(store, cluster)}
     while (now := datetime.now(tz=timezone.utc).replace(microsecond=0)) in used:
         time.sleep(0.1)
@@ -232,12 +233,12 @@ def _unused_time(store: Store, cluster: str) -> datetime:
 
 
 def _prune(store: Store, new: Backup, keep: Keep) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Remove older backups. Return what was removed, and why not everything was. The new backup is complete anyway."""
+    """Remove expired backups. Return the removed paths and notes about failures, which do not fail the new backup."""
     removed: list[str] = []
     problem = f"{new.cluster}: older backups were not removed"
     try:
         newest = backups(store, new.cluster)[-1]
-        if newest != new:  # after a clock was set back, the new backup might be one of the oldest
+        if newest != new:  # After a clock was set back, the new backup might be among the oldest.
             return (), (f"{problem}, because the store has a newer one ({newest.id}); check the clock",)
         removed += prune_backups(store, new.cluster, keep)
     except BackupError as error:
@@ -245,8 +246,8 @@ def _prune(store: Store, new: Backup, keep: Keep) -> tuple[tuple[str, ...], tupl
     return tuple(removed), ()
 
 
-def _private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host]) -> tuple[list[PrivateFile], list[str]]:
-    """Return the files besides the database, and what is missing."""
+def _read_private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host]) -> tuple[list[PrivateFile], list[str]]:
+    """Read the files that a backup holds besides the database. Return them, and notes about missing files."""
     settings = cluster.members[0].settings
     if settings.etcd_backup_content == "database" or not cluster.declared:
         return [], []
@@ -265,11 +266,11 @@ def _private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host]) -> t
 def _backup_manifest(
     created_at: datetime, cluster: Cluster, member: Member, state: MemberState | None, database: Database
 ) -> BackupManifest:
-    """Return the manifest of a backup whose data is about to arrive."""
+    """Return the manifest of a new backup, from what is known before the database is downloaded."""
     hashed = database.hashed
     status = database.status
     flags = {} if state is None or isinstance(state.flags, Unknown) else state.flags
-    quota = flags.get("quota-backend-bytes", "")  # none means etcd's default
+    quota = flags.get("quota-backend-bytes", "")  # Without the flag, etcd uses its default.
     return BackupManifest(
         cluster=cluster.name,
         cluster_id=hexadecimal(status.cluster_id),

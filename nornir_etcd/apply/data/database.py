@@ -1,4 +1,4 @@
-"""Reads the database of a member, with figures by which a restored copy is recognized, or saves it as one file."""
+"""Streams a member's database, with the hash and key count that verify a restored copy, or saves it as a snapshot."""
 
 from __future__ import annotations
 
@@ -30,13 +30,16 @@ if TYPE_CHECKING:
 
 
 ATTEMPTS = 5
-"""How often to begin. An API server compacts every five minutes (--etcd-compaction-interval)."""
+"""Attempts to start a snapshot without a compaction in between.
+
+An API server compacts every five minutes (--etcd-compaction-interval).
+"""
 TRAILER = 32
-"""Bytes after the database: its SHA-256."""
+"""Size of the SHA-256 checksum that follows the database in a snapshot."""
 
 
 class Database(NamedTuple):
-    """A database that is about to arrive.
+    """An open stream of a member's database, with the facts that a backup records about it.
 
     Attributes:
         hashed: the hash of all keys at a revision. A copy of this database has the same hash at that revision.
@@ -63,9 +66,9 @@ class Database(NamedTuple):
 def streamed(
     client: MultiEndpointEtcd3Client, *, timeout: float, patience: float, tell: Callable[[int, int], None]
 ) -> Iterator[Database]:
-    """Begin to read a member's database, which has every write that was confirmed before.
+    """Open a stream of a member's database, which has every write that etcd has confirmed so far.
 
-    A compaction changes the hash of the keys that it leaves. If there was one between the hash and the copy, this
+    A compaction changes the hash of the remaining keys. If etcd compacts between the hash and the snapshot, this
     begins again.
 
     Args:
@@ -76,7 +79,7 @@ def streamed(
 
     Raises:
         EtcdError: the member does not answer, there is no quorum, or the stream ends early.
-        BackupError: etcd is compacted all the time, or the member cannot read its database.
+        BackupError: a compaction interrupted every attempt, or the member cannot read its database.
     """
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
@@ -86,19 +89,19 @@ def streamed(
     for _ in range(ATTEMPTS):
         hashed = rpc.hash_kv(client, revision=0, timeout=timeout)
         with closing(rpc.snapshot(client, timeout=timeout)) as stream:
-            first = next(stream)  # etcd has opened its copy
+            first = next(stream)  # With the first chunk, etcd has fixed the snapshot's content.
             status = rpc.member_status(client, timeout=patience)
             try:
                 keys = rpc.count_keys(client, revision=hashed.revision, timeout=timeout)
                 sample = key_sample(client, revision=hashed.revision, timeout=timeout)
-                # The member refuses every revision before the compacted one.
+                # This read fails if etcd has compacted again: it refuses revisions before its compact revision.
                 rpc.call_etcd(client, "KV/Range", patience, key=b"health", revision=max(1, hashed.compact_revision))
             except EtcdRefused as error:
                 if is_refusal(error, COMPACTED):
                     continue
                 raise
             size = len(first.blob) + first.remaining_bytes + TRAILER
-            chunks = _chunks(chain([first], stream), size, client.endpoint_in_use.netloc, tell)
+            chunks = _read_chunks(chain([first], stream), size, client.endpoint_in_use.netloc, tell)
             yield Database(hashed, keys, status, members, alarms, size, chunks, sample)
             return
     raise BackupError(
@@ -108,8 +111,8 @@ def streamed(
     )
 
 
-def _chunks(answers: Iterator[Any], size: int, endpoint: str, tell: Callable[[int, int], None]) -> Iterator[bytes]:
-    """Yield the data, and report how much has arrived."""
+def _read_chunks(answers: Iterator[Any], size: int, endpoint: str, tell: Callable[[int, int], None]) -> Iterator[bytes]:
+    """Yield the bytes of etcd's snapshot responses, and report the progress to `tell`."""
     arrived = 0
     for answer in answers:
         # If etcd cannot read its database to the end, it sends empty chunks forever: see rpc.snapshot.
@@ -128,8 +131,8 @@ class SavedSnapshot(NamedTuple):
     """A snapshot that was saved.
 
     Attributes:
-        path: its file.
-        bytes: its size.
+        path: the snapshot's file.
+        bytes: the size of the file.
         sha256: hash of the database, which is also in the last 32 bytes of the file.
         revision: the snapshot has all writes up to this revision, and may have later ones.
         checked_by: how it was verified.
@@ -161,7 +164,7 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
 
     Raises:
         EtcdError: the member does not answer, there is no quorum, or the stream ended early.
-        BackupError: the store is no folder or does not work, or the snapshot is incomplete.
+        BackupError: the store is not a folder or does not work, or the snapshot is incomplete.
         PkiError: the controller has no client certificate.
         RemoteError: the tunnel to the member cannot be opened.
     """

@@ -1,8 +1,8 @@
-"""Sends the clients of a member to the other members while it pauses.
+"""Diverts a member's clients to the other members while a defragmentation blocks it.
 
-etcd's client uses all its endpoints in turn, also one that does not answer, so every API server would wait for the
-member. It skips an endpoint that refuses connections. etcd can report a defragmentation to clients
-(--experimental-stop-grpc-service-on-defrag), but only to those that ask for its health, which API servers do not.
+etcd's client uses all its endpoints in turn, even an endpoint that does not answer, so every API server would wait for
+the member. But the client skips an endpoint that refuses connections. etcd can report a defragmentation to clients
+(--experimental-stop-grpc-service-on-defrag), but only if they ask for its health, which API servers do not.
 """
 
 from collections.abc import Callable, Iterator
@@ -23,9 +23,9 @@ PURPOSE = "divert etcd's clients"
 
 
 def client_addresses(member: MemberState) -> list[str]:
-    """Return the IP addresses at which a member listens for clients; none if it does so at all of them.
+    """Return the IP addresses at which a member listens for clients; an empty list if it listens at all addresses.
 
-    If its flags do not show them, only its own address counts: another cluster may use the host's other ones.
+    If the flags do not show them, only the member's own address counts: another cluster may use the other addresses.
     """
     urls = (member.flag("listen-client-urls") or member.client_url).split(",")
     hosts = [urlsplit(url).hostname or "" for url in urls if not url.startswith("unix")]
@@ -34,7 +34,7 @@ def client_addresses(member: MemberState) -> list[str]:
 
 
 def rules(addresses: list[str], port: int, seconds: int) -> str:
-    """Return a table of nftables that refuses new connections. It stops doing so by itself, if it is never removed."""
+    """Return an nftables table that refuses new connections to the port. Its effect expires after `seconds`."""
     targets = [f"ip{'6' if ':' in address else ''} daddr {address} " for address in addresses] or [""]
     refusals = (f"{target}tcp dport @port tcp flags & (syn | ack) == syn reject with tcp reset" for target in targets)
     return "\n".join(
@@ -53,14 +53,14 @@ def rules(addresses: list[str], port: int, seconds: int) -> str:
 
 @contextmanager
 def diverted(task: Task, member: MemberState, connect: Callable[[], object]) -> Iterator[str]:
-    """Divert the member's clients while the block runs. Yield why that is not possible on its host; empty if it is.
+    """Divert the member's clients while the block runs. Yield an empty string, or why the host cannot divert them.
 
     The host ends the diversion by itself if the controller dies: see ssh/finally.sh.
 
     Args:
         task: the Nornir task.
         member: the host's member.
-        connect: opens a new connection to the member, which stays.
+        connect: opens a new connection to the member. The diversion does not close this connection.
 
     Raises:
         RemoteError: a script could not be run.
@@ -74,17 +74,17 @@ def diverted(task: Task, member: MemberState, connect: Callable[[], object]) -> 
     sockets = f"sport = :{port}" + (f" and ( {sources} )" if sources else "")
     script = load_scripts("ssh/finally.sh", "apply/data/diversion.sh", sockets=sockets)
     listed = run_script(host, config, f"{script}\nlist", deadline=DEADLINE, purpose=PURPOSE, check=False)
-    known = listed.stdout.decode(errors="replace").strip()
+    client_list = listed.stdout.decode(errors="replace").strip()
     connect()
     if listed.exit_status:
-        yield f"the host has no {known or 'working ss'}"
+        yield f"the host has no {client_list or 'working ss'}"
         return
-    variables = load_scripts(rules=rules(addresses, port, seconds), table=TABLE, known=known, seconds=seconds)
+    variables = load_scripts(rules=rules(addresses, port, seconds), table=TABLE, known=client_list, seconds=seconds)
     channel, line = start_script(host, config, f"{variables}\n{script}\ndivert", deadline=DEADLINE, purpose=PURPOSE)
     with closing(channel):
         try:
             yield "" if line == b"diverted" else line.decode(errors="replace")
         finally:
-            with suppress(OSError):  # the script has ended, or ends with its session
+            with suppress(OSError):  # The script has already exited, or exits when its session ends.
                 channel.shutdown_write()
                 channel.status_event.wait(DEADLINE)

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Sends the clients of a member to the other members. `sockets` is a filter of ss for its client port.
+# Diverts a member's clients to the other members. `sockets` is the filter with which ss selects its client port.
 : "${sockets?}"
 set -f
 
@@ -12,8 +12,9 @@ list() {
     clients
 }
 
-# divert: refuses new connections with the nftables `rules`, and cuts those that are in `known`. Later ones stay: one of
-# them is the controller's. Prints `diverted`, or why not. The rules are removed when stdin ends, at most after `seconds`.
+# divert: refuses new connections with the nftables `rules`, and closes the connections in `known`. Newer connections
+# stay open, because the controller's is among them. Prints `diverted`, or the reason for a failure. The rules are
+# removed when stdin is closed, or after `seconds` at the latest.
 divert() {
     : "${rules?}" "${table?}" "${known?}" "${seconds?}"
     finally "! nft list table inet $table || nft delete table inet $table"

@@ -22,15 +22,16 @@ from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from nornir_etcd.util.threads import ThreadPool
 
-# Names of kubeadm (https://kubernetes.io/docs/setup/best-practices/certificates/) and cfssl, in the folder of the CAs.
+# These are the file names that cfssl and kubeadm use in the folder of the CAs
+# (https://kubernetes.io/docs/setup/best-practices/certificates/).
 _PAIRS = ("ca", "front-proxy-ca")
 _SERVICE_ACCOUNTS = ("sa.key", "sa.pub", "sa-key.pem", "sa.pem")
 
 
 class PrivateFile(NamedTuple):
-    """A file for a backup. Its content may be a key, so its text does not show it."""
+    """A file to include in a backup. Its content may be a private key, so `repr` hides it."""
 
-    name: str  # in the archive
+    name: str  # the file's path in the archive
     mode: int
     content: bytes
 
@@ -39,7 +40,7 @@ class PrivateFile(NamedTuple):
 
 
 def expected_files(paths: Layout) -> tuple[str, ...]:
-    """Return the paths to read on a host. Most hosts have only some of them."""
+    """Return the paths that a backup tries to read on a host. Most hosts have only some of them."""
     pairs = [f"{name}{suffix}" for name in _PAIRS for suffix in (".crt", ".key", ".pem", "-key.pem")]
     cas = [f"{paths.ca_dir}/{name}" for name in pairs]
     etcd_cas = [f"{paths.etcd}/{name}" for name in (*CA_CERTIFICATES, *CA_KEYS)]
@@ -48,7 +49,7 @@ def expected_files(paths: Layout) -> tuple[str, ...]:
 
 
 def files_of_controller(cluster: Cluster) -> list[PrivateFile]:
-    """Return the cluster's CAs from the controller's folder. A key that has a passphrase keeps it.
+    """Read the cluster's CAs from the controller's folder. A key that has a passphrase stays encrypted.
 
     Raises:
         PkiError: the folder cannot be read.
@@ -64,7 +65,7 @@ def files_of_controller(cluster: Cluster) -> list[PrivateFile]:
 
 
 def is_ca_file(name: str) -> bool:
-    """Return whether a path below the controller's folder is one that `files_of_controller` saves."""
+    """Return whether a path below the controller's folder is one that `read_controller_files` saves."""
     return name == TRUST or re.sub("^authorities/[^/]+/", "", name) in {CA_CERTIFICATES[0], CA_KEYS[0]}
 
 
@@ -72,7 +73,7 @@ def files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) 
     """Read the files of a cluster's hosts in parallel.
 
     Args:
-        hosts: hosts of the inventory by name. Those that are not in the cluster are left out.
+        hosts: hosts of the inventory by name. Hosts that are not in the cluster are skipped.
         config: Nornir's configuration.
         cluster: the cluster.
 
@@ -87,7 +88,7 @@ def files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) 
         reason = "the host was not read"
         if member.name in hosts:
             try:
-                return _files_of_host(hosts[member.name], config, member)
+                return _read_host(hosts[member.name], config, member)
             except CommandFailed:
                 raise
             except RemoteError as error:
@@ -104,8 +105,11 @@ def files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) 
     return files, notes
 
 
-def _files_of_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tuple[int, bytes]], list[str]]:
-    """Read a host's files in one round trip. If its API server encrypts, a second one reads the file with the keys."""
+def _read_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tuple[int, bytes]], list[str]]:
+    """Read a host's files for a backup. Return their modes and contents by path, and notes about missing files.
+
+    This takes one round trip, and a second one if the host's API server has an encryption configuration.
+    """
     paths = layout(member.settings)
     timeout = member.settings.etcd_host_timeout
     files = _read_files(host, config, expected_files(paths), timeout)
@@ -132,7 +136,7 @@ def _read_files(host: Host, config: Config, paths: Sequence[str], timeout: float
     with naming_timeout():
         output = run_script(host, config, script, deadline=timeout, purpose="read the host's files").stdout
     parts = re.split(rb"^file ([0-7]+) (.+)\n", output, flags=re.MULTILINE)[1:]
-    # A path names a file in the archive. With another one, a host could add a file in the name of another host.
+    # Paths become names in the archive. With a path that was not requested, a host could forge another host's file.
     requested = {path.encode() for path in paths}
     return {
         path.decode(): (int(mode, 8), bytes.fromhex(text.decode()))

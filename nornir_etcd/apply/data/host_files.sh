@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Prints files: for each a line with its mode and path, then its content in hexadecimal.
 
-# show PATH: a path that does not exist is left out.
+# show PATH: prints one file. A path that does not exist is skipped.
 show() {
     [ -e "$1" ] || return 0
     [ -f "$1" ] || fail "$1" 'is not a file'

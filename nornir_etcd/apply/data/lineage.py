@@ -1,4 +1,7 @@
-"""Compares a running cluster with its newest backup, and reads what the next backup is compared with. Only reads."""
+"""Checks whether a running cluster's data descends from its newest backup. This module changes nothing.
+
+It also samples the keys that a new backup records for the next such check.
+"""
 
 from __future__ import annotations
 
@@ -21,27 +24,27 @@ if TYPE_CHECKING:
 SAMPLE = 64
 """Number of keys in a sample."""
 KUBE_SYSTEM = b"/registry/namespaces/kube-system"
-"""Its value has a random UID, and hardly ever changes. So it tells two clusters of Kubernetes apart."""
+"""The key of the namespace kube-system. Its value has a random UID and rarely changes, so it identifies a cluster."""
 
 
 def key_sample(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) -> KeySample:
-    """Return a sample of the keys at a revision; 0 for the newest one.
+    """Read a sample of the keys at a revision. Revision 0 means the newest revision.
 
     Raises:
-        EtcdError: one of its subclasses; EtcdRefused if the revision is compacted.
+        EtcdError: the read failed; EtcdRefused if the revision is compacted.
     """
     from nornir_etcd.etcd_client.rpc import ALL_KEYS, call_etcd  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     first = call_etcd(client, "KV/Range", timeout, **ALL_KEYS, revision=revision, limit=SAMPLE, keys_only=True)
     namespace = call_etcd(client, "KV/Range", timeout, key=KUBE_SYSTEM, revision=revision)
     return KeySample(
-        first=tuple(_mark(key, key.key) for key in first.kvs),
+        first=tuple(_key_mark(key, key.key) for key in first.kvs),
         is_complete=not first.more,
-        namespace=next((_mark(key, b"", _digest(key.value)) for key in namespace.kvs), None),
+        namespace=next((_key_mark(key, b"", _digest(key.value)) for key in namespace.kvs), None),
     )
 
 
-def _mark(key: Any, name: bytes, value: str = "") -> KeyMark:
+def _key_mark(key: Any, name: bytes, value: str = "") -> KeyMark:
     return KeyMark(_digest(name), key.create_revision, key.mod_revision, value)
 
 
@@ -56,11 +59,11 @@ def open_breaks(
     member: Member,
     observation: ClusterObservation | None,
 ) -> tuple[Break, ...]:
-    """Return the breaks between a cluster's backups and its present data.
+    """Return the lineage breaks: the points at which the cluster's data does not descend from its earlier backups.
 
     Args:
         client: the member's client.
-        history: of the backups. It must have been read before: a later backup could be ahead of the answers.
+        history: the backups, read before this call. A later backup could be ahead of the member's answers.
         cluster: the cluster.
         member: the member that is asked.
         observation: known state of the hosts.
@@ -73,27 +76,27 @@ def open_breaks(
     if not history.manifests:
         return ()
     timeout = member.settings.etcd_timeout
-    rpc.linearizable_read(client, timeout=timeout)  # after that, the member is not behind any backup
+    rpc.linearizable_read(client, timeout=timeout)  # After this read, the member is not behind any backup.
     status = rpc.member_status(client, timeout=timeout)
     members = rpc.member_list(client, linearizable=True, timeout=timeout).members
     peer_urls = frozenset(url for info in members for url in info.peer_urls)
-    present = Present(hexadecimal(status.cluster_id), peer_urls, status.revision, status.raft_index, cluster.declared)
-    previous = history.previous(present)
-    # All clusters that are only known by their endpoints share one folder.
-    if previous is None or not (cluster.declared or previous.identifiers & {present.cluster_id, *peer_urls}):
+    current = Present(hexadecimal(status.cluster_id), peer_urls, status.revision, status.raft_index, cluster.declared)
+    previous = history.previous(current)
+    # Clusters that are only known by their endpoints share one folder, so the backup may belong to another cluster.
+    if previous is None or not (cluster.declared or previous.identifiers & {current.cluster_id, *peer_urls}):
         return ()
-    if previous.cluster_id == present.cluster_id and previous.revision <= status.revision:
-        present = present._replace(
+    if previous.cluster_id == current.cluster_id and previous.revision <= status.revision:
+        current = current._replace(
             has_other_data=_has_other_data(client, previous, status, member),
-            dropped=_dropped(previous, members, cluster, observation),
+            dropped=_dropped_peer_urls(previous, members, cluster, observation),
         )
-    return history.breaks_for(present)
+    return history.breaks_for(current)
 
 
 def _has_other_data(
     client: MultiEndpointEtcd3Client, previous: BackupManifest, status: MemberStatus, member: Member
 ) -> bool:
-    """Whether the member had other keys than a backup, at the backup's revision."""
+    """Return whether the member's keys at a backup's revision differ from the keys that the backup recorded."""
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     timeout = member.settings.etcd_snapshot_timeout
@@ -101,23 +104,29 @@ def _has_other_data(
         sample = key_sample(client, revision=0, timeout=timeout)
         if contradicts(previous.line.sample, previous.revision, sample):
             return True
-    with suppress(EtcdRefused):  # the revision is compacted
+    with suppress(EtcdRefused):  # etcd refuses the read if the revision is compacted.
         if rpc.count_keys(client, revision=previous.revision, timeout=timeout) != previous.keys:
             return True
-        if status.version == previous.etcd_version:  # another release may hash in another way
+        if status.version == previous.etcd_version:  # Another release may compute the hash differently.
             hashed = rpc.hash_kv(client, revision=previous.revision, timeout=timeout)
             return hashed.compact_revision == previous.compact_revision and hashed.hash != previous.hash_kv
     return False
 
 
-def _dropped(
+def _dropped_peer_urls(
     previous: BackupManifest, members: tuple[MemberInfo, ...], cluster: Cluster, observation: ClusterObservation | None
 ) -> frozenset[str]:
-    """Return `Present.dropped`. The data of a member that this program has removed is set aside on its host."""
+    """Return the peer URLs of voters that have vanished since the backup, if only one member is left.
+
+    See `CurrentData.dropped`. A member that this program has removed does not count. It is recognized by the data that
+    was set aside on its host.
+    """
     if len(members) > 1 or not cluster.declared:
         return frozenset()
     directories = [host.data for host in observation.hosts.values()] if observation else []
-    aside = {hexadecimal(number) for data in directories if not isinstance(data, Unknown) for number, _ in data.former}
-    voters = [former for former in previous.members if not former.is_learner and former.id not in aside]
+    removed_ids = {
+        hexadecimal(number) for data in directories if not isinstance(data, Unknown) for number, _ in data.former
+    }
+    voters = [entry for entry in previous.members if not entry.is_learner and entry.id not in removed_ids]
     expected = {member.peer_url for member in cluster.members} - set(members[0].peer_urls)
     return frozenset(url for voter in voters for url in voter.peer_urls if url in expected)

@@ -1,4 +1,4 @@
-"""Compacts, defragments, and disarms the alarm NOSPACE. Each task asks the member on its own host."""
+"""Compacts, defragments, and disarms the NOSPACE alarm. Each task sends its request to the member on its host."""
 
 import time
 from collections.abc import Collection, Iterator
@@ -18,7 +18,7 @@ from nornir_etcd.report.figures import duration, size
 from nornir_etcd.unknown import Unknown, maybe
 
 PAUSE = 0.1
-"""Seconds between two reads that wait for a member."""
+"""Pause between two reads that check whether a defragmented member answers again."""
 
 
 class Defragmented(NamedTuple):
@@ -26,14 +26,14 @@ class Defragmented(NamedTuple):
 
     host: str
     pause_seconds: float  # from the request until the member has answered a linearizable read again
-    before: int  # bytes of the database
+    before: int  # size of the database in bytes, like `after`
     after: int
-    not_diverted: str  # why its clients were not sent to the other members, although that was planned
+    not_diverted: str  # why a planned diversion of the member's clients failed; otherwise empty
     was_stopped: bool = False
 
     @property
     def line(self) -> str:
-        """What to tell the operator."""
+        """The message for the operator: how long the member was unavailable, and its size before and after."""
         absence = "stopped" if self.was_stopped else "paused"
         line = f"{self.host}: {absence} for {duration(self.pause_seconds)}; {size(self.before)} → {size(self.after)}"
         return f"{line}; its clients had to wait: {self.not_diverted}" if self.not_diverted else line
@@ -41,7 +41,7 @@ class Defragmented(NamedTuple):
 
 @contextmanager
 def explained(member: Member, work: str) -> Iterator[None]:
-    """Let an error of etcd name host and work."""
+    """Convert an EtcdError in the block to a StepFailed that names the host and the operation (`work`)."""
     try:
         yield
     except EtcdError as error:
@@ -53,7 +53,7 @@ def explained(member: Member, work: str) -> Iterator[None]:
 
 
 def compact(task: Task, member: Member, revision: int) -> Result:
-    """Drop the cluster's revisions before this one."""
+    """Compact the cluster's history: discard all revisions before `revision`."""
     from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     client = etcd_client(task.host, task.nornir.config, member)
@@ -63,13 +63,13 @@ def compact(task: Task, member: Member, revision: int) -> Result:
 
 
 def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool) -> Result:
-    """Defragment a member, and wait until it has caught up. The result is a `Defragmented`.
+    """Defragment a member, and wait until it has caught up. The result is a `DefragmentResult`.
 
     Args:
         task: the Nornir task.
         member: the host's member.
-        compacted: the revision up to which the cluster is compacted; 0 if it is not. Each member removes former
-            revisions in its own time, and those that are left would be copied.
+        compacted: the revision up to which the cluster is compacted; 0 if it is not. Each member removes old
+            revisions at its own pace. This task waits for that, because remaining revisions would be copied.
         divert: send its clients to the other members meanwhile.
     """
     from nornir_etcd.etcd_client import maintenance_rpc, rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
@@ -77,30 +77,30 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
     settings = member.settings
     client = partial(etcd_client, task.host, task.nornir.config, member)
     timeout = settings.etcd_maintenance_timeout
-    patience = settings.etcd_timeout
+    request_timeout = settings.etcd_timeout
 
     def connect() -> None:
         disconnect(task.host)
-        rpc.member_status(client(), timeout=patience)
+        rpc.member_status(client(), timeout=request_timeout)
 
-    def silence() -> str:
-        answer = maybe(lambda: rpc.linearizable_read(client(), timeout=patience))
+    def try_read() -> str:
+        answer = maybe(lambda: rpc.linearizable_read(client(), timeout=request_timeout))
         return answer.reason if isinstance(answer, Unknown) else ""
 
     with explained(member, "defragmentation"):
         if compacted:
             maintenance_rpc.compact(client(), revision=compacted, timeout=timeout)
-        before = rpc.member_status(client(), timeout=patience).db_size
+        before = rpc.member_status(client(), timeout=request_timeout).db_size
         with diverted(task, member, connect) if divert else nullcontext("") as not_diverted:
             start = time.monotonic()
             maintenance_rpc.defragment(client(), timeout=timeout)
-            problem = remaining_problem(silence, settings.etcd_health_timeout, PAUSE)
+            problem = remaining_problem(try_read, settings.etcd_health_timeout, PAUSE)
             seconds = time.monotonic() - start
         if problem:
-            silent = "the member does not answer after its defragmentation"
+            message = "the member does not answer after its defragmentation"
             remedy = "see its log; no other member was defragmented after it"
-            raise StepFailed(silent, host=member.name, found=problem, remedy=remedy)
-        after = rpc.member_status(client(), timeout=patience).db_size
+            raise StepFailed(message, host=member.name, found=problem, remedy=remedy)
+        after = rpc.member_status(client(), timeout=request_timeout).db_size
     return Result(task.host, changed=True, result=Defragmented(member.name, seconds, before, after, not_diverted))
 
 

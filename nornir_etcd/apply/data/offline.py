@@ -1,7 +1,8 @@
-"""Defragments a member while it is stopped, with the tool of its own release.
+"""Defragments a member while it is stopped, with etcdutl or etcdctl of the member's own release.
 
-One script stops it, runs the tool and starts it. The script needs the controller only to begin, and its guard starts
-the member if it is killed: see ssh/finally.sh. If the host loses its power meanwhile, the next run starts it.
+One script stops the member, runs the tool and starts the member again. Once started, the script does not need the
+controller. If the script is killed, its guard process starts the member: see ssh/finally.sh. If the host loses power,
+the next run starts the member.
 """
 
 import secrets
@@ -27,21 +28,21 @@ WORK = "defragmentation"
 
 
 def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Result:
-    """Stop the member, defragment its database, and wait until it answers again. The result is a `Defragmented`.
+    """Stop the member, defragment its database, and wait until it answers. The result is a `DefragmentResult`.
 
     Args:
         task: the Nornir task.
-        state: its cluster, from a new observation.
+        state: the cluster's state, from a new observation.
         compacted: the revision up to which the cluster is compacted; 0 if it is not.
 
     Raises:
-        StepFailed: its host lacks the tool and it was not stopped, or it does not answer afterwards.
+        StepFailed: the host lacks the tool (nothing was stopped), or the member does not answer afterwards.
         RemoteError: the host could not be changed. It starts the member by itself.
     """
     member = state.member(task.host.name)
     if compacted:
         _await_compaction(task, state, compacted)
-    before = _size(task, member)
+    before = _read_database_size(task, member)
     reading = find_tool(task, state)
     if (obstacle := tool_obstacle(member, reading)) or isinstance(reading, Unknown):
         raise StepFailed("not defragmented", host=member.name, remedy=str(obstacle))
@@ -51,25 +52,25 @@ def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Resul
     tool = offline.tool(member, reading, name, staging, "defrag", f"--data-dir={staging}")
     start = time.monotonic()
     try:
-        _run(task, member, shell_call("defragment", offline.stop(member), tool))
+        _run_offline_script(task, member, shell_call("defragment", offline.stop(member), tool))
     except CommandFailed as error:
         finish_defragmentation(task, state)
         error.remedy = "the member is running again; fix the cause, and run the same command again"
         raise
     _await_answer(task, state, restarted=True)
     seconds = time.monotonic() - start
-    result = Defragmented(member.name, seconds, before, _size(task, member), "", was_stopped=True)
+    result = Defragmented(member.name, seconds, before, _read_database_size(task, member), "", was_stopped=True)
     return Result(task.host, changed=True, result=result)
 
 
 def finish_defragmentation(task: Task, state: ClusterState) -> Result:
-    """Start a member that a defragmentation has stopped, unless it runs, and wait until it answers."""
-    _run(task, state.member(task.host.name), "resume")
+    """Start a member that an unfinished defragmentation has left stopped, and wait until it answers."""
+    _run_offline_script(task, state.member(task.host.name), "resume")
     _await_answer(task, state, restarted=False)
     return Result(task.host, changed=True)
 
 
-def _run(task: Task, member: MemberState, call: str) -> None:
+def _run_offline_script(task: Task, member: MemberState, call: str) -> None:
     """Call a function of offline.sh on the host."""
     settings = member.settings
     paths = {"database": member.paths.database, "staging": member.paths.defragmenting}
@@ -83,14 +84,14 @@ def _run(task: Task, member: MemberState, call: str) -> None:
 
 
 def _await_answer(task: Task, state: ClusterState, *, restarted: bool) -> None:
-    """Wait for the member. Only then remove the folder that makes the next run start it."""
-    disconnect(task.host)  # gRPC would wait longer and longer before it connects again
+    """Wait until the member answers, then remove the staging folder, which marks the defragmentation as unfinished."""
+    disconnect(task.host)  # On the old connection, gRPC would back off before it reconnects.
     task.run(task=await_member, cluster=state.cluster, observation=state.observation, restarted=restarted)
     remove = shell_call("rm", "-rf", state.member(task.host.name).paths.defragmenting)
     run_script(task.host, task.nornir.config, remove, deadline=PUSH_DEADLINE, purpose="defragment the database")
 
 
-def _size(task: Task, member: MemberState) -> int:
+def _read_database_size(task: Task, member: MemberState) -> int:
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     with explained(member, WORK):
@@ -99,7 +100,7 @@ def _size(task: Task, member: MemberState) -> int:
 
 
 def _await_compaction(task: Task, state: ClusterState, compacted: int) -> None:
-    """Wait until the member has removed the former revisions, which the tool would copy."""
+    """Wait until the member has removed the compacted revisions. Otherwise the defragmentation would copy them."""
     from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     member = state.member(task.host.name)

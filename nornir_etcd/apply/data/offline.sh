@@ -2,12 +2,12 @@
 # Defragments the `database` of a member while it is stopped. The script `finish` is offline_finish.sh, followed by the
 # start of the member. database.sh provides `holders`.
 #
-# The tool works in the folder `staging`, on a second name of the file, and puts its new file in the place of that name.
-# So the database itself is replaced in one rename, by a complete file that already has its owner and mode. The folder
-# also shows that a run has stopped the member: it stays until that answers again.
+# The tool works on a hard link to the database in the folder `staging`, and replaces that link with its new file. So
+# the database itself is replaced in one rename, by a complete file that already has its owner and mode. The folder also
+# shows that a run has stopped the member, and stays until the member answers again.
 : "${database?}" "${staging?}" "${finish?}" "${seconds?}"
 
-# lock SECONDS: the lock lasts until this script and its guard have ended.
+# lock SECONDS: waits at most SECONDS for a lock, which lasts until this script and its guard process have exited.
 lock() {
     exec 9<"${staging%/*}"
     left=$1
@@ -17,7 +17,7 @@ lock() {
         sleep 1
     done
 }
-# reason: prints the error of etcd's tool. Its log is in lines of JSON, and a panic has its reason first.
+# reason OUTPUT: prints the error of etcd's tool. The tool logs lines of JSON, and a panic begins with its reason.
 reason() { printf '%s\n' "$1" | grep -m 1 -E '^(Error|panic|Failed)|"fatal"' || printf '%s\n' "$1" | tail -n 1; }
 
 # defragment STOP TOOL: runs the script that stops the member, and then the command of the tool.
@@ -28,7 +28,7 @@ defragment() {
     attempt "$staging" mkdir -p "${new%/*}"
     finally "$finish"
     attempt "$staging" chown -h "$owner" "$staging" "$staging/member" "${new%/*}"
-    # While the member still runs: not every file system has hard links.
+    # Try the link while the member still runs, because not every file system has hard links.
     attempt "$new" ln -f "$database" "$new"
     sync "${staging%/*}" 2>/dev/null
     (eval "$1") </dev/null || exit
@@ -48,7 +48,7 @@ defragment() {
     esac
     replace
 }
-# An etcd that somebody has started meanwhile has the old file open, and must keep it.
+# replace: renames the new file to the database, unless an etcd that was started meanwhile has the old file open.
 # shellcheck disable=SC3013 # dash and busybox have -ef
 replace() {
     started='is unchanged: something else has started etcd meanwhile'
@@ -62,7 +62,7 @@ replace() {
     sync "${database%/*}" 2>/dev/null || sync
 }
 
-# resume: waits for the script of an earlier run, and does what that may not have done.
+# resume: waits for the script of an earlier run, then cleans up and starts the member, in case that script did not.
 resume() {
     lock "$seconds"
     attempt "$staging" sh -c "$finish"

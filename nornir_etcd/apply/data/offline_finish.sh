@@ -1,8 +1,8 @@
 # shellcheck shell=sh
-# Ends the tool, and removes what it has left in the folder `staging`. database.sh provides `holders`.
+# Kills the defragmentation tool, and removes its files in the folder `staging`. database.sh provides `holders`.
 : "${database?}" "${staging?}"
 
-# It holds the lock of the database, for which etcd would wait.
+# The tool holds the lock of the database, for which etcd would wait.
 for pid in $(holders "$database"); do
     ! tr '\000' '\n' <"/proc/$pid/cmdline" | grep -qxF -e "--data-dir=$staging" || kill -KILL "$pid"
 done 2>/dev/null

@@ -1,8 +1,8 @@
 """Rebuilds a member's data after its cluster has lost the quorum, and repeats writes that may be missing.
 
-A killed member's database lacks its last writes: they are only in its log. etcd applies them when it starts. Started
-alone, on a copy, it has no leader, so it applies what is committed and changes nothing else. Its network has nobody
-else.
+The last writes of a killed member are only in its WAL, not yet in its database. etcd applies them when it starts. So
+etcd is started on a copy of the data, in an isolated network. There it has no leader, so it applies the committed
+entries and changes nothing else.
 """
 
 import secrets
@@ -31,19 +31,19 @@ from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 WRITE_TIMEOUT = 10.0
-"""Seconds for a write."""
+"""Timeout of one request while uncommitted writes are repeated."""
 COPY_DEADLINE = 1800.0
-"""Seconds to copy 8 GiB at 5 MB/s."""
+"""Time limit for copying the member's data: enough for 8 GiB at 5 MB/s."""
 NO_SPACE = 6
-"""Exit code of recovery.sh."""
+"""The exit code of recovery.sh if the disk has no space for the copy."""
 START_SECONDS = 600
 """Seconds for etcd to read a database of 8 GiB."""
 REPLAY_SECONDS = (2, 4, 8, 16, 32, 64, 128)
-"""How long etcd may apply entries, in each attempt. It has at most 100,000 to apply (--snapshot-count of 3.5)."""
+"""Time that etcd gets to apply WAL entries, per attempt. There are at most 100,000 (--snapshot-count of 3.5)."""
 
 
 def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) -> Result:
-    """Restore the data of the host's stopped member into a new folder, as a new cluster of this member alone.
+    """Restore the data of the host's stopped member into a new folder, as a new single-member cluster.
 
     Args:
         task: the Nornir task.
@@ -55,9 +55,9 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
         RemoteError: the host has too little space, or etcd cannot use the data.
     """
     member = cluster.member(task.host.name)
-    disk = _known_disk(task, observation)
+    disk = _require_disk(task, observation)
     token = recovery_token(disk)
-    # The copy is in the data directory, which may be a mount point. An interrupted replay continues with the same one.
+    # The copy is inside the data directory, which may be a mount point. An interrupted replay reuses the copy.
     copy = f"{member.settings.etcd_data_dir}/.replay-{token}"
     run = partial(run_script, task.host, task.nornir.config)
     state = MemberState.of(member, observation.hosts[member.name])
@@ -69,14 +69,14 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     return Result(task.host, changed=True, result=restored_folder(member, token))
 
 
-def _functions(member: Member, copy: str) -> str:
+def _script_functions(member: Member, copy: str) -> str:
     folders = {"member": layout(member.settings).guard, "copy": copy}
     return load_scripts("ssh/failing.sh", "apply/data/recovery.sh", work="replay", **folders)
 
 
 def _copy_data(task: Task, member: MemberState, copy: str) -> None:
     """Copy the data of the host's member, which must be stopped."""
-    script = f"{_functions(member, copy)}\ncopy_data"
+    script = f"{_script_functions(member, copy)}\ncopy_data"
     purpose = "copy the data to replay its WAL"
     copied = run_script(task.host, task.nornir.config, script, deadline=COPY_DEADLINE, purpose=purpose, check=False)
     if error := script_error(copied, member.name, purpose):
@@ -86,7 +86,7 @@ def _copy_data(task: Task, member: MemberState, copy: str) -> None:
 
 
 def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
-    """Apply the committed entries of a member's log to the copy of its data.
+    """Apply the committed entries of a member's WAL to the copy of its data.
 
     Args:
         task: the Nornir task.
@@ -102,7 +102,7 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
         RemoteError: etcd cannot use the data.
     """
     run = partial(run_script, task.host, task.nornir.config, purpose="replay the WAL")
-    functions = _functions(member, copy)
+    functions = _script_functions(member, copy)
     database = f"{copy}/member/snap/db"
     read = partial(read_part, task.host, task.nornir.config, database, purpose="replay the WAL")
     _, before = last_applied_entry(read)
@@ -125,7 +125,7 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
 
 
 def _replay_call(member: Member, copy: str, seconds: int) -> str:
-    """Return the line that runs etcd on the copy."""
+    """Return the shell command that runs an isolated etcd on the copy, and kills it `seconds` after it has started."""
     name = f"replay-{secrets.token_hex(4)}"
     runtime = member.form.runtime
     client_url = "http://127.0.0.1:2379"
@@ -138,15 +138,15 @@ def _replay_call(member: Member, copy: str, seconds: int) -> str:
 
 
 def write_lost_writes(task: Task, cluster: Cluster, observation: ClusterObservation) -> Result:
-    """Make the writes again that the member's former log has beyond its commit index, unless a key has changed since.
+    """Repeat the uncommitted writes in the WAL from before the recovery, unless their keys have changed since.
 
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
-        observation: an observation with the end of the former log.
+        observation: an observation with the end of the previous WAL.
 
     Returns:
-        The result has a line for each write that was not made, with the reason. The diff names all.
+        The result has a line for each write that was not made, with the reason. The diff lists all writes.
 
     Raises:
         EtcdError: the member does not answer; run the task again.
@@ -155,8 +155,8 @@ def write_lost_writes(task: Task, cluster: Cluster, observation: ClusterObservat
 
     member = cluster.member(task.host.name)
     client = etcd_client(task.host, task.nornir.config, member)
-    writes = [entry.write for entry in _known_disk(task, observation).log.uncommitted if entry.write]
-    # The new cluster begins BUMP revisions later, so all between belong to neither.
+    writes = [entry.write for entry in _require_disk(task, observation).log.uncommitted if entry.write]
+    # The new cluster's revisions begin after the revision bump, so the middle of that gap separates old and new writes.
     gap = BUMP // 2 if has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION) else 0
     since = rpc.member_status(client, timeout=WRITE_TIMEOUT).revision - gap
     outcomes = write_again.repeat_writes(client, writes, since=since, timeout=WRITE_TIMEOUT)
@@ -166,7 +166,7 @@ def write_lost_writes(task: Task, cluster: Cluster, observation: ClusterObservat
     return Result(task.host, changed=len(refused) < len(outcomes), diff=diff, result=lines)
 
 
-def _known_disk(task: Task, observation: ClusterObservation) -> Disk:
+def _require_disk(task: Task, observation: ClusterObservation) -> Disk:
     disk = observation.disks.get(task.host.name)
     if disk is None or isinstance(disk, Unknown):
         reason = disk.reason if disk else "not read"

@@ -1,13 +1,13 @@
 # shellcheck shell=sh
-# Copies a stopped member's data, the folder `member`, and lets an etcd apply the committed entries of its log there. The
-# original is only read. `copy` is complete or not there.
+# Copies a stopped member's data, the folder `member`, and lets an etcd apply the committed WAL entries to the copy. The
+# original is only read. The folder `copy` only appears once it is complete.
 : "${member?}" "${copy?}"
 
 part=$copy.part
 
-# copy_data: never by hard links, through which etcd would write to the original. It takes only the files that etcd
-# reads. A received snapshot is among them: the log may have it already, and the database not yet. Exits with 6 if there
-# is no space.
+# copy_data: copies the files that etcd reads. It uses no hard links, through which etcd would write to the original. A
+# snapshot received from the leader is copied too, because the WAL may record it before the database has it. Exits with
+# 6 if there is no space.
 copy_data() {
     [ ! -d "$copy" ] || return 0
     umask 077
@@ -15,7 +15,7 @@ copy_data() {
     for file in "$member"/snap/db "$member"/snap/*.snap "$member"/snap/*.snap.db "$member"/wal/*.wal; do
         [ ! -e "$file" ] || set -- "$@" "$file"
     done
-    # The restored data is written beside the copy.
+    # Twice the size is needed, because the restored data is written beside the copy.
     needed=$((2 * $(du -ckL "$@" | tail -n 1 | cut -f 1)))
     free=$(df -Pk "${member%/*}" | tail -n 1 | tr -s ' ' | cut -d ' ' -f 4)
     if [ "$free" -lt "$needed" ]; then

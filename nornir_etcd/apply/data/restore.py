@@ -1,4 +1,4 @@
-"""Exchanges the data of a whole cluster for restored data: what runs on each host, in the order of the plan.
+"""Replaces the data of a whole cluster with restored data. These tasks run on each host, in the order of the plan.
 
 The scripts can be repeated after an interruption at any point. No data is deleted.
 """
@@ -23,13 +23,13 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 MOVE_DEADLINE = 300.0
-"""Seconds to rename folders and to write what the host has in memory."""
+"""Time limit for renaming folders and flushing the host's page cache to disk."""
 COUNT_TIMEOUT = 60.0
 """Seconds for a member to hash its database and to count its keys: 8 GiB at 150 MB/s."""
 
 
 def stop_apiserver(task: Task, cluster: Cluster) -> Result:
-    """Stop the host's API server. Its manifest is kept in the folder above."""
+    """Stop the host's API server by moving its manifest from the kubelet's folder to the parent folder."""
     member, paths = _member_and_paths(task, cluster)
     result = _run_functions(task, member, shell_call("take_out", paths.apiserver_manifest, paths.apiserver_stopped))
     _require_stop(task, member, apiserver.CONTAINER)
@@ -37,7 +37,7 @@ def stop_apiserver(task: Task, cluster: Cluster) -> Result:
 
 
 def stop_member(task: Task, cluster: Cluster) -> Result:
-    """Stop the host's member. Its manifest is kept in the folder above."""
+    """Stop the host's member, and move its manifest or unit aside so that it cannot start."""
     member, paths = _member_and_paths(task, cluster)
     stop = _subshell(require_changeable(member.form).stop())
     result = _run_functions(task, member, stop, shell_call("take_out_etcd", paths.definition, paths.stopped))
@@ -46,7 +46,7 @@ def stop_member(task: Task, cluster: Cluster) -> Result:
 
 
 def replace_data(task: Task, cluster: Cluster, token: str) -> Result:
-    """Put the restored data in place of the present data, which stays beside it. No member may run."""
+    """Swap in the restored data, and keep the current data under another name. Fail if etcd runs on the host."""
     member, paths = _member_and_paths(task, cluster)
     stopped = member.form.runtime.await_stop(0)
     refuse = shell_call("fail", paths.guard, "an etcd may be using it: nothing was changed")
@@ -54,7 +54,7 @@ def replace_data(task: Task, cluster: Cluster, token: str) -> Result:
 
 
 def put_back(task: Task, cluster: Cluster) -> Result:
-    """Put back the data and the manifests from before the restore. The kubelet then starts what ran before."""
+    """Roll back a restore on the host: bring back the previous data and manifests, and so start what ran before."""
     member, paths = _member_and_paths(task, cluster)
     return _run_functions(
         task,
@@ -66,14 +66,14 @@ def put_back(task: Task, cluster: Cluster) -> Result:
 
 
 def start_as_before(task: Task, cluster: Cluster) -> Result:
-    """Start the member of a cluster that others built with the manifest or unit that `stop_member` has kept."""
+    """Start the member with the manifest or unit that `stop_member` has kept, if another tool built the cluster."""
     member, paths = _member_and_paths(task, cluster)
     restart = _subshell(require_changeable(member.form).restart(""))
     return _run_functions(task, member, shell_call("copy_in", paths.stopped, paths.definition), restart)
 
 
 def disarm_alarms_of_former_members(task: Task, cluster: Cluster) -> Result:
-    """Disarm the alarms that a restored cluster has from members of its former cluster. Under NOSPACE, no put succeeds.
+    """Disarm the alarms that a restored cluster inherits from the backup's members. NOSPACE would block every put.
 
     Raises:
         EtcdError: the member does not answer in time.
@@ -87,21 +87,21 @@ def disarm_alarms_of_former_members(task: Task, cluster: Cluster) -> Result:
         try:
             disarm_alarms_of_removed_members(client, timeout=RPC_TIMEOUT)
             return Result(task.host)
-        except EtcdError:  # while the members start, the leader may change
+        except EtcdError:  # The leader may change while the members start.
             if time.monotonic() >= end:
                 raise
         time.sleep(RETRY_PAUSE)
 
 
 def keep_former_data(task: Task, cluster: Cluster) -> Result:
-    """Give the former data the name of removed data, which marks the restore as complete."""
+    """Mark the restore as complete by renaming the replaced data to its final name, `member.removed-TIME`."""
     member, paths = _member_and_paths(task, cluster)
-    of_others = (paths.definition, paths.cleared) if paths.foreign else ()
-    return _run_functions(task, member, shell_call("keep", paths.stopped, *of_others))
+    foreign_paths = (paths.definition, paths.cleared) if paths.foreign else ()
+    return _run_functions(task, member, shell_call("keep", paths.stopped, *foreign_paths))
 
 
 def start_apiserver(task: Task, cluster: Cluster) -> Result:
-    """Start the host's API server with its former manifest, and wait until it is ready."""
+    """Start the host's API server with the manifest that `stop_apiserver` has kept, and wait until it is ready."""
     member, paths = _member_and_paths(task, cluster)
     result = _run_functions(
         task, member, "date +%s", shell_call("put_in", paths.apiserver_stopped, paths.apiserver_manifest)
@@ -114,11 +114,11 @@ def start_apiserver(task: Task, cluster: Cluster) -> Result:
 
 
 def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Result:
-    """Compare the restored member with the backup's manifest.
+    """Compare the restored member's revision and number of keys with the backup's manifest.
 
-    The tool marks all revisions before the first one of the restored cluster as compacted, so HashKV at the backup's
-    revision is no longer known. The number of keys at the first revision is: what the cluster writes later, for example
-    when leases expire, does not matter.
+    The hash cannot be compared: the restore marks all earlier revisions as compacted, so HashKV no longer works at the
+    backup's revision. The keys are counted at the restored cluster's first revision, so later writes, for example when
+    leases expire, do not matter.
 
     Args:
         task: the Nornir task.
@@ -126,7 +126,7 @@ def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Resu
         restoration: the restored data. Without a manifest, this only checks that there are keys.
 
     Raises:
-        StepFailed: revision or number of keys are not those of the backup.
+        StepFailed: the revision or the number of keys does not match the backup.
         EtcdError: the member does not answer.
     """
     from nornir_etcd.etcd_client.rpc import count_keys, hash_kv  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
@@ -140,25 +140,25 @@ def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Resu
             raise StepFailed("the restored database has no keys", host=member.name, remedy="use another backup")
         return Result(task.host)
     hashed = hash_kv(client, revision=0, timeout=COUNT_TIMEOUT)
-    last = manifest.last_revision
+    last_revision = manifest.last_revision
     # The database may end before the backup's revision, if all that came later was deleted and compacted.
-    first = hashed.compact_revision if bump else min(hashed.revision, manifest.revision)
-    if bump and first <= last:
-        raise _not_as_saved(member, "revision", f"more than {last}", first)
-    if first > last + bump:  # etcd has compacted again, so the first revision is gone
+    first_revision = hashed.compact_revision if bump else min(hashed.revision, manifest.revision)
+    if bump and first_revision <= last_revision:
+        raise _mismatch_error(member, "revision", f"more than {last_revision}", first_revision)
+    if first_revision > last_revision + bump:  # etcd has compacted again, so the first revision is gone
         return Result(task.host)
     try:
-        keys = count_keys(client, revision=first, timeout=COUNT_TIMEOUT)
-    except EtcdRefused:  # compacted, as above
+        keys = count_keys(client, revision=first_revision, timeout=COUNT_TIMEOUT)
+    except EtcdRefused:  # The revision has just been compacted.
         return Result(task.host)
     # The database may also have writes that came while the backup began.
-    is_same = keys == manifest.keys if first <= manifest.revision + bump else bool(keys) or not manifest.keys
+    is_same = keys == manifest.keys if first_revision <= manifest.revision + bump else bool(keys) or not manifest.keys
     if not is_same:
-        raise _not_as_saved(member, "number of keys", manifest.keys, keys)
+        raise _mismatch_error(member, "number of keys", manifest.keys, keys)
     return Result(task.host)
 
 
-def _not_as_saved(member: Member, property_name: str, expected: object, actual: object) -> StepFailed:
+def _mismatch_error(member: Member, property_name: str, expected: object, actual: object) -> StepFailed:
     problem = f"the restored {property_name} is not that of the backup"
     remedy = "use another backup"
     return StepFailed(problem, host=member.name, expected=str(expected), found=str(actual), remedy=remedy)
@@ -185,7 +185,7 @@ def _run_functions(task: Task, member: Member, *lines: str) -> Result:
 
 
 def _subshell(script: str) -> str:
-    """Return a line that runs a script with functions of its own, and fails with it."""
+    """Wrap a script in a subshell, which keeps its functions apart. If it exits with an error, so does the caller."""
     return f"(\n{script}\n:\n) || exit"
 
 

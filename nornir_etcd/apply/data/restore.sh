@@ -1,12 +1,12 @@
 # shellcheck shell=sh
-# Stops static Pods for a restore, and exchanges a member's data. `member` is the folder `member` of the data directory.
-# Each function prints a former path after `- `, and the new path of its content after `+ `. It can be repeated after an
-# interruption at any point.
+# Stops static Pods for a restore, and swaps a member's data. `member` is the folder `member` of the data directory. For
+# each move, the functions print the old path after `- ` and the new path after `+ `. Each function can be repeated
+# after an interruption at any point.
 : "${member?}" "${restored?}" "${replaced?}" "${removed?}" "${stamp?}"
 
 is_there() { [ -L "$1" ] || [ -e "$1" ]; }
 move() { rename "$1" "$2"; printf -- '- %s\n+ %s\n' "$1" "$2"; }
-# set_aside PATH NAME: renames it to NAME, or to NAME-2 and so on if that is taken.
+# set_aside PATH NAME: renames PATH to NAME, or to NAME-2 and so on if that name is taken.
 set_aside() {
     aside=$2 count=2
     while is_there "$aside"; do aside=$2-$count count=$((count + 1)); done
@@ -20,7 +20,8 @@ take_out() {
     ! is_there "$2" || set_aside "$2" "$2-$stamp"
     move "$1" "$2"
 }
-# take_out_etcd MANIFEST KEPT: the same for a member. A manifest for restored data is not the former one.
+# take_out_etcd MANIFEST KEPT: like take_out, for a member. If the data was already swapped, the manifest belongs to the
+# restored data. It is then removed, so that KEPT remains the manifest from before the restore.
 take_out_etcd() {
     if is_replaced; then rm -f "$1"; else take_out "$1" "$2"; fi
 }
@@ -29,7 +30,7 @@ put_in() {
     is_there "$1" || return 0
     if is_there "$2"; then set_aside "$1" "$1-$stamp"; else move "$1" "$2"; fi
 }
-# copy_in KEPT MANIFEST: starts a member of a cluster that others built as it was started before.
+# copy_in KEPT MANIFEST: copies a manifest back, so that a member that another tool built starts as it did before.
 copy_in() {
     ! is_there "$2" || return 0
     duplicate "$1" "$1.new"
@@ -37,8 +38,8 @@ copy_in() {
     printf -- '+ %s\n' "$2"
 }
 
-# exchange TOKEN: puts restored data in place of the present data. What an earlier restore has replaced is kept instead
-# of the data that it had restored.
+# exchange TOKEN: replaces the current data with the restored data. If an earlier restore is unfinished, the data from
+# before that restore remains the data for a rollback.
 exchange() {
     kept=$member$replaced$1
     for old in "$member$replaced"*; do
@@ -53,8 +54,8 @@ exchange() {
     [ -d "$member/wal" ] || fail "$member" 'has no restored data'
     sync
 }
-# put_back MANIFEST KEPT: puts the former data and the former manifest of a member back. Without data, the manifest stays
-# outside the kubelet's folder: members that start empty could form a quorum that has forgotten everything.
+# put_back MANIFEST KEPT: brings back a member's previous data and manifest. If there is no data, the manifest stays
+# outside the kubelet's folder, because members that start empty could form a quorum without any keys.
 put_back() {
     for old in "$member$replaced"*; do
         [ -d "$old" ] || continue
@@ -64,8 +65,8 @@ put_back() {
     sync
     if [ -d "$member/wal" ]; then put_in "$2" "$1"; elif is_there "$2"; then set_aside "$2" "$2-$stamp"; fi
 }
-# keep KEPT [MANIFEST CLEARED]: gives the former data its final name, and removes the former manifest. If the host is yet
-# to join, another tool's manifest stays as CLEARED, for its owner or its link.
+# keep KEPT [MANIFEST CLEARED]: gives the previous data its final name, and removes the previous manifest. If the host
+# has yet to join, another tool's manifest is kept as CLEARED, which preserves its owner or its symlink.
 keep() {
     if [ -n "${2-}" ] && is_there "$1" && ! is_there "$2"; then attempt "$1" mv -fT "$1" "$3"; fi
     rm -f "$1"

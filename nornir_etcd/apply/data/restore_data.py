@@ -33,13 +33,13 @@ from nornir_etcd.ssh.transfer import upload, upload_path, use_upload
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 RESTORE_DEADLINE = 1800.0
-"""Seconds to copy 8 GiB at 5 MB/s."""
+"""Time limit for restoring a snapshot on a host: enough to copy 8 GiB at 5 MB/s."""
 _BIG_ENDIAN = ("linux/s390x", "linux/ppc64", "linux/sparc64")
-"""Of these, etcd has releases only for s390x."""
+"""The big-endian platforms. Among them, etcd has releases only for s390x."""
 
 
 def fetch_backup(cluster: Cluster, restoration: Restoration, tell: Callable[[int, int], None]) -> None:
-    """Fetch a backup into a private folder, and verify all of it.
+    """Download a backup into a private folder on the controller, and verify its whole content.
 
     Args:
         cluster: the cluster to restore.
@@ -47,14 +47,15 @@ def fetch_backup(cluster: Cluster, restoration: Restoration, tell: Callable[[int
         tell: called with the bytes of the archive that were read, and their total.
 
     Raises:
-        BackupError: it is damaged, the private key is wrong, or the store or the folder does not work.
+        BackupError: the backup is damaged, the private key is wrong, or the store or the folder does not work.
     """
-    if restoration.manifest is None:  # a snapshot that is on the controller
+    if restoration.manifest is None:  # The source is a snapshot file that is already on the controller.
         return
     settings = cluster.members[0].settings
-    folder = _fetched_backup(cluster)
+    folder = _download_folder(cluster)
     database = folder / DATABASE
-    if database.is_file() and local_file(database).sha256 == restoration.sha256:  # of an interrupted run
+    # An interrupted run has already fetched this backup.
+    if database.is_file() and local_file(database).sha256 == restoration.sha256:
         return
     discard_backup(cluster)
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
@@ -64,20 +65,20 @@ def fetch_backup(cluster: Cluster, restoration: Restoration, tell: Callable[[int
 
 
 def restore_cas(cluster: Cluster) -> None:
-    """Put the CAs of the fetched backup into the controller's folder, which has none.
+    """Copy the CAs of the fetched backup into the controller's certificate folder, which has no CA yet.
 
     Raises:
-        BackupError: they cannot be read, or the backup has another file for that folder. Then nothing is written.
+        BackupError: the CAs cannot be read, or the backup has other files for that folder. Nothing is written.
         PkiError: the folder cannot be written.
     """
-    source = _fetched_backup(cluster) / CONTROLLER
+    source = _download_folder(cluster) / CONTROLLER
     directory = Path(cluster.members[0].settings.generate_certs_dir)
     try:
         paths = [path for path in sorted(source.rglob("*")) if path.is_file()]
         files = {directory / path.relative_to(source): path.read_bytes() for path in paths}
     except OSError as error:
         raise BackupError(f"the backup's CAs in {source} cannot be read", found=error.strerror or "") from error
-    # The folder also has cfssl and the rules that keep its keys out of Git.
+    # Only CA files are accepted, because the folder also holds cfssl and the rules that keep its keys out of Git.
     for path in paths:
         name = str(path.relative_to(source))
         if not is_ca_file(name):
@@ -92,12 +93,12 @@ def restore_cas(cluster: Cluster) -> None:
 
 
 def discard_backup(cluster: Cluster) -> None:
-    """Remove the fetched backup."""
-    shutil.rmtree(_fetched_backup(cluster), ignore_errors=True)
+    """Remove the controller's temporary copy of the backup that was fetched for a restore."""
+    shutil.rmtree(_download_folder(cluster), ignore_errors=True)
 
 
-def _fetched_backup(cluster: Cluster) -> Path:
-    """Return the folder for a fetched backup. It may contain the keys of CAs, as the folder above does."""
+def _download_folder(cluster: Cluster) -> Path:
+    """Return the folder for a fetched backup. Like the certificate folder around it, it may hold private CA keys."""
     return Path(cluster.members[0].settings.generate_certs_dir) / "restore"
 
 
@@ -119,13 +120,14 @@ def restore_snapshot(
     """
     member = cluster.member(task.host.name)
     purpose = "restore the snapshot"
-    path = _fetched_backup(cluster) / DATABASE if restoration.manifest is not None else Path(restoration.file)
+    path = _download_folder(cluster) / DATABASE if restoration.manifest is not None else Path(restoration.file)
     if not path.is_file():
         raise BackupError(f"the fetched snapshot {path} is missing", remedy="run the same command again")
     source = local_file(path)
     config = task.nornir.config
     token = restoration.token
-    with file_errors(path), path.open("rb") as file, suppress(ValueError):  # etcd's tool reports what is no database
+    # If the file is not a database, etcd's restore tool reports that later.
+    with file_errors(path), path.open("rb") as file, suppress(ValueError):
         is_big_endian = read_meta(reader(file)).layout.is_big_endian
         check_byte_order(member.name, platform_of(task.host, config), restoration.name, is_big_endian=is_big_endian)
     upload(task.host, config, source, room=source.size, purpose=purpose, tell=lambda done: tell(done, source.size))
@@ -141,13 +143,13 @@ def check_byte_order(host: str, platform: str, name: str, *, is_big_endian: bool
     """Refuse a database that a machine of the other byte order wrote: etcd would call it invalid.
 
     Args:
-        host: name of the host that is to restore it.
-        platform: of that host, such as linux/amd64.
+        host: name of the host that is to restore the database.
+        platform: the platform of that host, such as linux/amd64.
         name: what messages call the database.
-        is_big_endian: its byte order.
+        is_big_endian: whether the database is big-endian.
 
     Raises:
-        BackupError: the host has the other one.
+        BackupError: the host has the other byte order.
     """
     if is_big_endian == (platform in _BIG_ENDIAN):
         return
@@ -160,11 +162,11 @@ def check_byte_order(host: str, platform: str, name: str, *, is_big_endian: bool
 
 
 class NewData(NamedTuple):
-    """The content of a new data directory.
+    """The inputs from which `etcdutl snapshot restore` creates a new data directory.
 
     Attributes:
         snapshot: path of the file on the host. It is only read.
-        token: of the new cluster. Letters, digits and . _ - only, because the folder's name ends with it.
+        token: the new cluster's token. Letters, digits and . _ - only, because the folder's name ends with it.
         initial_cluster: names and peer URLs of its members, such as `a=https://192.0.2.1:2380`.
         bump: by how much the revision is raised, if the release can do that.
         checksum: whether the file ends with its SHA-256, as snapshots do. The `db` file of a data directory does not:

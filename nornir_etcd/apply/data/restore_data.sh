@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Creates the folder `made` with the data of a restored member, from a snapshot of `size` bytes or from the file
-# `snapshot`. The tool writes to `staging`, so that `made` is complete or not there.
+# Restores the file `snapshot` into the folder `made`, as the data of a member. The tool writes to `staging`, so that
+# `made` only appears once it is complete.
 : "${made?}" "${token?}" "${staging?}" "${snapshot?}"
 
 # etcd allocates two WAL files of 64 MB each (server/storage/wal/file_pipeline.go).
@@ -20,7 +20,7 @@ restore() {
     umask 077
     data=${made%/*}
     [ -d "$data" ] || attempt "$data" mkdir -p "$data"
-    # What interrupted or abandoned restores have left was never used.
+    # The folders of interrupted or abandoned restores can be deleted, because no etcd has used them.
     for old in "$data"/.restoring-* "${made%"$token"}"*; do [ ! -d "$old" ] || attempt "$old" rm -rf "$old"; done
     check_member "$data"
     size=$(wc -c <"$snapshot") || exit

@@ -1,4 +1,21 @@
-"""Pulls the image, and waits for the container and its member."""
+"""Pulls etcd's image, and waits until a member has started or stopped.
+
+Writing a manifest does not restart a member at once. The kubelet acts seconds later, and until then the old container
+still answers. If a run took that answer for success, it would stop the next member too, and could lose the quorum.
+
+The invariant: a restart only counts as complete after these three checks, in this order.
+
+1. A container exists that was not there before the restart (`await_container`, up to etcd_start_timeout).
+2. The member answers a linearizable read, so it has caught up with the leader (up to etcd_health_timeout).
+3. The client port belongs neither to an old container nor to another service (`_require_own_port`).
+
+For example, container A runs when a manifest with a mistyped flag is written. A's answers are ignored until container B
+appears. B exits at once, so no read succeeds. After three restarts the step fails without waiting for the timeout, and
+`container_log` supplies etcd's error for the report.
+
+A learner serves no linearizable reads, so it must know the leader and stay up instead. For a systemd service, each
+start of the service takes the place of a container.
+"""
 
 from __future__ import annotations
 
@@ -42,21 +59,21 @@ if TYPE_CHECKING:
 
 LOG_LINES = 400
 """Log lines to read. Must exceed etcd's usage text, which it prints after the name of a flag that it rejects."""
-# Lines to show of that log: from its start, of its errors, and from its end.
+# A report shows this many of the log's first lines, error lines and last lines.
 FIRST_LINES = 3
 ERROR_LINES = 3
 LAST_LINES = 17
-_IS_ERROR = r'"level":"(?:error|dpanic|panic|fatal)"'
-"""etcd's log is zap's JSON (--log-format=json is the default)."""
+_ERROR_LINE = r'"level":"(?:error|dpanic|panic|fatal)"'
+"""The pattern of an error line in etcd's log, which is zap's JSON (--log-format=json is the default)."""
 LOG_DEADLINE = 15.0
 NO_KUBELET = "no kubelet runs on the host"
 _REQUIRE_KUBELET = f"{{ daemon_pids kubelet | grep -q . || echo '{NO_KUBELET}' >&2; exit 1; }}"
 HEALTH_PAUSE = 0.1
-"""Seconds between checks of the member; an election takes one to two."""
+"""Pause between two health checks of a starting member. An election takes one to two seconds."""
 CONTAINER_PAUSE = 5.0
-"""The fewest seconds between checks of the container while its member does not answer."""
+"""Minimum pause between two checks of the container while its member does not answer."""
 RESTS_PER_LOOK = 4
-"""A check that took long is followed by a pause that many times as long: the checks delay a start on a busy host."""
+"""The pause after a container check, as a multiple of the check's duration. On a busy host, checks delay the start."""
 CRASHES = 3
 """Restarts after which a container counts as failed: from then on the kubelet only waits longer each time."""
 
@@ -64,7 +81,7 @@ CRASHES = 3
 def pull_image(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> Result:
     """Pull the expected image through the host's runtime. An image that is already on the host is not downloaded again.
 
-    A service needs no runtime: the controller uploads the programs of the image.
+    A service needs no runtime: the controller uploads the binaries from the image.
 
     Args:
         task: the Nornir task.
@@ -75,23 +92,23 @@ def pull_image(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> 
         The result has the digests of the image; none in a dry run.
 
     Raises:
-        RemoteError: the runtime could not pull it.
+        RemoteError: the runtime could not pull the image.
         StepFailed: the runtime reports success but does not list the image.
     """
     settings = cluster.member(task.host.name).settings
-    form = form_of(settings)
+    deploy_mode = form_of(settings)
     image = settings.etcd_image
-    runtime = form.runtime
+    runtime = deploy_mode.runtime
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"+ {image}\n", result=frozenset())
     host = task.host
     config = task.nornir.config
     try:
-        if form.has_programs:
+        if deploy_mode.has_programs:
             provide(host, config, image, settings.etcd_programs)
         pulled = run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE, purpose=f"pull {image}")
     except (CommandFailed, ImageError) as error:
-        if not form.has_programs:
+        if not deploy_mode.has_programs:
             error.remedy = "check that the registry has the image and that the host can reach it"
         error.remedy = "; ".join(filter(None, (error.remedy, public_registry_advice(image, error.found))))
         raise
@@ -120,7 +137,7 @@ def await_member(
         restarted: whether to require a container that is not in `observation`.
 
     Raises:
-        StepFailed: it did not come up in time, with the last lines of the container's log.
+        StepFailed: the member did not come up in time, with the last lines of the container's log.
         RemoteError: the host could not be read or changed.
     """
     earlier_containers = _await_answers(task, cluster, observation, restarted=restarted, learner=False)
@@ -132,12 +149,12 @@ def await_member(
 def await_restart(task: Task, cluster: Cluster, observation: ClusterObservation | None = None) -> Result:
     """Wait until the kubelet has acted on a manifest that may have changed, and the member answers.
 
-    A manifest that was only touched, or edited without an effect, starts no other container.
+    A manifest that was only touched, or edited without an effect, starts no new container.
 
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
-        observation: the known state from before.
+        observation: the known state from before the manifest was written.
 
     Raises:
         StepFailed: see `await_member`.
@@ -158,7 +175,7 @@ def _require_own_port(task: Task, member: Member, earlier_containers: Sequence[s
     Args:
         task: the Nornir task.
         member: the host's member.
-        earlier_containers: their IDs.
+        earlier_containers: the IDs of the containers from before the restart.
 
     Raises:
         StepFailed: an earlier container uses the port, or a process outside of any container does.
@@ -193,7 +210,7 @@ def await_learner(
         restarted: whether to require a container that is not in `observation`.
 
     Raises:
-        StepFailed: it did not come up in time, with the last lines of the container's log.
+        StepFailed: the member did not come up in time, with the last lines of the container's log.
         RemoteError: the host could not be read or changed.
     """
     member = cluster.member(task.host.name)
@@ -203,7 +220,7 @@ def await_learner(
         if not MemberState.of(member, observe_host(task, cluster).result).has_just_crashed:
             return Result(task.host)
         time.sleep(STAYS)
-    raise _keeps_crashing("learner", member, f"it had just restarted at each of {CRASHES} checks, {STAYS:g} s apart")
+    raise _crash_loop_error("learner", member, f"it had just restarted at each of {CRASHES} checks, {STAYS:g} s apart")
 
 
 def _await_answers(
@@ -212,51 +229,51 @@ def _await_answers(
     """Wait until the member runs and answers. Return the IDs of the containers that existed before."""
     member = cluster.member(task.host.name)
     containers = observation.hosts[member.name].containers if observation and restarted else ()
-    earlier = [] if isinstance(containers, Unknown) else [container.id for container in containers]
-    await_container(task, member, earlier)
+    earlier_ids = [] if isinstance(containers, Unknown) else [container.id for container in containers]
+    await_container(task, member, earlier_ids)
     client = etcd_client(task.host, task.nornir.config, member)
     tunnel = opened_tunnel(task.host)
-    # Earlier crashes do not count: their cause may be fixed.
+    # Crashes from before this wait do not count, because their cause may have been fixed.
     earlier_attempts = 0 if restarted else None
     seconds = member.settings.etcd_health_timeout
-    end = time.monotonic() + seconds
-    next_look = time.monotonic() + CONTAINER_PAUSE
-    while error := _no_answer(client, min(3.0, max(0.1, end - time.monotonic())), learner=learner):
-        if time.monotonic() >= end:
+    deadline = time.monotonic() + seconds
+    next_check = time.monotonic() + CONTAINER_PAUSE
+    while error := _probe_member(client, min(3.0, max(0.1, deadline - time.monotonic())), learner=learner):
+        if time.monotonic() >= deadline:
             _require_pod(task, cluster)
-            silence = "does not answer or has no leader" if learner else "does not answer a linearizable read"
+            symptom = "does not answer or has no leader" if learner else "does not answer a linearizable read"
             raise StepFailed(
-                f"the member {silence} after {seconds} s",
+                f"the member {symptom} after {seconds} s",
                 host=member.name,
                 found=str((tunnel.trouble() if tunnel else None) or error),
                 remedy="check its log and the state of the other members",
             ) from error
-        if (looked := time.monotonic()) >= next_look:
+        if (check_began := time.monotonic()) >= next_check:
             container: Container | None = observe_host(task, cluster).result.container
             if container is not None:
                 earlier_attempts = container.attempt if earlier_attempts is None else earlier_attempts
                 if not container.running and container.attempt - earlier_attempts >= CRASHES:
                     cause = f"{container.state} after {container.attempt} restarts"
-                    raise _keeps_crashing(member.form.run_noun, member, cause)
-            next_look = next_look_after(looked, time.monotonic())
+                    raise _crash_loop_error(member.form.run_noun, member, cause)
+            next_check = next_look_after(check_began, time.monotonic())
         time.sleep(HEALTH_PAUSE)
-    return earlier
+    return earlier_ids
 
 
 def _require_pod(task: Task, cluster: Cluster) -> None:
-    """Raise StepFailed if a member is silent because the kubelet does not start its Pod."""
+    """Raise StepFailed if a member does not answer because the kubelet does not start its Pod."""
     member = MemberState.of(cluster.member(task.host.name), observe_host(task, cluster, host_details=True).result)
     if fault := unstarted_pod(member):
         raise StepFailed(fault.reason, host=member.name, remedy=fault.remedy)
 
 
 def next_look_after(began: float, ended: float) -> float:
-    """Return when to check a container again, after a check between these two times."""
+    """Return the time of the next container check, given when the last check began and ended."""
     return ended + max(CONTAINER_PAUSE, RESTS_PER_LOOK * (ended - began))
 
 
-def _no_answer(client: MultiEndpointEtcd3Client, timeout: float, *, learner: bool) -> NornirEtcdError | None:
-    """Return why the member does not answer as expected; None if it does."""
+def _probe_member(client: MultiEndpointEtcd3Client, timeout: float, *, learner: bool) -> NornirEtcdError | None:
+    """Try a linearizable read, or ask a learner for its leader. Return the error, or None on success."""
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
     try:
@@ -294,7 +311,7 @@ def await_container(task: Task, member: Member, earlier: Sequence[str], name: st
 
 
 def await_stop(task: Task, member: Member, name: str = "etcd") -> Completed:
-    """Wait until no container with this name runs, and none can start. Return how the script for it ended.
+    """Wait until no container with this name runs or can start. Return the result of the script that waited.
 
     The kubelet notices a removed manifest as quickly as a new one, and may then wait for the Pod's grace period.
     kubeadm waits for the same time.
@@ -306,7 +323,7 @@ def await_stop(task: Task, member: Member, name: str = "etcd") -> Completed:
 
 
 def stop_remedy(member: Member, name: str = "etcd") -> str:
-    """Return what to do about a container or service that has not stopped."""
+    """Return the advice for the operator if a container or service has not stopped."""
     if name == ETCD and not member.form.is_watched:
         return f"find out why with `systemctl status {member.form.unit}`; then run again"
     return "check that the kubelet runs and that no other manifest starts it; then run again"
@@ -322,7 +339,7 @@ def not_started(member: Member, cause: str, name: str = "etcd") -> StepFailed:
     return StepFailed(problem, host=member.name, found=cause, remedy=remedy)
 
 
-def _keeps_crashing(subject: str, member: Member, cause: str) -> StepFailed:
+def _crash_loop_error(subject: str, member: Member, cause: str) -> StepFailed:
     problem = f"the {subject} keeps crashing"
     remedy = "read the last lines of its log below"
     return StepFailed(problem, host=member.name, found=cause, remedy=remedy)
@@ -354,6 +371,6 @@ def _explaining_lines(lines: list[str]) -> list[str]:
     before = lines[:-LAST_LINES]
     last = lines[-LAST_LINES:]
     first = before[:FIRST_LINES] if len(lines) < LOG_LINES else []
-    errors = [line for line in before[len(first) :] if re.search(_IS_ERROR, line)][-ERROR_LINES:]
+    errors = [line for line in before[len(first) :] if re.search(_ERROR_LINE, line)][-ERROR_LINES:]
     # A panic ends with the stack trace; the reason comes before it.
     return [*first, *(["..."] if first else []), *errors, *(["..."] if errors else []), *last]

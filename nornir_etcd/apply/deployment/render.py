@@ -1,4 +1,4 @@
-"""The texts with which members are expected to run: the manifests of their static Pods, or their units."""
+"""Renders the definitions that members are expected to run with: static Pod manifests or systemd units."""
 
 from collections.abc import Iterable, Mapping
 
@@ -15,7 +15,7 @@ from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.pki.store_content import StoreContent
 
 
-def definitions_of(  # noqa: PLR0913 - the cluster, and all that its texts depend on
+def definitions_of(  # noqa: PLR0913 - the cluster, and all that its definitions depend on
     nr: Nornir,
     cluster: Cluster,
     templates: Mapping[str, str],
@@ -24,15 +24,15 @@ def definitions_of(  # noqa: PLR0913 - the cluster, and all that its texts depen
     *,
     trusting_hosts: bool = False,
 ) -> tuple[dict[str, str], dict[str, Fault]]:
-    """Return the expected manifest of every member, and why some cannot be written, each by host.
+    """Return two dictionaries by host: the expected definitions, and the faults that make a definition uneditable.
 
-    These keep their present text. Values for a completed first start stay unchanged.
+    An uneditable definition is returned as it is. The --initial-* flags of a member that has started stay unchanged.
 
     Args:
-        nr: has the hosts of the cluster.
+        nr: Nornir with the hosts of the cluster.
         cluster: the expected cluster.
-        templates: the text of each form's template (`workspace.templates`).
-        content: contains the CAs that members trust.
+        templates: the text of each deploy mode's template (`workspace.templates`).
+        content: the controller's certificates, including the CAs that members trust.
         observation: the hosts' known state.
         trusting_hosts: if the controller has no CA, for example because it only verifies, use the CA on each host.
 
@@ -46,15 +46,15 @@ def definitions_of(  # noqa: PLR0913 - the cluster, and all that its texts depen
         ca = member.host.texts.get(member.paths.trusted_ca, "") if trusting_hosts else ""
         trusted = content.trusted or ca.encode() or None
         try:
-            text = expected_text(nr, member, cluster, templates=templates, trusted=trusted, members=members)
+            definition = expected_text(nr, member, cluster, templates=templates, trusted=trusted, members=members)
         except Uneditable as error:
-            text = member.definition or ""
+            definition = member.definition or ""
             uneditable[member.name] = error.fault
-        definitions[member.name] = text
+        definitions[member.name] = definition
     return definitions, uneditable
 
 
-def expected_text(  # noqa: PLR0913 - the member, and all that its text depends on
+def expected_text(  # noqa: PLR0913 - the member, and all that its definition depends on
     nr: Nornir,
     member: MemberState,
     cluster: Cluster,
@@ -64,27 +64,27 @@ def expected_text(  # noqa: PLR0913 - the member, and all that its text depends 
     first_start: FirstStart | None = None,
     members: Iterable[MemberState] = (),
 ) -> str:
-    """Return the text with which a member is expected to run. The same input always gives the same bytes.
+    """Return the manifest or unit that a member is expected to run with. The same input gives the same bytes.
 
-    What others have built keeps its text, except for what the inventory sets.
+    A definition that another tool wrote stays unchanged, except for what the inventory sets.
 
     Args:
-        nr: has the member's host.
+        nr: Nornir with the member's host.
         member: the member, with the known state of its host.
         cluster: its cluster.
-        templates: the text of each form's template (`workspace.templates`).
+        templates: the text of each deploy mode's template (`workspace.templates`).
         trusted: PEM of the CAs that the member trusts, as stored on its host; None if there is none yet.
         first_start: values for a first start that is still to come; if None, those of a new cluster.
-        members: see `text_without_template`.
+        members: all members of the cluster; see `definition_without_template`.
 
     Raises:
         InventoryError: the template is invalid, or lacks a safeguard.
-        Uneditable: others have written the text, and it cannot be edited.
+        Uneditable: another tool wrote the definition, and it cannot be edited.
     """
-    text = text_without_template(member, members, first_start)
-    if text is not None:
-        return text
-    from nornir_etcd.apply.deployment.template import render  # noqa: PLC0415 - `verify --no-ssh` renders nothing
+    definition = text_without_template(member, members, first_start)
+    if definition is not None:
+        return definition
+    from nornir_etcd.apply.deployment.template import render  # noqa: PLC0415 - Jinja2 is slow to import
 
     template = templates[require_changeable(member.form).template]
     start = member.kept_first_start or first_start

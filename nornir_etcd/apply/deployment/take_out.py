@@ -1,4 +1,7 @@
-"""Restarts a static Pod by taking its manifest out: `plan.deployment.restart_method` decides when."""
+"""Restarts a static Pod by moving its manifest out of the kubelet's folder until the Pod has stopped.
+
+`plan.deployment.restart_method` decides when this method is used.
+"""
 
 from nornir.core.task import Result, Task
 
@@ -13,7 +16,7 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts
 
 STOP_SECONDS = 60
-"""Seconds for a Pod to go: a kubelet reads its folder at least every 20 s, and the Pod's grace period is 30 s."""
+"""Time for a Pod to stop: a kubelet reads its folder at least every 20 s, and the Pod's grace period is 30 s."""
 
 
 def next_manifest(paths: Layout) -> str:
@@ -22,7 +25,7 @@ def next_manifest(paths: Layout) -> str:
 
 
 def restart_taken_out(task: Task, member: Member) -> None:
-    """Take the manifest out until its Pod has gone, and put `next_manifest` in its place.
+    """Move the member's manifest away, wait until its Pod has stopped, and then install the new manifest.
 
     One script does it all, and needs the controller only to start: see ssh/finally.sh. If the host loses its power
     meanwhile, the next run puts the manifest back.
@@ -31,7 +34,7 @@ def restart_taken_out(task: Task, member: Member) -> None:
         RemoteError: the host could not be changed.
     """
     settings = member.settings
-    files = _files(member)
+    files = _manifest_paths(member)
     seconds = min(STOP_SECONDS, settings.etcd_start_timeout)
     pause = settings.etcd_restart_pause_ms / 1000
     scripts = {"await_stop": form_of(settings).runtime.await_stop(seconds), "put_back": _put_back_script(member)}
@@ -42,20 +45,23 @@ def restart_taken_out(task: Task, member: Member) -> None:
 
 
 def put_manifest_back(task: Task, cluster: Cluster, observation: ClusterObservation) -> Result:
-    """Put back a manifest that is still out, and wait for the member; without a quorum, only for its container."""
+    """Bring back a manifest that an interrupted restart has moved away, and wait until the member answers.
+
+    Without a quorum the member cannot answer, so this only waits for its container.
+    """
     member = cluster.member(task.host.name)
     run_script(task.host, task.nornir.config, _put_back_script(member), deadline=PUSH_DEADLINE, purpose="restart etcd")
     if live_list(observation):
         task.run(task=await_member, cluster=cluster)
     else:
         await_container(task, member, ())
-    return Result(task.host, changed=True, diff="- {out}\n+ {manifest}\n".format_map(_files(member)))
+    return Result(task.host, changed=True, diff="- {out}\n+ {manifest}\n".format_map(_manifest_paths(member)))
 
 
-def _files(member: Member) -> dict[str, str]:
+def _manifest_paths(member: Member) -> dict[str, str]:
     paths = layout(member.settings)
     return {"manifest": paths.definition, "next": next_manifest(paths), "out": paths.taken_out}
 
 
 def _put_back_script(member: Member) -> str:
-    return load_scripts("plan/stop_start/put_back.sh", **_files(member))
+    return load_scripts("plan/stop_start/put_back.sh", **_manifest_paths(member))

@@ -10,6 +10,6 @@ finally "$put_back"
 attempt "$manifest" mv -fT "$manifest" "$out"
 attempt "$next" mv -fT "$next" "$out"
 end_watches "$addresses" </dev/null >/dev/null 2>&1 &
-# The shell handles a signal at once only in `wait`. If the Pod stays, the kubelet replaces it later.
+# The shell handles a signal at once only in `wait`. If the Pod does not stop in time, the kubelet replaces it later.
 { (eval "$await_stop") && { sleep "$pause" || sleep 3; }; } </dev/null >/dev/null 2>&1 &
 wait "$!" || :

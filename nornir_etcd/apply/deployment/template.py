@@ -16,10 +16,10 @@ from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import FirstStart, require_safeguards, template_filters, template_variables
 
-_RENDERING = threading.Lock()  # otherwise all clusters that start together would compile the same template
+_RENDER_LOCK = threading.Lock()  # Without this lock, all clusters that start together would compile the same template.
 
 
-def render(  # noqa: PLR0913 - the member, and all that its text depends on
+def render(  # noqa: PLR0913 - the member, and all that its definition depends on
     nr: Nornir,
     member: Member,
     cluster: Cluster,
@@ -28,11 +28,11 @@ def render(  # noqa: PLR0913 - the member, and all that its text depends on
     trusted: bytes | None,
     first_start: FirstStart | None = None,
 ) -> str:
-    """Return a member's text. The same input always gives the same bytes.
+    """Render a member's manifest or unit from a template. The same input always gives the same bytes.
 
     Args:
-        nr: has the member's host, which the template gets as `host`.
-        member: the member that the text is for.
+        nr: Nornir with the member's host, which the template gets as `host`.
+        member: the member that the definition is for.
         cluster: its cluster.
         template: the template's text (`workspace.templates`).
         trusted: see `template_variables`.
@@ -41,16 +41,16 @@ def render(  # noqa: PLR0913 - the member, and all that its text depends on
     Raises:
         InventoryError: the template is invalid, or lacks something that `require_safeguards` requires.
     """
-    form = require_changeable(member.form)
+    deploy_mode = require_changeable(member.form)
     variables = template_variables(member, cluster, trusted=trusted, first_start=first_start)
     # `nr.run` would start threads, show the text to processors, and log a mistake in a template with a traceback.
     task = Task(template_string, nr, global_dry_run=False, processors=Processors())
     task.host = nr.inventory.hosts[member.name]
-    with _RENDERING, _errors_in_one_line(member):
-        result = template_string(task, template=template, jinja_env=_environment(form.flag_word), **variables)
-        text = form.completed(result.result)
-    require_safeguards(text, member, trusted)
-    return text
+    with _RENDER_LOCK, _convert_template_errors(member):
+        result = template_string(task, template=template, jinja_env=_environment(deploy_mode.flag_word), **variables)
+        definition = deploy_mode.completed(result.result)
+    require_safeguards(definition, member, trusted)
+    return definition
 
 
 @cache
@@ -69,15 +69,16 @@ def _environment(flag_word: Callable[[object, str], str]) -> jinja2.Environment:
 
 
 @contextmanager
-def _errors_in_one_line(member: Member) -> Iterator[None]:
-    """Raise the errors of a member's template as `InventoryError`."""
+def _convert_template_errors(member: Member) -> Iterator[None]:
+    """Convert any error from rendering a member's template to an `InventoryError` with a one-line message."""
     try:
         yield
     except NornirEtcdError:
         raise
-    except Exception as error:  # compiled Jinja code can raise anything
+    except Exception as error:  # Compiled Jinja code can raise any exception.
         line = f" line {error.lineno}" if isinstance(error, jinja2.TemplateSyntaxError) else ""
-        is_too_deep = isinstance(error, (RecursionError, SyntaxError))  # Python's limits for frames and for blocks
+        # Python raises these errors at its limits for stack frames and for nested blocks.
+        is_too_deep = isinstance(error, (RecursionError, SyntaxError))
         cause = "its blocks, brackets or macros are nested too deeply" if is_too_deep else one_line(error)
         raise InventoryError(
             f"{member.name}: template {require_changeable(member.form).template}{line}: {cause}"

@@ -1,6 +1,7 @@
-"""Finds out before a change whether the files of its members can be written. Nothing is written for that.
+"""Checks before a change that the members' files can be written. The check itself writes nothing.
 
-Preflight knows etcd's folders. The files of a service may be anywhere, and only its planned text names them.
+The preflight checks only cover etcd's folders. The files of a service may be anywhere, and only its planned definition
+names them.
 """
 
 from collections.abc import Iterator, Mapping
@@ -27,24 +28,24 @@ from nornir_etcd.unknown import Maybe, Unknown, maybe
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 TOO_LATE = (Action.START_LEARNER, Action.READDRESS_MEMBER, Action.START_RESTORED_MEMBER)
-"""These write a member's files after others of their plan have changed the cluster."""
+"""The actions that write a member's files only after earlier steps of the plan have already changed the cluster."""
 CERTIFICATE_BYTES = 4096
 
 
 def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, definitions: Mapping[str, str]) -> list[Refusal]:
-    """Return why the files of a plan could not be written, one line each.
+    """Check the hosts, and return a refusal for each file that the plan would fail to write.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         state: the cluster's state.
         planned: the plan.
-        definitions: the planned text of each member, by host name.
+        definitions: the planned definition of each member, by host name.
     """
-    if state.life == "new":  # there is nothing to stop
+    if state.life == "new":  # A new cluster has no member that a failed write could leave stopped.
         return []
     try:
         scripts = {
-            step.host: "\n".join(_questions(state.member(step.host), step.action, definitions[step.host]))
+            step.host: "\n".join(_check_commands(state.member(step.host), step.action, definitions[step.host]))
             for step in planned.steps
             if _writes_late(step, state, definitions)
         }
@@ -66,26 +67,32 @@ def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, definitions: 
 
 
 def _writes_late(step: Step, state: ClusterState, definitions: Mapping[str, str]) -> bool:
-    """Whether a step would find out too late that it cannot write. Without programs, an upgrade is a single push."""
+    """Return whether a step writes files after something else has changed, so that they must be checked beforehand.
+
+    An upgrade only counts if it installs binaries. Otherwise it writes all its files or none.
+    """
     if step.action is not Action.UPGRADE_MEMBER:
         return step.action in TOO_LATE
     member = state.member(step.host)
     return bool(require_changeable(member.form).can_install(definitions[step.host]))
 
 
-def _questions(member: MemberState, action: Action, text: str) -> Iterator[str]:
-    """Yield the lines of a script that prints what is in the way of a step."""
+def _check_commands(member: MemberState, action: Action, text: str) -> Iterator[str]:
+    """Yield the lines of a script that prints each file that a step could not write, with the reason."""
     paths = member.paths
-    if action is Action.START_LEARNER and not member.has_data:  # the member list is not known yet, but where it goes
+    # The real --initial-cluster is not known yet. A placeholder shows which file it will be written to.
+    if action is Action.START_LEARNER and not member.has_data:
         text = started_text(text, member, FirstStart(f"{member.etcd_name}={member.peer_url}", joining=True))
     files = rewritten_files(member, text)
-    if action is Action.START_RESTORED_MEMBER and paths.foreign:  # it starts as before
+    # The member starts with its previous definition, so only the manifest or unit itself is written.
+    if action is Action.START_RESTORED_MEMBER and paths.foreign:
         files = files[-1:]
     else:
         yield f"(\n:\n{require_changeable(member.form).can_install(text)}\n)"
     yield from (file.question for file in files)
     yield shell_call("can_write", paths.former, str(len(text)))
-    if action is Action.READDRESS_MEMBER and paths.foreign:  # it gets them when it has moved
+    # The member gets new certificates after its address has changed.
+    if action is Action.READDRESS_MEMBER and paths.foreign:
         for path in dict.fromkeys((paths.certificate, paths.peer_certificate, *paths.keys)):
             yield shell_call("can_write", path, str(CERTIFICATE_BYTES))
 
@@ -93,5 +100,5 @@ def _questions(member: MemberState, action: Action, text: str) -> Iterator[str]:
 def _ask(task: Task, scripts: Mapping[str, str]) -> Maybe[list[str]]:
     script = f"{load_scripts('ssh/obstacles.sh')}\n{scripts[task.host.name]}"
     run = partial(run_script, task.host, task.nornir.config, script, deadline=PUSH_DEADLINE)
-    done = maybe(lambda: run(purpose="check that etcd's files can be written"))
-    return done if isinstance(done, Unknown) else done.stdout.decode(errors="replace").splitlines()
+    completed = maybe(lambda: run(purpose="check that etcd's files can be written"))
+    return completed if isinstance(completed, Unknown) else completed.stdout.decode(errors="replace").splitlines()

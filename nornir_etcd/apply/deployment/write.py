@@ -1,4 +1,4 @@
-"""A member's manifest or unit: writes the expected one, or restores the previous one."""
+"""Writes a member's expected manifest or unit, or rolls the member back to its previous definition."""
 
 import time
 
@@ -27,13 +27,13 @@ from nornir_etcd.unknown import Unknown
 from nornir_etcd.workspace import templates, workspace_folder
 
 RESTART_DEADLINE = 60.0
-"""Seconds to install etcd's programs and to ask systemd for a restart, which it does by itself then."""
+"""Time limit for installing etcd's binaries and asking systemd for a restart. The restart itself is not awaited."""
 IMAGE_PAUSE = 1.0
-"""Seconds between checks of a container that the kubelet is about to replace, which takes 7 to 17 s (1.36)."""
+"""Pause between checks of a container that the kubelet is about to replace, which takes 7 to 17 s (kubelet 1.36)."""
 
 
 @accepts_earlier_keywords
-def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planned text
+def write_manifest(  # noqa: PLR0913 - the arguments of earlier releases, and `planned`
     task: Task,
     cluster: Cluster,
     observation: ClusterObservation | None = None,
@@ -45,7 +45,7 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
 ) -> Result:
     """Write the host's static Pod manifest if it differs. The kubelet then starts or restarts the member.
 
-    For a service, this writes the unit and restarts the service, also if an interrupted run has only written it.
+    For a service, this writes the unit and restarts the service, even if an interrupted run has only written it.
 
     Flags of a completed first start stay unchanged. Replaced manifests are kept in the parent folder, readable by root
     only: the last one that the member ran with as `etcd.yaml.former`, for a rollback, and others with a timestamp after
@@ -58,8 +58,8 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
         cluster: the host's cluster.
         observation: known state of the hosts; read again if not given.
         first_start: flags for a first start that is still to come; if None, those of a new cluster.
-        planned: the text that a plan has shown. If None, it is rendered now.
-        take_out: take the present manifest out until its Pod has gone: see `plan.deployment.restart_method`.
+        planned: the manifest or unit that a plan has shown. If None, it is rendered now.
+        take_out: move the current manifest away until its Pod has stopped: see `plan.deployment.restart_method`.
         dry_run: overrides Nornir's setting.
 
     Returns:
@@ -73,7 +73,7 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
     member = member_state(task, cluster, observation)
     paths = member.paths
     if planned is None:
-        text = _expected_text(task, member, cluster, observation, first_start)
+        text = _render_without_plan(task, member, cluster, observation, first_start)
     else:
         text = completed(planned, member, cluster, first_start)
     diff = definitions.restart_diff(member.definition, text, paths.definition)
@@ -81,8 +81,8 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
     if changed and not task.is_dry_run(dry_run):
         if diff:
             folder = [MakeDirectory(path, DIRECTORY_MODE) for path in member.form.folders]
-            kept = [*_role_files(member), *_kept_definitions(member, observation)]
-            files = [_next_manifest(member, text)] if take_out else [*rewritten_files(member, text)]
+            kept = [*_role_takeover_items(member), *_definition_copies(member, observation)]
+            files = [_next_manifest_item(member, text)] if take_out else [*rewritten_files(member, text)]
             write_to_host(task, [*folder, *kept, *files])
             if take_out:
                 restart_taken_out(task, member)
@@ -91,24 +91,25 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
     return Result(task.host, changed=changed, diff=diff)
 
 
-def _next_manifest(member: MemberState, text: str) -> Item:
-    """Return the file that a restart puts in place of the manifest, with the access that `rewritten_files` gives."""
-    present = member.host.files[member.paths.definition]
+def _next_manifest_item(member: MemberState, text: str) -> Item:
+    """Return the new manifest for `restart_taken_out`, with the mode and owner that `rewritten_files` would give it."""
+    current_file = member.host.files[member.paths.definition]
     path = next_manifest(member.paths)
     if member.paths.foreign:
-        return WriteFile(path, text.encode(), present.mode, owner=present.owner)
+        return WriteFile(path, text.encode(), current_file.mode, owner=current_file.owner)
     return WriteFile(path, text.encode(), MANIFEST_MODE)
 
 
 def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
-    """Return the files of a member's text that differ, and last the one that starts etcd. Its time shows the change.
+    """Return the files to write for a new definition: the changed files, followed by the manifest or unit itself.
 
-    They keep their modes and owners, except for the one that starts etcd in a cluster that this program has built.
+    The last file is always written, because its modification time records the change. All files keep their modes and
+    owners, except for the manifest or unit of a cluster that this program built.
     """
     paths = member.paths
-    form = member.form
-    *parts, last = form.files(text)
-    present = form.files(member.definition) if member.definition else ()
+    deploy_mode = member.form
+    *parts, last = deploy_mode.files(text)
+    current_files = deploy_mode.files(member.definition) if member.definition else ()
     starting_file = RewriteFile(
         last.path,
         last.content.encode(),
@@ -119,12 +120,12 @@ def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
         staging=paths.kube_base_dir,
         kept=paths.cleared if paths.foreign else "",
     )
-    changed = [RewriteFile(part.path, part.content.encode(), part.mode) for part in parts if part not in present]
+    changed = [RewriteFile(part.path, part.content.encode(), part.mode) for part in parts if part not in current_files]
     return [*changed, starting_file]
 
 
 def _restart(task: Task, member: MemberState, text: str) -> None:
-    """Restart the member with its new files, unless its host does it by itself."""
+    """Restart a service with its new files. This does nothing for a static Pod, which the kubelet restarts."""
     if isinstance(member.form, ChangeableMode) and (script := member.form.restart(text)):
         run_script(task.host, task.nornir.config, script, deadline=RESTART_DEADLINE, purpose="start etcd")
 
@@ -132,20 +133,23 @@ def _restart(task: Task, member: MemberState, text: str) -> None:
 def completed(
     planned: str, member: MemberState, cluster: Cluster, first_start: definitions.FirstStart | None = None
 ) -> str:
-    """Return a planned text with what is only known when its step runs: a new CA, and the members of a first start."""
+    """Return a planned definition with the values that planning could not know.
+
+    These are the fingerprint of a new CA, and the member list for a first start.
+    """
     if (placeholder := definitions.fingerprint(None)) in planned:
         planned = planned.replace(placeholder, definitions.fingerprint(store_of(cluster).read().trusted))
     return started_text(planned, member, first_start) if first_start and not member.has_data else planned
 
 
-def _expected_text(
+def _render_without_plan(
     task: Task,
     member: MemberState,
     cluster: Cluster,
     observation: ClusterObservation | None,
     first_start: definitions.FirstStart | None,
 ) -> str:
-    """Return the text that a plan would show, for a task that is called without one."""
+    """Render the definition that a plan would contain, for a task that is called without a plan."""
     members = [MemberState.of(peer, observation.hosts[peer.name]) for peer in cluster.members] if observation else []
     return expected_text(
         task.nornir,
@@ -158,19 +162,19 @@ def _expected_text(
     )
 
 
-def _kept_definitions(member: MemberState, observation: ClusterObservation | None) -> list[Item]:
-    """Return the files that keep the replaced manifests.
+def _definition_copies(member: MemberState, observation: ClusterObservation | None) -> list[Item]:
+    """Return the files that save copies of the current and the previous definition before a new one is written.
 
     If the member has not started with the current manifest, a rollback still uses the one before it.
     """
     paths = member.paths
-    present = member.definition
-    former = member.former_definition
-    if present is None:
+    current = member.definition
+    previous = member.former_definition
+    if current is None:
         return []
-    is_proven = (observation is None or is_healthy(observation.endpoints[member.name])) and not member.is_overdue
-    for_rollback, unused = (present, former) if is_proven or not former else (former, present)
-    # Write it again: its time shows which manifest replaced it.
+    has_run_current = (observation is None or is_healthy(observation.endpoints[member.name])) and not member.is_overdue
+    for_rollback, unused = (current, previous) if has_run_current or not previous else (previous, current)
+    # The copy is written even if it is unchanged, because its modification time shows which manifest replaced it.
     items: list[Item] = [WriteFile(paths.former, for_rollback.encode(), MANIFEST_MODE)]
     if unused and unused != for_rollback:
         items.insert(0, WriteFile(path_aside(paths), unused.encode(), MANIFEST_MODE))
@@ -178,18 +182,18 @@ def _kept_definitions(member: MemberState, observation: ClusterObservation | Non
 
 
 def path_aside(paths: Layout) -> str:
-    """Return the path for a manifest that a rollback does not use."""
+    """Return a timestamped path at which to archive a definition that is not needed for a rollback."""
     return f"{paths.former}-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"
 
 
-def _role_files(member: MemberState) -> list[Item]:
-    """Return what else a member made by the Ansible role needs: keep its manifest, hide its data from other users."""
+def _role_takeover_items(member: MemberState) -> list[Item]:
+    """Return the items for taking over a member from the Ansible role: save its manifest, and make its data private."""
     if member.definition is None or not is_roles(member):
         return []
     paths = member.paths
     items: list[Item] = [WriteFile(paths.roles_manifest, member.definition.encode(), MANIFEST_MODE)]
     data = member.host.files.get(paths.data)
-    if data is not None and data.kind == "directory":  # a missing one is never created here
+    if data is not None and data.kind == "directory":  # A missing data directory is never created here.
         items.append(MakeDirectory(paths.data, DIRECTORY_MODE))
     return items
 
@@ -214,30 +218,30 @@ def roll_back_member(
     """
     member = member_state(task, cluster, observation)
     paths = member.paths
-    former = member.former_definition
-    if former is None or not definitions.image_of(former):
+    previous = member.former_definition
+    if previous is None or not definitions.image_of(previous):
         raise StepFailed(
             "nothing to roll back to",
             host=member.name,
             found=f"{paths.former} is missing or names no image",
             remedy=f"write {paths.definition} by hand; the data directory was not touched",
         )
-    diff = definitions.restart_diff(member.definition, former, paths.definition)
+    diff = definitions.restart_diff(member.definition, previous, paths.definition)
     if diff and not task.is_dry_run(dry_run):
         failed = WriteFile(path_aside(paths), (member.definition or "").encode(), MANIFEST_MODE)
-        write_to_host(task, [failed, *rewritten_files(member, former)])
-        _restart(task, member, former)
-        ask_again(task.host, definitions.advertised_address(former, member.address) or member.address)
-        image = definitions.image_of(former)
+        write_to_host(task, [failed, *rewritten_files(member, previous)])
+        _restart(task, member, previous)
+        ask_again(task.host, definitions.advertised_address(previous, member.address) or member.address)
+        image = definitions.image_of(previous)
         seconds = member.settings.etcd_start_timeout
-        if actual := remaining_problem(lambda: _other_container(task, cluster, image), seconds, IMAGE_PAUSE):
+        if actual := remaining_problem(lambda: _find_wrong_container(task, cluster, image), seconds, IMAGE_PAUSE):
             raise not_started(member, f"it should run {image}, but {actual}")
         task.run(task=await_member, cluster=cluster)
     return Result(task.host, changed=bool(diff), diff=diff)
 
 
-def _other_container(task: Task, cluster: Cluster, image: str) -> str:
-    """Return which container runs instead of a new one with this image; empty if the new one runs.
+def _find_wrong_container(task: Task, cluster: Cluster, image: str) -> str:
+    """Describe what runs on the host instead of a new container with this image; empty if that container exists.
 
     A container is new if it is newer than the manifest. It may still belong to the previous manifest, whose container
     keeps crashing until the kubelet acts. But such a container does not answer, and the next check is whether the

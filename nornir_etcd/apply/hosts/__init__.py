@@ -1,1 +1,1 @@
-"""Tasks for the host itself, not for its member: a command, and a reboot."""
+"""Tasks that act on a host rather than on its etcd member: running a shell command, and rebooting."""

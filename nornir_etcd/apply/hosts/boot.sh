@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Prints what identifies this boot, and systemd's state, or "none" without systemd.
-# A container shares the kernel's boot_id with its machine, so the start time of PID 1 is part of it (proc(5), field 22).
+# Prints an ID of the current boot, and systemd's state, or "none" without systemd. A container shares the kernel's
+# boot_id with its machine, so the ID includes the start time of PID 1 (proc(5), field 22).
 read -r kernel </proc/sys/kernel/random/boot_id && read -r init </proc/1/stat || exit
 # shellcheck disable=SC2086 # its fields
 set -- ${init##*) }

@@ -1,4 +1,4 @@
-"""Reboots a host and waits for it. It does not ask the gate, so it is not among the public tasks."""
+"""Reboots a host and waits until it is back. The task runs no safety checks, so it is not among the public tasks."""
 
 import time
 from contextlib import suppress
@@ -23,36 +23,40 @@ REBOOT_COMMAND = (
     "export SYSTEMCTL_SKIP_AUTO_SOFT_REBOOT=1 SYSTEMCTL_SKIP_AUTO_KEXEC=1; "
     "if [ -d /run/systemd/system ]; then systemctl reboot; else reboot; fi"
 )
-"""The folder exists if systemd has booted the host (sd_booted(3)). Without the variables, systemd keeps the running
-kernel if /run/nextroot is prepared, or starts one that kexec may have loaded before the update (systemctl(1))."""
+"""The default command that reboots a host.
 
-_STARTED = ("running", "degraded", "none")
+/run/systemd/system exists if systemd has booted the host (sd_booted(3)). Without the variables, systemd keeps the
+running kernel if /run/nextroot is prepared, or starts a kernel that kexec may have loaded before the update
+(systemctl(1)).
+"""
+
+_BOOTED_STATES = ("running", "degraded", "none")
 """The states of `systemctl is-system-running` after a boot. degraded: a unit has failed. none: there is no systemd."""
 _SCRIPT_SECONDS = 30.0
 _PAUSE_SECONDS = 1.0
 
 
 class _Boot(NamedTuple):
-    """A boot of a host, and the state of its systemd."""
+    """The ID of a host's current boot, and the state that systemd reports."""
 
     id: str
     state: str
 
 
 def reboot_host(task: Task, *, timeout: float = 600, command: str = REBOOT_COMMAND) -> Result:
-    """Reboot the host, and wait until a new login shows another boot and systemd has finished starting.
+    """Reboot the host, and wait until a new login shows a new boot ID and systemd has finished starting.
 
     All connections of the host are closed. They open again when they are next used. A dry run does nothing.
 
     Args:
         task: Nornir's task.
         timeout: seconds from the command until the host must be back.
-        command: what asks for the reboot, for /bin/sh as root.
+        command: the command that requests the reboot, run by /bin/sh as root.
 
     Raises:
         CommandFailed: the host refused the reboot.
-        StepFailed: it did not go down, did not come back, or did not finish starting.
-        RemoteError: another subclass if it could not be read before, or has another host key afterwards.
+        StepFailed: the host did not go down, did not come back, or did not finish starting.
+        RemoteError: the host could not be read before the reboot, or has another host key afterwards.
     """
     if task.is_dry_run():
         return Result(task.host, result="", changed=True)
@@ -64,11 +68,11 @@ def reboot_host(task: Task, *, timeout: float = 600, command: str = REBOOT_COMMA
         _close_connections(task.host)
     while True:
         latest = _try_login(task)
-        if isinstance(latest, _Boot) and latest.id != before.id and latest.state in _STARTED:
+        if isinstance(latest, _Boot) and latest.id != before.id and latest.state in _BOOTED_STATES:
             break
         _close_connections(task.host)
         if time.monotonic() - started > timeout:
-            raise _late(task.host.name, before, latest, timeout)
+            raise _timeout_error(task.host.name, before, latest, timeout)
         time.sleep(_PAUSE_SECONDS)
     note = "; a unit has failed, see `systemctl --failed`" if latest.state == "degraded" else ""
     return Result(task.host, result=f"back after {time.monotonic() - started:.0f} s{note}", changed=True)
@@ -82,7 +86,7 @@ def _read_boot(task: Task) -> _Boot:
 
 
 def _try_login(task: Task) -> _Boot | RemoteError:
-    """Return the host's boot, or why it cannot be read. A host that boots also refuses logins (pam_nologin(8))."""
+    """Log in and return the boot ID, or else the error. A booting host may also refuse logins (pam_nologin(8))."""
     try:
         return _read_boot(task)
     except HostKeyChanged:
@@ -92,7 +96,7 @@ def _try_login(task: Task) -> _Boot | RemoteError:
 
 
 def _request_reboot(task: Task, command: str, before: _Boot) -> None:
-    """Run the command. The shutdown may end it or its session, so a failure only counts if the host stays up."""
+    """Run the reboot command. The shutdown may kill it, so a failure only counts if the host stays up."""
     try:
         completed = run_script(
             task.host, task.nornir.config, command, deadline=_SCRIPT_SECONDS, purpose="reboot the host", check=False
@@ -113,13 +117,14 @@ def _request_reboot(task: Task, command: str, before: _Boot) -> None:
 
 
 def _close_connections(host: Host) -> None:
-    """Close the newest first: etcd's connection runs through the tunnel, and the tunnel through the SSH session."""
+    """Close the host's connections, newest first: etcd's uses the tunnel, and the tunnel uses the SSH session."""
     for name in reversed(list(host.connections)):
-        with suppress(Exception):  # any plugin of the user's, whose peer is gone; Nornir forgets it before it closes it
+        # A user's plugin may raise anything once its peer is gone. Nornir forgets a connection before it closes it.
+        with suppress(Exception):
             host.close_connection(name)
 
 
-def _late(host: str, before: _Boot, latest: _Boot | RemoteError, timeout: float) -> StepFailed:
+def _timeout_error(host: str, before: _Boot, latest: _Boot | RemoteError, timeout: float) -> StepFailed:
     """Return the error for a host that is not back in time, from the last attempt to log in."""
     if isinstance(latest, RemoteError):
         return StepFailed(

@@ -1,4 +1,4 @@
-"""Runs a user's command on a host, with an exit code and a deadline."""
+"""Runs a user's shell command on a host with a time limit, and returns its output and exit code."""
 
 import math
 from collections.abc import Collection
@@ -10,12 +10,12 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts
 
 KEPT_BYTES = 64 * 1024
-"""How much of a command's output is kept, from its end."""
+"""Maximum size of a command's output in the result. If there is more, the end is kept."""
 GRACE_SECONDS = 5
-"""Between SIGTERM and SIGKILL."""
+"""Time between SIGTERM and SIGKILL for a command that has timed out."""
 _MARGIN_SECONDS = 30
-"""How much longer than the host the controller waits. The host itself ends the command."""
-_MOST_SECONDS = 7 * 24 * 3600
+"""Extra time that the controller waits beyond the command's time limit, which the host enforces itself."""
+_MAX_TIMEOUT_SECONDS = 7 * 24 * 3600
 
 
 def shell(  # noqa: PLR0913 - all but the first two are keywords
@@ -36,7 +36,7 @@ def shell(  # noqa: PLR0913 - all but the first two are keywords
         task: Nornir's task.
         command: one or more lines for the shell. It is not logged, and is not part of any error. A runbook's report
             shows it, unless you pass `hide_output=True`.
-        timeout: seconds. Then the command and its children get SIGTERM, and five seconds later SIGKILL.
+        timeout: seconds until the command and its children get SIGTERM, and five seconds later SIGKILL.
         sudo: run it as root. Otherwise it runs as the user that logs in.
         changes: whether it may change the host. If so, a dry run does not run it.
         accept: the exit codes that mean success.
@@ -71,11 +71,11 @@ def shell(  # noqa: PLR0913 - all but the first two are keywords
         return Result(
             task.host, result="", changed=changes and may_have_run, failed=True, exception=problem, exit_code=None
         )
-    header, _, end = completed.stdout.partition(b"\n")
+    header, _, tail = completed.stdout.partition(b"\n")
     status, expired, size = map(int, header.split())
     exit_code = None if expired else status
-    error = _error(task.host.name, exit_code, accept, timeout)
-    output = _text(end, size)
+    error = _command_error(task.host.name, exit_code, accept, timeout)
+    output = _decode_tail(tail, size)
     return Result(task.host, result=output, changed=changes, failed=bool(error), exception=error, exit_code=exit_code)
 
 
@@ -84,14 +84,16 @@ def _check_arguments(command: object, timeout: object, accept: object) -> None:
         raise InventoryError("shell: command: expected a command for /bin/sh, as a string")
     if "\0" in command or command != command.encode(errors="replace").decode():
         raise InventoryError("shell: command: expected text, found a NUL or a character that is not Unicode")
-    if not isinstance(timeout, int | float) or not 0 < timeout <= _MOST_SECONDS:
-        raise InventoryError(f"shell: timeout: expected seconds above 0, at most {_MOST_SECONDS}, found {timeout!r}")
+    if not isinstance(timeout, int | float) or not 0 < timeout <= _MAX_TIMEOUT_SECONDS:
+        raise InventoryError(
+            f"shell: timeout: expected seconds above 0, at most {_MAX_TIMEOUT_SECONDS}, found {timeout!r}"
+        )
     if not isinstance(accept, Collection) or not accept or not all(isinstance(code, int) for code in accept):
         raise InventoryError(f"shell: accept: expected exit codes, such as (0, 1), found {accept!r}")
 
 
-def _error(host: str, exit_code: int | None, accept: Collection[int], timeout: float) -> RemoteError | None:
-    """Return why a command has failed, without its text or its output: both may be secret."""
+def _command_error(host: str, exit_code: int | None, accept: Collection[int], timeout: float) -> RemoteError | None:
+    """Return the error for a failed command, or None. It omits the command and its output, which may be secret."""
     if exit_code is None:
         return CommandTimeout(
             f"the command timed out after {timeout:g} s and was stopped",
@@ -104,9 +106,9 @@ def _error(host: str, exit_code: int | None, accept: Collection[int], timeout: f
     return CommandFailed("the command failed", host=host, expected=expected, found=f"exit code {exit_code}")
 
 
-def _text(end: bytes, size: int) -> str:
-    """Return the end of an output of `size` bytes as text. If it was cut, it begins with a note and a whole line."""
-    if size <= len(end):
-        return end.decode(errors="replace")
-    lines = end.partition(b"\n")[2] or end
+def _decode_tail(tail: bytes, size: int) -> str:
+    """Decode the kept end of an output of `size` bytes. Truncated output begins with a note, then a whole line."""
+    if size <= len(tail):
+        return tail.decode(errors="replace")
+    lines = tail.partition(b"\n")[2] or tail
     return f"[{size - len(lines):,} earlier bytes left out]\n{lines.decode(errors='replace')}"

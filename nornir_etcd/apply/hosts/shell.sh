@@ -60,7 +60,8 @@ for program in setsid awk mkfifo; do
     command -v "$program" >/dev/null || { echo "$program: not found" >&2; exit 127; }
 done
 folder=$(mktemp -d) || exit
-# A pipe, because `echo >/dev/stderr` would empty a file. Opening it for both directions first does not block.
+# The output goes to a pipe, because `echo >/dev/stderr` would truncate a file. The pipe is first opened for both
+# reading and writing, which does not block.
 { mkfifo "$folder/pipe" && printf '%s\n' "$command" >"$folder/command"; } || { rm -r "$folder"; exit 1; }
 # shellcheck disable=SC2094
 exec 3<>"$folder/pipe" 8<"$folder/pipe" 9>"$folder/pipe" 3>&- 4>>"$folder/output" 5>"$folder/pid" 6<"$folder/command"
@@ -79,7 +80,7 @@ trap expired=1 USR1
 watch_command 7>&2 >/dev/null 2>&1 8<&- 9>&- &
 watcher=$!
 
-# The command is in no list of arguments, where other users could read it.
+# The command is passed on stdin, because other users could read it in a process's arguments.
 umask 022
 # shellcheck disable=SC2016
 (exec setsid /bin/sh -c 'echo $$ >&5; exec 5>&-; eval "exec </dev/null; $(cat)"' sh <&6 >&9 2>&9 4>&- 6<&- 8<&- 9>&-)

@@ -1,4 +1,19 @@
-"""Locks a cluster for one operator: a lock on each host, and one in its etcd if it has a quorum."""
+"""Locks a cluster for one run: a file lock on each host, and a key in etcd if the cluster has a quorum.
+
+Two runs that each restart one of three members would both pass their safety checks, and together lose the quorum. A
+lock in etcd alone cannot prevent that, because new and broken clusters cannot store it. Host locks alone do not
+separate runs that lock different hosts. So a run takes both kinds, the host locks first.
+
+The invariant: a run gets all the locks that it asks for, or is refused and keeps none. The exceptions, in which only
+the hosts are locked, are described at `cluster_locks`. Every lock expires without keep-alive signals, so a killed run
+leaves nothing to clean up. A live run may lose a lock too, so it checks `ClusterLocks.lost` before each wave.
+
+For example, two runs start together on the hosts a, b and c. One gets a and b, and the other gets c. Both release their
+locks and pause for a random time. From then on, each tries only a at first. The run that gets a goes on to lock b, c
+and etcd. The other run is refused, with the user and process ID of the winner.
+
+A hold is the reservation that `safe-to-stop` makes for stopping one member. It uses the same key in etcd as the lock.
+"""
 
 from __future__ import annotations
 
@@ -28,12 +43,14 @@ if TYPE_CHECKING:
     from nornir_etcd.apply.locks.etcd import Open
 
 ATTEMPTS = 4
-"""How often to try to lock all hosts if another run has locked some of them."""
+"""Maximum attempts to lock all hosts if another run has locked some of them."""
 PAUSE = (0.05, 0.3)
-"""Minimum and maximum seconds between two attempts, multiplied by the number of attempts so far. The random pause keeps
-two runs from blocking each other again."""
+"""The range of the random pause between two attempts, which is multiplied by the number of attempts so far.
+
+The randomness keeps two runs from blocking each other again.
+"""
 FREE_SECONDS = 5.0
-"""Seconds for the hosts to release their locks; after that, the locks expire."""
+"""Time to wait for the hosts to release their locks. A lock that is not released by then expires by itself."""
 
 
 SIGNAL_PAUSE = 10.0
@@ -49,9 +66,9 @@ class ClusterLocks(NamedTuple):
 
     Attributes:
         hosts: the locks of the hosts, by name.
-        etcd: the one in etcd, if there is one.
-        take: takes the lock of a host.
-        notes: what the operator needs to know about them, one line each.
+        etcd: the lock in etcd; None if only the hosts are locked.
+        take: a function that takes the lock of a host, for `take_again`.
+        notes: messages about the locks for the operator, one line each.
     """
 
     hosts: dict[str, HostLock]
@@ -67,13 +84,13 @@ class ClusterLocks(NamedTuple):
         return "; ".join(why for lock in (*self.hosts.values(), self.etcd) if lock and (why := lock.lost()))
 
     def take_again(self, host: str) -> None:
-        """Take the lock of a host again if it has ended, as it does with a reboot. The other locks kept runs away.
+        """Take a host's lock again if it was lost, as in a reboot. Meanwhile, the remaining locks kept other runs out.
 
         Raises:
-            LocksRefused: it cannot be taken.
+            LocksRefused: the lock cannot be taken.
         """
         if self.take and host in self.hosts and self.hosts[host].lost():
-            _free([self.hosts[host]])
+            _release_locks([self.hosts[host]])
             self.hosts.update(self.take(host))
 
 
@@ -87,7 +104,7 @@ def cluster_locks(  # noqa: PLR0913 - which locks, and for whom
     hosts: Collection[str] | None = None,
     beside_hold: bool = False,
 ) -> Iterator[ClusterLocks]:
-    """Hold the locks of a cluster while the block runs: those of all hosts and the one in etcd, or none.
+    """Lock a cluster while the block runs. Either all hosts and etcd are locked, or the run is refused.
 
     A second run is refused, and its error names the first. If a run dies, its host locks are released at once, or some
     seconds later if its network fails too. The next run that takes them also takes over the lock in etcd.
@@ -107,32 +124,36 @@ def cluster_locks(  # noqa: PLR0913 - which locks, and for whom
     Raises:
         LocksRefused: not all locks could be taken; no lock is held.
     """
-    chosen = [host for name, host in nr.inventory.hosts.items() if hosts is None or name in hosts]
-    # If two runs start with the same host, one of them succeeds.
-    chosen.sort(key=lambda host: (host.hostname or host.name, host.port or 0))
-    holder = this_run(runbook, tuple(cluster.member(host.name).address for host in chosen))
-    held = _take_hosts(nr, chosen, holder)
-    lock: EtcdLock | None = None
+    hosts_to_lock = [host for name, host in nr.inventory.hosts.items() if hosts is None or name in hosts]
+    # All runs use the same order, so that their retries compete for the same first host and one run wins.
+    hosts_to_lock.sort(key=lambda host: (host.hostname or host.name, host.port or 0))
+    holder = this_run(runbook, tuple(cluster.member(host.name).address for host in hosts_to_lock))
+    host_locks = _lock_hosts(nr, hosts_to_lock, holder)
+    etcd_lock: EtcdLock | None = None
     notes: tuple[str, ...] = ()
     stop = threading.Event()
-    signals = threading.Thread(target=_send_signals, args=(held, stop), daemon=True, name="host-locks")
-    signals.start()
+    keep_alive_thread = threading.Thread(
+        target=_send_keep_alives, args=(host_locks, stop), daemon=True, name="host-locks"
+    )
+    keep_alive_thread.start()
     try:
         if etcd:
             try:
-                lock = _take_etcd(nr, cluster, holder, beside_hold=beside_hold)
+                etcd_lock = _lock_etcd(nr, cluster, holder, beside_hold=beside_hold)
             except NoWrites as error:
-                notes = (_no_etcd_lock(cluster, error),)
-        yield ClusterLocks(held, lock, lambda name: _take_hosts(nr, [nr.inventory.hosts[name]], holder), notes)
+                notes = (_no_etcd_lock_note(cluster, error),)
+        yield ClusterLocks(
+            host_locks, etcd_lock, lambda name: _lock_hosts(nr, [nr.inventory.hosts[name]], holder), notes
+        )
     finally:
-        if lock is not None:
-            lock.free()
+        if etcd_lock is not None:
+            etcd_lock.free()
         stop.set()
-        _free(held.values())
-        signals.join(FREE_SECONDS)
+        _release_locks(host_locks.values())
+        keep_alive_thread.join(FREE_SECONDS)
 
 
-def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> dict[str, HostLock]:
+def _lock_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> dict[str, HostLock]:
     """Take the locks of all hosts or none.
 
     First tries all at once. If only some are free, two runs may have blocked each other. From then on it tries the
@@ -149,7 +170,7 @@ def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> dict[str, 
         except NornirEtcdError as error:
             return error
         if isinstance(lock, str):
-            return _held_by("the host is locked", read_holder(lock), HOST_SECONDS, host.name)
+            return _lock_held_error("the host is locked", read_holder(lock), HOST_SECONDS, host.name)
         taken[host.name] = lock
         return None
 
@@ -162,13 +183,13 @@ def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> dict[str, 
                 return taken
             are_held = all(isinstance(refusal, LocksRefused) for refusal in refusals)
             can_retry = are_held and bool(taken or attempt)
-            _free(taken.values())
+            _release_locks(taken.values())
             taken.clear()
             if not can_retry or attempt == ATTEMPTS - 1:
                 break
             time.sleep(random.uniform(*PAUSE) * (attempt + 1))  # noqa: S311 - no secret
-    except BaseException:  # an interrupt must free the locks too
-        _free(taken.values())
+    except BaseException:  # Ctrl-C must release the locks too.
+        _release_locks(taken.values())
         raise
     raise LocksRefused(*refusals)
 
@@ -179,7 +200,7 @@ def _take_in_parallel(take: Callable[[Host], NornirEtcdError | None], hosts: Seq
 
 
 def member_connections(nr: Nornir, cluster: Cluster, names: Collection[str] | None = None) -> dict[str, Open]:
-    """Return how to connect to each member, or to those on some hosts."""
+    """Return, by member name, a function that opens a connection to the member. `names` selects some members."""
     return {
         member.name: partial(separate_client, nr.inventory.hosts[member.name], nr.config, member)
         for member in cluster.members
@@ -188,12 +209,12 @@ def member_connections(nr: Nornir, cluster: Cluster, names: Collection[str] | No
 
 
 def lock_timeout(cluster: Cluster) -> float:
-    """Return the seconds for one call about the lock in etcd."""
+    """Return the timeout in seconds of one etcd request that takes, renews or reads the lock."""
     return min(LEASE_SECONDS / 4, max(float(member.settings.etcd_timeout) for member in cluster.members))
 
 
 def hold_refusal(nr: Nornir, cluster: Cluster, healthy: Collection[str]) -> Refusal | None:
-    """Return why a hold forbids to stop members; None if there is none, or the lock cannot be read.
+    """Return a refusal if `safe-to-stop` has a hold on the cluster; None if not, or if the lock cannot be read.
 
     Unlike taking the lock, this also works in a dry run, and while etcd refuses writes.
     """
@@ -205,17 +226,17 @@ def hold_refusal(nr: Nornir, cluster: Cluster, healthy: Collection[str]) -> Refu
 
 
 def hold_fault(hold: Holder) -> Fault:
-    """Return who has a hold, and how it ends."""
+    """Return a fault that names the owner of a `safe-to-stop` hold, and the command that releases the hold."""
     release = shlex.join(["nornir-etcd", "safe-to-stop", hold.member, "--release", "--owner", hold.who])
     return Fault(f"the right to stop a member is held by {hold}", f"wait, or if that work is over, run `{release}`")
 
 
-def _take_etcd(nr: Nornir, cluster: Cluster, holder: Holder, *, beside_hold: bool) -> EtcdLock | None:
-    """Take the lock in etcd. Return None if it has a hold, beside which the run may work.
+def _lock_etcd(nr: Nornir, cluster: Cluster, holder: Holder, *, beside_hold: bool) -> EtcdLock | None:
+    """Take the lock in etcd. Return None if `safe-to-stop` has a hold and `beside_hold` lets the run continue.
 
     Raises:
         LocksRefused: another run holds it, there is a hold, or no member answers.
-        NoWrites: etcd refuses writes.
+        WritesRefused: etcd refuses writes.
     """
     members = member_connections(nr, cluster)
     timeout = lock_timeout(cluster)
@@ -233,16 +254,16 @@ def _take_etcd(nr: Nornir, cluster: Cluster, holder: Holder, *, beside_hold: boo
         if beside_hold:
             return None
         raise LocksRefused(hold_fault(lock).refusal("lock.hold", cluster.name))
-    raise _held_by(f"etcd is locked (key {KEY.decode()})", lock, LEASE_SECONDS, cluster.name)
+    raise _lock_held_error(f"etcd is locked (key {KEY.decode()})", lock, LEASE_SECONDS, cluster.name)
 
 
-def _held_by(problem: str, holder: Holder | str, seconds: int, subject: str) -> LocksRefused:
+def _lock_held_error(problem: str, holder: Holder | str, seconds: int, subject: str) -> LocksRefused:
     """Return the error for a lock that another run holds."""
     remedy = f"wait until that run has ended; if it was killed, the lock is free within {seconds} s"
     return LocksRefused(Refusal("lock.held", subject, f"{problem}: held by {holder}", remedy=remedy))
 
 
-def _no_etcd_lock(cluster: Cluster, error: NoWrites) -> str:
+def _no_etcd_lock_note(cluster: Cluster, error: NoWrites) -> str:
     """Return the note for a run that has only locked the hosts."""
     remedy = "fix the cause of the alarm and disarm it"
     if "PERMISSION" in error.found or "user name" in error.found:
@@ -251,16 +272,16 @@ def _no_etcd_lock(cluster: Cluster, error: NoWrites) -> str:
     return str(NornirEtcdError(problem, host=cluster.name, found=error.found, remedy=remedy))
 
 
-def _send_signals(held: Mapping[str, HostLock], stop: threading.Event) -> None:
+def _send_keep_alives(locks: Mapping[str, HostLock], stop: threading.Event) -> None:
     while not stop.wait(SIGNAL_PAUSE):
-        for lock in list(held.values()):
+        for lock in list(locks.values()):
             lock.sign()
 
 
-def _free(held: Collection[HostLock]) -> None:
+def _release_locks(locks: Collection[HostLock]) -> None:
     """Release locks in parallel, and wait until they are free."""
-    for lock in held:
+    for lock in locks:
         lock.free()
-    end = time.monotonic() + FREE_SECONDS
-    for lock in held:
-        lock.close(max(0.0, end - time.monotonic()))
+    deadline = time.monotonic() + FREE_SECONDS
+    for lock in locks:
+        lock.close(max(0.0, deadline - time.monotonic()))

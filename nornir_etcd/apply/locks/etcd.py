@@ -23,23 +23,25 @@ if TYPE_CHECKING:
     from nornir_etcd.etcd_client.lease import LeasedKey
 
     Open = Callable[[], AbstractContextManager[MultiEndpointEtcd3Client]]
-    """Connects to one member."""
+    """A function that opens a connection to one member."""
 
 KEY = b"nornir-etcd/lock"
 
-_SIGNS = 3
-"""Keep-alive signals during one lease: two may get lost."""
-_RETRIES = 30
-"""Attempts during one lease, if none succeeds."""
-_NO_WRITES = ("PERMISSION_DENIED", "user name is empty", "database space exceeded", "corrupt cluster")
-"""Errors with which etcd refuses writes (from its api/v3rpc/rpctypes/error.go): authentication is on and the client
-certificate's user may not write the key, or there is an alarm."""
+_KEEP_ALIVES_PER_TTL = 3
+"""The number of keep-alive signals within the lease's TTL, so that a lost signal does not lose the lock."""
+_RETRIES_PER_TTL = 30
+"""The number of keep-alive attempts within the lease's TTL while they keep failing."""
+_WRITE_REFUSALS = ("PERMISSION_DENIED", "user name is empty", "database space exceeded", "corrupt cluster")
+"""The errors with which etcd refuses writes (api/v3rpc/rpctypes/error.go).
 
-_NO_LEASE = "requested lease not found"  # from the same file
+Either authentication is on and the client certificate's user may not write the key, or there is an alarm.
+"""
+
+_NO_LEASE = "requested lease not found"  # from etcd's api/v3rpc/rpctypes/error.go
 
 
 class NoWrites(NornirEtcdError):
-    """Etcd refuses writes, so it cannot hold a lock."""
+    """The lock cannot be stored, because etcd refuses writes: a permission is missing, or there is an alarm."""
 
 
 class EtcdLock:
@@ -48,10 +50,10 @@ class EtcdLock:
     The lock survives a restart of etcd: the lease then starts again with its full time.
 
     Args:
-        members: by name, how to connect to each. Each call opens a new connection, because certificates may change.
+        members: by member name, a function that connects. Each request connects again, as certificates may change.
         lease: ID of its lease.
         revision: the revision that wrote its key.
-        hold: how long it lasts.
+        hold: the record of when the lock expires.
         timeout: seconds for a call.
     """
 
@@ -61,7 +63,7 @@ class EtcdLock:
         self._revision = revision
         self._hold = hold
         self._timeout = timeout
-        self._signing = threading.Lock()
+        self._renewal_lock = threading.Lock()
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._keep_alive, daemon=True, name="etcd-lock")
         self._thread.start()
@@ -83,15 +85,19 @@ class EtcdLock:
         revoke_lease(self._members, self._lease, self._timeout)
 
     def _keep_alive(self) -> None:
-        pause = self._hold.seconds / _SIGNS
+        pause = self._hold.seconds / _KEEP_ALIVES_PER_TTL
         while not self._stop.wait(pause) and not self._hold.ended:
-            pause = self._hold.seconds / (_SIGNS if self._sign() else _RETRIES)
+            pause = self._hold.seconds / (_KEEP_ALIVES_PER_TTL if self._sign() else _RETRIES_PER_TTL)
 
     def _sign(self) -> bool:
-        """Send a keep-alive signal and check the owner, through the first member that answers. Return if one did."""
+        """Renew the lease and check who owns the key, through the first member that answers.
+
+        Returns:
+            True if the lock was renewed or is lost for good; False if the attempt should be repeated soon.
+        """
         from nornir_etcd.etcd_client import lease  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-        with self._signing:
+        with self._renewal_lock:
             for name, connect in list(self._members.items()):
                 if self._stop.is_set():
                     break
@@ -102,14 +108,14 @@ class EtcdLock:
                         key = lease.read_key(client, KEY, timeout=self._timeout)
                 except NornirEtcdError:
                     continue
-                self._members = {name: connect} | self._members  # next time, start with the member that answered
+                self._members = {name: connect} | self._members  # Next time, start with the member that answered.
                 if key is None:
                     self._hold.end("its key is gone: someone deleted it, or its lease expired")
                 elif key.mod_revision != self._revision:
-                    self._hold.end(f"now {_holder_of(key)} holds it")
+                    self._hold.end(f"now {_key_holder(key)} holds it")
                 elif remaining > 0:
                     self._hold.confirm(sent)
-                # A new leader may not know the lease yet. The key, read through a quorum, decides.
+                # A new leader may not know the lease yet. So only the key, read through a quorum, shows a lost lock.
                 return remaining > 0 or bool(self._hold.ended)
         return False
 
@@ -117,14 +123,14 @@ class EtcdLock:
 def take_etcd_lock(
     members: Mapping[str, Open], holder: Holder, *, cluster: str, seconds: int, timeout: float
 ) -> EtcdLock | Holder | str:
-    """Take a cluster's lock, or return who holds it. Does not wait for it.
+    """Take a cluster's lock in etcd without waiting, or return who holds it.
 
     If the other run has lost the locks of all its hosts to this run, this run takes over the lock: the other run is
     dead or no longer changes anything. So an interrupted run can be continued at once, before its lease expires. A lock
     without a lease is taken over too, because no run creates one.
 
     Args:
-        members: by name, how to connect to each.
+        members: by member name, a function that opens a connection.
         holder: this run, which already holds the locks of its hosts.
         cluster: the cluster's name, for messages.
         seconds: how long the lease lasts without a keep-alive signal.
@@ -134,7 +140,7 @@ def take_etcd_lock(
         The lock, or who holds it.
 
     Raises:
-        NoWrites: etcd refuses writes.
+        WritesRefused: etcd refuses writes.
         NornirEtcdError: no member answers.
     """
     sent = now()
@@ -147,7 +153,7 @@ def take_etcd_lock(
 def write_lock(
     members: Mapping[str, Open], holder: Holder, *, seconds: int, timeout: float
 ) -> LeasedKey | Holder | str:
-    """Write the key with a new lease, and return it, or who holds the lock. See `take_etcd_lock`."""
+    """Write the lock's key with a new lease. Return the key, or who else holds the lock. See `take_etcd_lock`."""
     lease = secrets.randbits(62) | 1
     failure = _no_member_error()
     for connect in members.values():
@@ -155,7 +161,7 @@ def write_lock(
             key = _write_key(connect, holder, lease, seconds, timeout)
         except NornirEtcdError as error:
             failure = error
-            if isinstance(error, EtcdRefused) and any(text in error.found for text in _NO_WRITES):
+            if isinstance(error, EtcdRefused) and any(text in error.found for text in _WRITE_REFUSALS):
                 failure = NoWrites("the lock in etcd", found=error.found)
                 break
             continue
@@ -167,7 +173,7 @@ def write_lock(
 
 
 def read_lock(members: Mapping[str, Open], timeout: float) -> tuple[Holder | str, int] | None:
-    """Return who holds the lock, and its lease. None if it is free, or only has a hold that has expired.
+    """Return the lock's holder and lease ID; None if the lock is free, or its key is only an expired hold.
 
     Raises:
         NornirEtcdError: no member answers, or the key may not be read.
@@ -182,15 +188,15 @@ def read_lock(members: Mapping[str, Open], timeout: float) -> tuple[Holder | str
         except NornirEtcdError as error:
             failure = error
             continue
-        return None if key is None or _is_stale(key) else (_holder_of(key), key.lease)
+        return None if key is None or _is_stale(key) else (_key_holder(key), key.lease)
     raise failure
 
 
 def _write_key(connect: Open, holder: Holder, lease: int, seconds: int, timeout: float) -> LeasedKey | Holder | str:
-    """Write the key through one member. Return it, or who holds the lock.
+    """Write the lock's key through one member. Return the key, or who else holds the lock.
 
     Raises:
-        NornirEtcdError: it did not answer, or refused. The key may have been written; the next attempt then finds it.
+        NornirEtcdError: the request failed. If the key was written anyway, the next attempt finds it.
     """
     from nornir_etcd.etcd_client.lease import grant, put_key  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
@@ -198,13 +204,13 @@ def _write_key(connect: Open, holder: Holder, lease: int, seconds: int, timeout:
     with connect() as client:
         grant(client, lease, ttl=seconds, timeout=timeout)
         key = put_key(client, KEY, value, lease=lease, mod_revision=0, timeout=timeout)
-        replaces = key and key.lease != lease and (_is_stale(key) or _may_be_replaced(_holder_of(key), holder))
+        replaces = key and key.lease != lease and (_is_stale(key) or _may_be_replaced(_key_holder(key), holder))
         if key is None or replaces:
             revision = key.mod_revision if key else 0
             key = put_key(client, KEY, value, lease=lease, mod_revision=revision, timeout=timeout)
     if key is None:
         return "a run that has just ended"
-    return key if key.lease == lease else _holder_of(key)
+    return key if key.lease == lease else _key_holder(key)
 
 
 def _no_member_error() -> NornirEtcdError:
@@ -212,13 +218,13 @@ def _no_member_error() -> NornirEtcdError:
 
 
 def _is_stale(key: LeasedKey) -> bool:
-    """Whether the key is a hold that has expired, or has no lease: one that was written by hand would never expire."""
-    holder = _holder_of(key)
+    """Return whether the key is an expired hold, or has no lease. A key written by hand would never expire."""
+    holder = _key_holder(key)
     return not key.lease or (isinstance(holder, Holder) and holder.until is not None and not holder.is_hold)
 
 
 def _may_be_replaced(other: Holder | str, holder: Holder) -> bool:
-    """Whether a run has lost the locks of its hosts to the holder, or the holder renews its own hold."""
+    """Return whether `holder` may take over the lock: it has locked all hosts of `other`, or renews its own hold."""
     if not isinstance(other, Holder):
         return False
     if other.until is not None:
@@ -226,12 +232,12 @@ def _may_be_replaced(other: Holder | str, holder: Holder) -> bool:
     return bool(other.hosts) and set(other.hosts) <= set(holder.hosts)
 
 
-def _holder_of(key: LeasedKey) -> Holder | str:
+def _key_holder(key: LeasedKey) -> Holder | str:
     return read_holder(key.value.decode(errors="replace"))
 
 
 def revoke_lease(members: Mapping[str, Open], lease: int, timeout: float) -> None:
-    """End a lease through the first member that answers."""
+    """Revoke a lease through the first member that answers."""
     from nornir_etcd.etcd_client.lease import revoke  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     for connect in members.values():

@@ -1,4 +1,7 @@
-"""Describes who holds a lock, in a note that others can read. It contains no secrets."""
+"""Describes who holds a lock, and tracks when a lock expires.
+
+The holder is stored in the lock as a JSON note, which other runs read. The note contains no secrets.
+"""
 
 import getpass
 import json
@@ -10,21 +13,21 @@ from typing import NamedTuple
 
 from nornir_etcd.util.escape import printable
 
-_LONGEST = 200
-"""Characters to show of a note that somebody else wrote."""
+_MAX_NOTE_CHARACTERS = 200
+"""Maximum length of a text that is shown from another run's lock note."""
 
 
 class Holder(NamedTuple):
-    """One run of the program, or a hold.
+    """The owner of a lock: a run of this program, or a `safe-to-stop` hold, which reserves the stop of one member.
 
     Args:
         who: user and host name on the controller.
-        pid: process ID there.
+        pid: the process ID on the controller.
         runbook: the runbook that it runs.
         since: start time in UTC, by the controller's clock.
         hosts: addresses of the hosts whose locks it holds.
         run: a random value that distinguishes otherwise identical runs.
-        member: if this is no run but a hold: the name of the member that it may stop.
+        member: for a hold, the name of the member that may be stopped; empty for a run.
         until: when the hold ends. Its lease may last longer: a new leader starts all leases again.
     """
 
@@ -39,7 +42,7 @@ class Holder(NamedTuple):
 
     @property
     def is_hold(self) -> bool:
-        """Whether it is a hold that has not expired."""
+        """Whether this is a `safe-to-stop` hold that has not expired."""
         return self.until is not None and datetime.now(timezone.utc) < self.until
 
     def __str__(self) -> str:
@@ -48,7 +51,7 @@ class Holder(NamedTuple):
         return f"{self.who} (pid {self.pid}, {self.runbook}) since {since_when(self.since, datetime.now(timezone.utc))}"
 
     def text(self) -> str:
-        """Return it as one line of JSON."""
+        """Return the note that is stored in the lock: this holder as one line of JSON."""
         fields = {
             name: value for name, value in self._asdict().items() if self.until or name not in self._field_defaults
         }
@@ -56,12 +59,12 @@ class Holder(NamedTuple):
 
 
 def since_when(since: datetime, now: datetime) -> str:
-    """Return a time as text, with its date unless it is today. Both are in UTC."""
+    """Format a time for a message, with its date unless it is today. Both arguments are in UTC."""
     return since.strftime("%H:%M:%S UTC" if since.date() == now.date() else "%Y-%m-%d %H:%M:%S UTC")
 
 
 def this_run(runbook: str, hosts: tuple[str, ...]) -> Holder:
-    """Return the holder for this process.
+    """Return the `Holder` that identifies this run in its locks.
 
     Args:
         runbook: the runbook that it runs.
@@ -69,14 +72,14 @@ def this_run(runbook: str, hosts: tuple[str, ...]) -> Holder:
     """
     try:
         user = getpass.getuser()
-    except (KeyError, OSError):  # the user ID has no name, as in some containers
+    except (KeyError, OSError):  # The user ID has no name, as in some containers.
         user = str(os.geteuid())
     now = datetime.now(tz=timezone.utc)
     return Holder(f"{user}@{os.uname().nodename}", os.getpid(), runbook, now, hosts, secrets.token_hex(8))
 
 
 def read_holder(text: str) -> Holder | str:
-    """Return who wrote a note.
+    """Parse the note in a lock, which says who holds the lock.
 
     Args:
         text: the note; it may contain anything.
@@ -84,29 +87,29 @@ def read_holder(text: str) -> Holder | str:
     Returns:
         The holder, or a description of the note if it cannot be read.
     """
-    shown = printable(text, " ").strip()[:_LONGEST]
+    shown = printable(text, " ").strip()[:_MAX_NOTE_CHARACTERS]
     if not shown:
         return "a run that has not written its name into the lock yet"
     try:
         note = json.loads(text)
         since = datetime.fromisoformat(note["since"]).astimezone(timezone.utc)
-        user, runbook, run = (_checked_text(note[name]) for name in ("who", "runbook", "run"))
-        holder = Holder(user, int(note["pid"]), runbook, since, tuple(map(_checked_text, note["hosts"])), run)
+        user, runbook, run = (_require_printable(note[name]) for name in ("who", "runbook", "run"))
+        holder = Holder(user, int(note["pid"]), runbook, since, tuple(map(_require_printable, note["hosts"])), run)
         if "until" not in note:
             return holder
         until = datetime.fromisoformat(note["until"]).astimezone(timezone.utc)
-        return holder._replace(member=_checked_text(note["member"]), until=until)
+        return holder._replace(member=_require_printable(note["member"]), until=until)
     except (ValueError, TypeError, KeyError, OverflowError, RecursionError):
         return f"someone with the note {shown!r}"
 
 
-def _checked_text(value: object) -> str:
-    """Return a text that is safe to show.
+def _require_printable(value: object) -> str:
+    """Return a field of a lock's note, after checking that it is safe to show.
 
     Raises:
-        ValueError: it is not.
+        ValueError: the value is not a short, printable string.
     """
-    if not isinstance(value, str) or not value.isprintable() or len(value) > _LONGEST:
+    if not isinstance(value, str) or not value.isprintable() or len(value) > _MAX_NOTE_CHARACTERS:
         raise ValueError(value)
     return value
 
@@ -121,19 +124,19 @@ def now() -> float:
 
 
 class Hold:
-    """A lock that expires some seconds after the last keep-alive signal.
+    """Tracks whether a lock is still valid. A lock expires some seconds after its last keep-alive signal.
 
     The time counts from when a signal was sent, not from its answer, so the lock lasts at least that long. Any thread
     may check whether it is lost; only one thread at a time confirms it.
 
     Args:
-        lock: its name in messages.
-        seconds: how long it lasts without a signal.
+        lock: the lock's name in messages.
+        seconds: how long the lock lasts without a signal.
         sent: when (`now`) the lock was requested.
     """
 
     ended = ""
-    """Why the lock is lost for good; empty if it is not."""
+    """The reason why the lock is permanently lost; otherwise empty."""
 
     def __init__(self, lock: str, seconds: float, sent: float) -> None:
         self.lock = lock
@@ -149,7 +152,7 @@ class Hold:
         self.ended = self.ended or why
 
     def lost(self) -> str:
-        """Return why it may be lost, in one line; empty while it is held."""
+        """Return why the lock may be lost, in one line; empty while it is held."""
         age = now() - self._sent
         if not self.ended and age < self.seconds:
             return ""

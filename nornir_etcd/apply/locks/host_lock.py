@@ -24,8 +24,11 @@ if TYPE_CHECKING:
     import paramiko
 
 FOLDER = "/run/nornir-etcd"
-"""Only root can write there, so no other user can create a link or a file. A reboot empties it and ends the processes
-that hold a lock."""
+"""The folder of the lock file on each host.
+
+Only root can write there, so no other user can create a link or a file. A reboot empties the folder and ends the
+processes that hold a lock.
+"""
 
 DEADLINE = 20.0
 """Seconds for a host to answer whether its lock is taken."""
@@ -38,13 +41,13 @@ class HostLock:
 
     Args:
         channel: the SSH channel of the process that holds it.
-        hold: how long it lasts.
+        hold: the record of when the lock expires.
     """
 
     def __init__(self, channel: paramiko.Channel, hold: Hold) -> None:
         self._channel = channel
         self._hold = hold
-        self._sent: deque[float] = deque()  # signals without an echo so far
+        self._sent: deque[float] = deque()  # send times of the signals that the host has not echoed yet
         self._receiving = threading.Lock()
 
     def sign(self) -> None:
@@ -69,22 +72,22 @@ class HostLock:
         return self._hold.lost()
 
     def free(self) -> None:
-        """Make the process release the lock and exit. Does not wait for it: see `close`."""
+        """Tell the process on the host to release the lock and exit. `close` waits until it has done so."""
         self._hold.end("it was freed")
         try:
             self._channel.shutdown_write()
-        except OSError:  # it has already ended
+        except OSError:  # The process has already exited.
             self._channel.close()
 
     def close(self, timeout: float) -> None:
-        """Wait some seconds for the process to exit, and close its channel."""
+        """Wait up to `timeout` seconds for the lock's process on the host to exit, and close its SSH channel."""
         if not self._channel.closed:
             self._channel.status_event.wait(timeout)
         self._channel.close()
 
 
 def take_host_lock(host: Host, config: Config, note: str, *, seconds: int, folder: str = FOLDER) -> HostLock | str:
-    """Take a host's lock, or return who holds it. Does not wait for it.
+    """Take a host's lock without waiting, or return who holds it.
 
     Args:
         host: a host of the inventory.

@@ -21,8 +21,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
 
 RPC_TIMEOUT = 10.0
-"""Seconds for a call. etcd itself gives up after 5 s plus two election time-outs (Config.ReqTimeout): 7 s by
-default."""
+"""Timeout of a membership request. etcd gives up after 5 s plus two election timeouts (Config.ReqTimeout), or 7 s."""
 RETRY_PAUSE = 0.5
 """Seconds before the next attempt, as between kubeadm's attempts to promote (cmd/kubeadm/app/util/etcd/etcd.go)."""
 
@@ -41,26 +40,28 @@ def add_learner(task: Task, cluster: Cluster, *, peer_url: str, dry_run: bool | 
 
     Raises:
         StepFailed: a voter or a learner with other peer URLs already uses one, or etcd refuses until the time is over.
-        EtcdError: etcd refuses it, or cannot be reached.
+        EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import member_add  # noqa: PLC0415 - as in members/leader.py
+    from nornir_etcd.etcd_client.membership_rpc import member_add  # noqa: PLC0415 - gRPC is slow to import
 
     urls = set(map(normal_url, urls_in(peer_url)))
 
-    def find(live: MemberList) -> int | None:
-        info = next((info for info in live.members if urls & set(info.peer_urls)), None)
+    def find(member_list: MemberList) -> int | None:
+        info = next((info for info in member_list.members if urls & set(info.peer_urls)), None)
         if info is None or (info.is_learner and set(info.peer_urls) == urls):
             return info.id if info else None
         role = "a learner" if info.is_learner else "a voter"
         raise StepFailed(
             f"the peer URL {peer_url} is taken",
             host=task.host.name,
-            found=f"it belongs to {_described(info)}, {role} at {', '.join(info.peer_urls)}",
+            found=f"it belongs to {_describe_member(info)}, {role} at {', '.join(info.peer_urls)}",
             remedy="give the new member another peer URL, or check who uses this one (etcdctl member list)",
         )
 
     write = partial(member_add, peer_url=peer_url)
-    return _Change(f"add the learner {peer_url}", f"+ learner {peer_url}\n", find, write).make(task, cluster, dry_run)
+    return _MembershipChange(f"add the learner {peer_url}", f"+ learner {peer_url}\n", find, write).make(
+        task, cluster, dry_run
+    )
 
 
 def promote_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: bool | None = None) -> Result:
@@ -76,17 +77,17 @@ def promote_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: boo
         changed if it was promoted.
 
     Raises:
-        StepFailed: the list does not have it, or it was not in sync within etcd_health_timeout.
-        EtcdError: etcd refuses it, or cannot be reached.
+        StepFailed: the learner is not in the member list, or was not in sync within etcd_health_timeout.
+        EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import member_promote  # noqa: PLC0415 - as in members/leader.py
+    from nornir_etcd.etcd_client.membership_rpc import member_promote  # noqa: PLC0415 - gRPC is slow to import
 
-    def find(live: MemberList) -> int | None:
-        return None if _entry(task, live, member_id).is_learner else member_id
+    def find(member_list: MemberList) -> int | None:
+        return None if _require_entry(task, member_list, member_id).is_learner else member_id
 
-    number = hexadecimal(member_id)
+    hex_id = hexadecimal(member_id)
     write = partial(member_promote, member_id=member_id)
-    change = _Change(f"promote learner {number}", f"- learner {number}\n+ voter {number}\n", find, write)
+    change = _MembershipChange(f"promote learner {hex_id}", f"- learner {hex_id}\n+ voter {hex_id}\n", find, write)
     return change.make(task, cluster, dry_run)
 
 
@@ -96,7 +97,7 @@ def remove_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: bool
     Args:
         task: the Nornir task, on the host of another voter: a member that removes itself may end before it answers.
         cluster: the host's cluster.
-        member_id: its ID.
+        member_id: the member's ID.
         dry_run: overrides Nornir's setting.
 
     Returns:
@@ -104,16 +105,18 @@ def remove_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: bool
 
     Raises:
         StepFailed: etcd refuses until the time is over.
-        EtcdError: etcd refuses it, or cannot be reached.
+        EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import member_remove  # noqa: PLC0415 - as in members/leader.py
+    from nornir_etcd.etcd_client.membership_rpc import member_remove  # noqa: PLC0415 - gRPC is slow to import
 
-    def find(live: MemberList) -> int | None:
-        return None if _find(live, member_id) else member_id
+    def find(member_list: MemberList) -> int | None:
+        return None if _find_entry(member_list, member_id) else member_id
 
-    number = hexadecimal(member_id)
+    hex_id = hexadecimal(member_id)
     write = partial(member_remove, member_id=member_id)
-    return _Change(f"remove member {number}", f"- member {number}\n", find, write).make(task, cluster, dry_run)
+    return _MembershipChange(f"remove member {hex_id}", f"- member {hex_id}\n", find, write).make(
+        task, cluster, dry_run
+    )
 
 
 def update_peer_url(
@@ -128,7 +131,7 @@ def update_peer_url(
     Args:
         task: the Nornir task, on the host of a voter.
         cluster: the host's cluster.
-        member_id: its ID.
+        member_id: the member's ID.
         peer_url: the new peer URL, or several separated by commas.
         dry_run: overrides Nornir's setting.
 
@@ -137,34 +140,36 @@ def update_peer_url(
 
     Raises:
         StepFailed: the list does not have the member, it is a learner, or another member has the peer URL.
-        EtcdError: etcd refuses it, or cannot be reached.
+        EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import member_update  # noqa: PLC0415 - as in members/leader.py
+    from nornir_etcd.etcd_client.membership_rpc import member_update  # noqa: PLC0415 - gRPC is slow to import
 
     urls = set(map(normal_url, urls_in(peer_url)))
 
-    def find(live: MemberList) -> int | None:
-        info = _entry(task, live, member_id)
-        for other in live.members:
+    def find(member_list: MemberList) -> int | None:
+        info = _require_entry(task, member_list, member_id)
+        for other in member_list.members:
             if other.id != member_id and urls & set(other.peer_urls):
                 problem = f"the peer URL {peer_url} is taken"
-                cause = f"it belongs to {_described(other)}, so {_described(info)} cannot have it"
+                cause = f"it belongs to {_describe_member(other)}, so {_describe_member(info)} cannot have it"
                 remedy = "give one of the two another address"
                 raise StepFailed(problem, host=task.host.name, found=cause, remedy=remedy)
         if set(info.peer_urls) == urls:
             return member_id
         if info.is_learner:
             raise StepFailed(
-                f"the peer URL of {_described(info)} was not changed, because it is a learner",
+                f"the peer URL of {_describe_member(info)} was not changed, because it is a learner",
                 host=task.host.name,
                 found="etcd before 3.5.31 and 3.6.12 would then list it as a voter",
                 remedy=f"promote it first, or remove it and add a learner at {peer_url}",
             )
         return None
 
-    number = hexadecimal(member_id)
+    hex_id = hexadecimal(member_id)
     write = partial(member_update, member_id=member_id, peer_url=peer_url)
-    change = _Change(f"give member {number} the peer URL {peer_url}", f"+ member {number} at {peer_url}\n", find, write)
+    change = _MembershipChange(
+        f"give member {hex_id} the peer URL {peer_url}", f"+ member {hex_id} at {peer_url}\n", find, write
+    )
     return change.make(task, cluster, dry_run)
 
 
@@ -184,36 +189,38 @@ def disarm_corrupt_alarm(task: Task, cluster: Cluster, *, member_id: int, dry_ru
 
     Raises:
         StepFailed: the member is still in the list.
-        EtcdError: etcd refuses it, or cannot be reached.
+        EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import disarm_alarm  # noqa: PLC0415 - as in members/leader.py
+    from nornir_etcd.etcd_client.membership_rpc import disarm_alarm  # noqa: PLC0415 - gRPC is slow to import
     from nornir_etcd.etcd_client.rpc import alarms  # noqa: PLC0415 - as above
 
-    def find(live: MemberList) -> int | None:
+    def find(member_list: MemberList) -> int | None:
         client = etcd_client(task.host, task.nornir.config, cluster.member(task.host.name))
         armed = {(alarm.member_id, alarm.kind) for alarm in alarms(client, timeout=RPC_TIMEOUT)}
         if (member_id, "CORRUPT") not in armed:
             return member_id
-        if info := _find(live, member_id):
+        if info := _find_entry(member_list, member_id):
             raise StepFailed(
-                f"the alarm CORRUPT of {_described(info)} was not disarmed",
+                f"the alarm CORRUPT of {_describe_member(info)} was not disarmed",
                 host=task.host.name,
                 found="the member is still in the member list",
                 remedy="run `nornir-etcd members apply`: it repairs a member whose data is corrupt",
             )
         return None
 
-    number = hexadecimal(member_id)
+    hex_id = hexadecimal(member_id)
     write = partial(disarm_alarm, member_id=member_id, kind="CORRUPT")
-    change = _Change(f"disarm the alarm CORRUPT of member {number}", f"- alarm CORRUPT of {number}\n", find, write)
+    change = _MembershipChange(
+        f"disarm the alarm CORRUPT of member {hex_id}", f"- alarm CORRUPT of {hex_id}\n", find, write
+    )
     return change.make(task, cluster, dry_run)
 
 
-class _Change(NamedTuple):
+class _MembershipChange(NamedTuple):
     """A membership change, and how to check whether it is already made.
 
     Attributes:
-        purpose: what it does, as the end of "could not ...".
+        purpose: what the change does, as the end of "could not ...".
         diff: the change as a diff.
         find: checks whether the member list already shows the change: returns a member's ID, or None if the change is
             still to be made.
@@ -235,26 +242,26 @@ class _Change(NamedTuple):
 
         Raises:
             StepFailed: the time is over, or the change cannot be made.
-            EtcdError: etcd refuses it, or cannot be reached.
+            EtcdError: etcd refuses the change, or cannot be reached.
         """
-        from nornir_etcd.etcd_client import errors  # noqa: PLC0415 - as in members/leader.py
+        from nornir_etcd.etcd_client import errors  # noqa: PLC0415 - gRPC is slow to import
         from nornir_etcd.etcd_client.membership_rpc import live_members  # noqa: PLC0415 - as above
 
-        # Somebody else, or an earlier attempt, has already made a change.
+        # These errors mean that somebody else, or an earlier attempt, has already made the change.
         already_made = (errors.PEER_URL_EXISTS, errors.MEMBER_NOT_FOUND, errors.NOT_A_LEARNER)
         member = cluster.member(task.host.name)
         client = etcd_client(task.host, task.nornir.config, member)
         seconds = member.settings.etcd_health_timeout
         sent = False
         is_doubtful = False
-        end = time.monotonic() + seconds
+        deadline = time.monotonic() + seconds
         while True:
             try:
-                number = self.find(live_members(client, timeout=_call_timeout(end)))
+                member_id = self.find(live_members(client, timeout=_call_timeout(deadline)))
                 is_doubtful = False
-                if number is not None or task.is_dry_run(dry_run):
-                    changed = sent or number is None
-                    return Result(task.host, changed=changed, diff=self.diff if changed else "", result=number)
+                if member_id is not None or task.is_dry_run(dry_run):
+                    changed = sent or member_id is None
+                    return Result(task.host, changed=changed, diff=self.diff if changed else "", result=member_id)
             except EtcdError as error:
                 if not sent and not errors.is_temporary(error):
                     raise
@@ -262,8 +269,8 @@ class _Change(NamedTuple):
             else:
                 sent = True
                 try:
-                    number = self.write(client, timeout=_call_timeout(end))
-                    return Result(task.host, changed=True, diff=self.diff, result=number)
+                    member_id = self.write(client, timeout=_call_timeout(deadline))
+                    return Result(task.host, changed=True, diff=self.diff, result=member_id)
                 except EtcdError as error:
                     is_doubtful = errors.is_doubtful(error)
                     failure = error
@@ -273,7 +280,7 @@ class _Change(NamedTuple):
                         and not errors.is_refusal(error, *already_made)
                     ):
                         raise
-            if time.monotonic() + RETRY_PAUSE >= end:
+            if time.monotonic() + RETRY_PAUSE >= deadline:
                 problem = f"could not {self.purpose} within {seconds} s"
                 remedy = failure.remedy
                 if is_doubtful:
@@ -283,30 +290,30 @@ class _Change(NamedTuple):
             time.sleep(RETRY_PAUSE)
 
 
-def _call_timeout(end: float) -> float:
-    """Return the seconds left for a call that begins now."""
-    return min(RPC_TIMEOUT, max(end - time.monotonic(), 1.0))
+def _call_timeout(deadline: float) -> float:
+    """Return the timeout in seconds for a request that begins now, given the deadline of the whole change."""
+    return min(RPC_TIMEOUT, max(deadline - time.monotonic(), 1.0))
 
 
-def _find(live: MemberList, member_id: int) -> MemberInfo | None:
-    return next((info for info in live.members if info.id == member_id), None)
+def _find_entry(member_list: MemberList, member_id: int) -> MemberInfo | None:
+    return next((info for info in member_list.members if info.id == member_id), None)
 
 
-def _entry(task: Task, live: MemberList, member_id: int) -> MemberInfo:
-    """Return a member's entry.
+def _require_entry(task: Task, member_list: MemberList, member_id: int) -> MemberInfo:
+    """Return a member's entry in the member list.
 
     Raises:
-        StepFailed: there is none.
+        StepFailed: the member is not in the list.
     """
-    if (info := _find(live, member_id)) is None:
+    if (info := _find_entry(member_list, member_id)) is None:
         raise StepFailed(
             f"member {hexadecimal(member_id)} is not in the member list",
             host=task.host.name,
-            found=f"it has {', '.join(_described(info) for info in live.members)}",
+            found=f"it has {', '.join(_describe_member(info) for info in member_list.members)}",
             remedy="run the same command again; a removed member only comes back with another ID",
         )
     return info
 
 
-def _described(info: MemberInfo) -> str:
+def _describe_member(info: MemberInfo) -> str:
     return f"member {info.name} ({hexadecimal(info.id)})" if info.name else f"member {hexadecimal(info.id)}"

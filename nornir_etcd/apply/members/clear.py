@@ -27,14 +27,14 @@ from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PURGE_DEADLINE = 120.0
-"""Seconds to delete a few GB in a few files."""
-_NOT_IN_TIME = 1
+"""Time limit for deleting a member's data, which is a few GB in a few files."""
+_EXIT_TIMEOUT = 1
 NAMES = (CERTIFICATE, KEY, CA)
-"""Etcd's own files in its folder."""
+"""The names of the certificate, key and CA files in etcd's certificate folder."""
 
 
 class Clearance(NamedTuple):
-    """What to remove.
+    """The files and data to remove from the host of a member that has left the cluster.
 
     Args:
         certificates: etcd's certificate files, by name in its folder.
@@ -68,7 +68,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     The data directory is renamed to `DATA.removed-20260102T030405Z`. If it is a link or a mount point, its folder
     `member` is renamed instead. An empty directory is removed. Other files in it stay.
 
-    In a cluster that others built, the manifest is kept as `etcd.yaml.former`, and keys with their certificates in
+    If another tool built the cluster, the manifest is kept as `etcd.yaml.former`, and keys with their certificates in
     `FOLDER.removed-20260102T030405Z`, which only root may enter.
 
     This task does not check whether the member may be removed, or whether it has left the member list.
@@ -78,7 +78,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
         cluster: the host's cluster.
         observation: known state of the hosts; read again if not given.
         certificates: also remove etcd's certificate, key and CA from etcd's folder, and the Ansible role's links to
-            them; in a cluster that others built, move them. The cluster's CA stays, as do files that an API server on
+            them; if another tool built the cluster, move them. The cluster's CA stays, as do files that an API server on
             the host uses.
         purge: delete the data instead, if the observation has identified it as a member's. This applies to `member` and
             nothing else in the directory. Other data is renamed.
@@ -95,7 +95,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     member = member_state(task, cluster, observation)
     is_dry_run = task.is_dry_run(dry_run)
     paths = member.paths
-    form = member.form
+    deploy_mode = member.form
     clearance = Clearance(
         certificates=_removable_files(member) if certificates and not paths.foreign else (),
         purge=purge,
@@ -106,9 +106,9 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     if not is_dry_run:
         if paths.foreign and member.definition is not None:
             write_to_host(
-                task, [WriteFile(paths.former, member.definition.encode(), MANIFEST_MODE), _keep_as_it_is(paths)]
+                task, [WriteFile(paths.former, member.definition.encode(), MANIFEST_MODE), _copy_manifest_script(paths)]
             )
-        if isinstance(form, ChangeableMode) and (stop := form.stop()):
+        if isinstance(deploy_mode, ChangeableMode) and (stop := deploy_mode.stop()):
             _run_removal(task, stop, PUSH_DEADLINE)
     diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE)
     if not is_dry_run:
@@ -118,18 +118,18 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     return Result(task.host, changed=bool(diff), diff=diff)
 
 
-def _keep_as_it_is(paths: Layout) -> RunScript:
-    """Return the script that keeps the manifest with its owner and mode, or its link, for when the host joins again."""
+def _copy_manifest_script(paths: Layout) -> RunScript:
+    """Return the script that copies the manifest with its owner and mode, or as a symlink, for a later rejoin."""
     functions = load_scripts("ssh/failing.sh", "ssh/rename.sh", work="clear")
     call = shell_call("duplicate", paths.definition, paths.cleared)
     return RunScript(f"{functions}\n[ ! -e {quote(paths.definition)} ] || {call}")
 
 
 def _removable_files(member: MemberState) -> tuple[str, ...]:
-    """Return etcd's files that no API server on the host uses.
+    """Return the names of etcd's certificate files that no API server on the host uses.
 
     Raises:
-        StepFailed: it is unknown which files it uses.
+        StepFailed: it is unknown which files the API server uses.
     """
     apiserver = member.host.apiserver
     paths = member.paths
@@ -157,11 +157,11 @@ def _require_stop(task: Task, member: Member) -> None:
     """Wait until no etcd runs and none can start.
 
     Raises:
-        StepFailed: it did not stop in time, or the runtime does not answer.
+        StepFailed: etcd did not stop in time, or the runtime does not answer.
     """
     waited = await_stop(task, member)
     seconds = member.settings.etcd_start_timeout
-    if waited.exit_status == _NOT_IN_TIME:
+    if waited.exit_status == _EXIT_TIMEOUT:
         raise StepFailed(
             f"etcd did not stop within {seconds} s, so its data was not touched",
             host=member.name,
@@ -186,7 +186,7 @@ def stop_script(paths: Layout, *, dry_run: bool) -> str:
         dry_run: only report.
     """
     removed = (paths.definition,) if paths.foreign else (paths.definition, paths.former)
-    return "\n".join([_functions(dry_run=dry_run), *(shell_call("remove", path) for path in removed)])
+    return "\n".join([_script_functions(dry_run=dry_run), *(shell_call("remove", path) for path in removed)])
 
 
 def clear_script(paths: Layout, clearance: Clearance, *, stopped: str, dry_run: bool) -> str:
@@ -204,7 +204,7 @@ def clear_script(paths: Layout, clearance: Clearance, *, stopped: str, dry_run: 
     certificates = clearance.certificates
     stamp = clearance.stamp
     deletes = clearance.purge and clearance.identified
-    lines = [_functions(dry_run=dry_run, purge=deletes)]
+    lines = [_script_functions(dry_run=dry_run, purge=deletes)]
     if not dry_run:
         lines.append(shell_call("refuse_running", paths.definition, paths.data, stopped))
     links = {path: target for path, target in paths.links.items() if posixpath.basename(target) in certificates}
@@ -214,11 +214,11 @@ def clear_script(paths: Layout, clearance: Clearance, *, stopped: str, dry_run: 
         lines.append(shell_call("remove_folder", paths.etcd))
     if clearance.kept:
         lines.append(shell_call("keep_files", f"{paths.etcd}{REMOVED}{stamp}", *clearance.kept))
-    if clearance.purge:  # left by an interrupted purge
+    if clearance.purge:  # Also delete what an interrupted purge has left.
         lines.append(shell_call("remove_purged", f"{paths.guard}{PURGED}"))
     return "\n".join((*lines, shell_call("clear_data", paths.data, f"{PURGED if deletes else REMOVED}{stamp}")))
 
 
-def _functions(*, dry_run: bool, purge: bool = False) -> str:
+def _script_functions(*, dry_run: bool, purge: bool = False) -> str:
     switches = {"dry": "yes" if dry_run else "", "purge": "yes" if purge else ""}
     return load_scripts("ssh/failing.sh", "apply/members/clear.sh", work="clear", **switches)

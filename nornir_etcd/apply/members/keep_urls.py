@@ -1,7 +1,8 @@
-"""Keeps the URLs of a member on its host, as its former text, before what shows them is taken away.
+"""Saves a member's URLs on its host before its definition or its entry in the member list is removed.
 
-The inventory has only one of them, and there is no journal. So a later step, or the run after an interruption, finds
-them there: see `model.own_urls.own_flags`.
+A member may have several URLs, but the inventory has only one, and runs keep no journal. So the URLs are saved as the
+member's previous definition. A later step, or the run after an interruption, reads them there: see
+`model.own_urls.own_url_flags`.
 """
 
 from nornir.core.task import Task
@@ -17,20 +18,20 @@ from nornir_etcd.ssh.push import WriteFile
 
 
 def keep_urls(task: Task, member: MemberState) -> None:
-    """Keep the present text of a member before it is stopped, unless the former one has the same peer URLs."""
+    """Save a member's current definition as its previous definition, unless both have the same peer URLs."""
     text = member.definition
     if text is not None and peer_urls_in(text, member) != peer_urls_in(member.former_definition, member):
-        _keep(task, member, text)
+        _save_previous_definition(task, member, text)
 
 
 def keep_listed_urls(task: Task, state: ClusterState) -> None:
-    """Keep the text with which a wiped host joins again, before its entry with its URLs is removed from the list."""
+    """Save a definition with a wiped member's URLs on its host, before the member list loses their only record."""
     member = state.member(task.host.name)
     if has_only_listed_urls(member) and (text := joining(member, state.members, None)):
-        _keep(task, member, text)
+        _save_previous_definition(task, member, text)
 
 
-def _keep(task: Task, member: MemberState, text: str) -> None:
+def _save_previous_definition(task: Task, member: MemberState, text: str) -> None:
     if task.is_dry_run():
         return
     texts = {path_aside(member.paths): member.former_definition, member.paths.former: text}

@@ -17,7 +17,7 @@ from nornir_etcd.plan.gate.links import successors
 from nornir_etcd.plan.gate.question import Question
 
 MOVE_TIMEOUT = 10.0
-"""Seconds. etcd itself gives up after about five election time-outs (Config.ReqTimeout): 7 s with a time-out of 1 s."""
+"""Timeout of a leadership transfer. With default settings, etcd itself gives up after 7 s (Config.ReqTimeout)."""
 
 
 def move_leader(
@@ -49,11 +49,12 @@ def move_leader(
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff="another member leads\n")
     failure: EtcdError | None = None
-    client = etcd_client(task.host, task.nornir.config, cluster.member(task.host.name))  # only the leader can do it
-    for number in _candidates(task, cluster, observation, member_id):
+    # Only the leader accepts the request to transfer the leadership.
+    client = etcd_client(task.host, task.nornir.config, cluster.member(task.host.name))
+    for candidate_id in _leader_candidates(task, cluster, observation, member_id):
         try:
-            return Result(task.host, changed=rpc.transfer_leadership(client, to=number, timeout=MOVE_TIMEOUT))
-        except EtcdError as error:  # noqa: PERF203 - it may have stopped since
+            return Result(task.host, changed=rpc.transfer_leadership(client, to=candidate_id, timeout=MOVE_TIMEOUT))
+        except EtcdError as error:  # noqa: PERF203 - the candidate may have stopped since
             failure = error
     if failure is not None:
         raise failure
@@ -61,18 +62,18 @@ def move_leader(
 
 
 def make_leader(task: Task, state: ClusterState, hosts: Mapping[str, Host]) -> Result:
-    """Make the host's member the leader. Asks it who leads now, since that may have changed after the observation.
+    """Make the host's member the leader. The current leader is looked up again, because it may have changed.
 
     Raises:
-        EtcdError: it or the leader does not answer.
-        StepFailed: it does not lead in time.
+        EtcdError: the member or the leader does not answer.
+        StepFailed: the member did not become the leader in time.
     """
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
     member = state.member(task.host.name)
     config = task.nornir.config
 
-    def other_leader() -> str:
+    def try_transfer() -> str:
         status = rpc.member_status(etcd_client(task.host, config, member), timeout=member.settings.etcd_timeout)
         if status.leader == status.member_id:
             return ""
@@ -82,30 +83,30 @@ def make_leader(task: Task, state: ClusterState, hosts: Mapping[str, Host]) -> R
         rpc.transfer_leadership(client, to=status.member_id, timeout=MOVE_TIMEOUT)
         return f"{leader.name} is the leader"
 
-    if found := remaining_problem(other_leader, 2 * MOVE_TIMEOUT, rpc.ELECTION_PAUSE):
+    if problem := remaining_problem(try_transfer, 2 * MOVE_TIMEOUT, rpc.ELECTION_PAUSE):
         remedy = "see its log, and `nornir-etcd verify`"
-        raise StepFailed("the member did not become the leader", host=member.name, found=found, remedy=remedy)
+        raise StepFailed("the member did not become the leader", host=member.name, found=problem, remedy=remedy)
     return Result(task.host, changed=True)
 
 
-def _candidates(task: Task, cluster: Cluster, observation: ClusterObservation | None, leader: int) -> list[int]:
+def _leader_candidates(task: Task, cluster: Cluster, observation: ClusterObservation | None, leader: int) -> list[int]:
     """Return the IDs of the voters that may lead, starting with the one that has applied the most of the log.
 
-    In a run, the gate has made sure that one of them reaches all others.
+    In a run, the gate has made sure that at least one of these voters reaches all other members.
     """
     name = task.host.name
     observation = observation or ClusterObservation(0.0, {}, {name: observe_endpoint(task, cluster).result})
     status = known_status(observation.endpoints[name])
-    live = live_list(observation)
+    member_list = live_list(observation)
     leader = leader or (status.member_id if status else 0)
-    if not leader or live is None:
+    if not leader or member_list is None:
         return []
     endpoints = filter(is_healthy, observation.endpoints.values())
-    applied = {status.member_id: status.raft_applied_index for status in map(known_status, endpoints) if status}
-    voters = [info.id for info in live.members if info.id != leader and not info.is_learner and info.started]
-    healthy = [number for number in voters if number in applied]
+    applied_indexes = {status.member_id: status.raft_applied_index for status in map(known_status, endpoints) if status}
+    voters = [info.id for info in member_list.members if info.id != leader and not info.is_learner and info.started]
+    healthy = [voter_id for voter_id in voters if voter_id in applied_indexes]
     candidates = healthy or voters
     if all(member.name in observation.hosts for member in cluster.members):
-        fitness = successors(Question("hand-over", cluster_state(cluster, observation), name, leader))
-        candidates = [number for number, objection in fitness.items() if objection is None] or candidates
-    return sorted(candidates, key=lambda number: -applied.get(number, 0))
+        objections = successors(Question("hand-over", cluster_state(cluster, observation), name, leader))
+        candidates = [voter_id for voter_id, objection in objections.items() if objection is None] or candidates
+    return sorted(candidates, key=lambda voter_id: -applied_indexes.get(voter_id, 0))

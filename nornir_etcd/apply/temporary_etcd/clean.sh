@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# Ends the etcd of a rehearsal with the command `kill`, and removes its `copy`. Its container may only just be starting.
+# Stops a temporary etcd with the command `kill`, and removes its folder `copy`. The command is repeated, because the
+# container may still be starting.
 : "${copy?}" "${kill?}"
 
 runtime=$(cat "$copy/pid" 2>/dev/null) tries=300

@@ -1,6 +1,7 @@
-"""The scripts that restore a snapshot into a temporary etcd on a host.
+"""Builds the scripts that restore a snapshot into a temporary etcd on a host.
 
-A backup chooses no program. The programs are those of the host's running member, or of the inventory's image.
+The content of a backup never decides which binary is run. The binaries come from the host's running member, or from the
+inventory's image.
 """
 
 import math
@@ -20,36 +21,39 @@ from nornir_etcd.ssh.transfer import FOLDER
 from nornir_etcd.util.shell_scripts import load_scripts
 
 IN_MEMORY = "/dev/shm/nornir-etcd-rehearsal"  # noqa: S108 - a new folder with a random suffix
-"""The beginning of the folder's path on a member's host. On its disk, the copies would delay the member's writes. With
-400 MiB on three lab hosts that share a disk, the slowest write of a client took 0.5 and 1.6 s; in memory, 0.05 s."""
+"""The path prefix of the folder for a test restore on a member's host.
+
+The folder is in memory, because copies on the disk would delay the member's writes. With 400 MiB on three lab hosts
+that share a disk, the slowest write of a client took 0.5 and 1.6 s; with the folder in memory, it took 0.05 s.
+"""
 _MIB = 1024**2
 DISK_RESERVE_BYTES = 1024 * _MIB
 MEMORY_RESERVE_BYTES = 256 * _MIB
-"""A kubelet evicts Pods if less than 100 MiB are available."""
+"""Memory that a test restore leaves free on a host. A kubelet evicts Pods if less than 100 MiB are available."""
 _CLIENT_URLS = '"--listen-client-urls=https://127.0.0.1:$port" "--advertise-client-urls=https://127.0.0.1:$port"'
-"""The script chooses the port. These words follow all other arguments of etcd."""
+"""The last arguments of the temporary etcd. The shell expands `$port`, which the script chooses on the host."""
 
 
 class RestoreJob(NamedTuple):
-    """What is restored, and its time limit."""
+    """The parameters of a test restore: the snapshot's etcd release and size, the quota, and the time limit."""
 
     release: Version
-    size: int  # of the snapshot, in bytes
-    quota: int  # of the database, in bytes
-    seconds: int  # for each of upload, restore and start
+    size: int  # the snapshot's size in bytes
+    quota: int  # the database's quota in bytes
+    seconds: int  # the time limit for each of upload, restore and start
 
     @property
     def space(self) -> int:
-        """Bytes for the snapshot, the database that is made of it, and the WAL."""
+        """The bytes needed for the snapshot, the restored database, and the WAL."""
         return 2 * self.size + WAL_SIZE
 
 
 def with_members_programs(job: RestoreJob, paths: Layout) -> str:
-    """Return the functions that restore in memory, with the programs and the user of the host's member."""
+    """Return the shell functions for a test restore in memory, with the binaries and user of the host's member."""
     folder = f"{IN_MEMORY}-{secrets.token_hex(8)}"
-    line = f"{job.release.major}.{job.release.minor}"
-    values = {"find": paths.find_member, "tools": " ".join(tools_of(job.release)), "line": line, "releases": PROGRAMS}
-    # If the program has ended by itself, its ID may now be that of another process.
+    series = f"{job.release.major}.{job.release.minor}"
+    values = {"find": paths.find_member, "tools": " ".join(tools_of(job.release)), "line": series, "releases": PROGRAMS}
+    # If the process has exited by itself, its PID may now belong to another process.
     kill = f'pid=$(cat {folder}/pid) && [ "/proc/$pid/cwd" -ef {folder}/run ] && kill -KILL "$pid"'
     clean = load_scripts("apply/temporary_etcd/clean.sh", copy=folder, kill=kill)
     # The kernel counts the member's cached database as available, but the member needs it.
@@ -58,13 +62,13 @@ def with_members_programs(job: RestoreJob, paths: Layout) -> str:
         load_scripts(*LAUNCH, "apply/temporary_etcd/member_programs.sh", **values),
         f'run_tool() {{ launch "$member" "$tool" {shlex.join(_tool_arguments(folder))}; }}',
         f'run_etcd() {{ launch "$member" "/proc/$member/exe" {shlex.join(_etcd_flags(job, folder))} {_CLIENT_URLS}; }}',
-        _serving(job, folder, clean, space=job.space, memory=memory),
+        _serve_script(job, folder, clean, space=job.space, memory=memory),
     )
     return "\n".join(parts)
 
 
 def with_image(job: RestoreJob, runtime: Runtime, image: str) -> str:
-    """Return the functions that restore on the host's disk, with the programs of an image that the host has."""
+    """Return the shell functions for a test restore on the host's disk, with an image that the host already has."""
     token = secrets.token_hex(4)
     name = f"rehearsal-{token}"
     folder = f"{FOLDER}/rehearsal-{token}"
@@ -78,7 +82,7 @@ def with_image(job: RestoreJob, runtime: Runtime, image: str) -> str:
         load_scripts("apply/temporary_etcd/image_programs.sh", folder=folder),
         f"run_tool() {{ {tool}; }}",
         f"run_etcd() {{ {etcd} {_CLIENT_URLS}; }}",
-        _serving(job, folder, clean, space=job.space + DISK_RESERVE_BYTES, memory=job.size + MEMORY_RESERVE_BYTES),
+        _serve_script(job, folder, clean, space=job.space + DISK_RESERVE_BYTES, memory=job.size + MEMORY_RESERVE_BYTES),
     )
     return "\n".join(parts)
 
@@ -98,7 +102,7 @@ def _etcd_flags(job: RestoreJob, folder: str) -> list[str]:
     ]
 
 
-def _serving(job: RestoreJob, folder: str, clean: str, *, space: int, memory: int) -> str:
+def _serve_script(job: RestoreJob, folder: str, clean: str, *, space: int, memory: int) -> str:
     return load_scripts(
         "ssh/failing.sh",
         "ssh/finally.sh",

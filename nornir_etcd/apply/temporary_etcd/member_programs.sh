@@ -1,16 +1,18 @@
 # shellcheck shell=sh
-# For on_host.sh: finds the member with the command `find`, and the first of `tools` that has the minor release `line`.
-# `releases` is the folder with the programs of each release. It needs launch.sh.
+# Lets on_host.sh use the member's binaries. It finds the member's process with the command `find`, and the first of
+# `tools` that belongs to the release series `line`. `releases` is the folder with the binaries of each release. This
+# script needs launch.sh.
 : "${find?}" "${tools?}" "${line?}" "${releases?}"
 
-# has_release PROGRAM ARGUMENT: a script that starts a container is never run.
+# has_release PROGRAM ARGUMENT: checks a binary's release series. Scripts are never run, as they may start a container.
 has_release() { head -c 4 "$1" | grep -q ELF && (launch "$member" "$@") | grep -q "^etcd.* [Vv]ersion: ${line}[.]"; } 2>/dev/null
 
 # shellcheck disable=SC2034 # on_host.sh reads `owner`, and rights.sh GOMAXPROCS
 find_programs() {
     member=$(eval "$find") || unfit 'its member does not run, or it is unclear which process that is'
     owner=$(ids_of "$member")
-    # The member comes first. A priority only counts within a cgroup, so the programs also keep to one core.
+    # The member must not be slowed down. A nice value only counts within a cgroup, so the binaries also use only one
+    # core.
     renice -n 10 -p $$ >/dev/null 2>&1
     GOMAXPROCS=1
     has_release "/proc/$member/exe" --version || unfit "its member's program does not run as etcd $line"

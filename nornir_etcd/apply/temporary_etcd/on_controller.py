@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 WAL_SIZE = 256 * 1024 * 1024
 """Bytes that a new etcd writes besides its database: two WAL files of 64 MB, and some reserve."""
 # All releases from 3.4 on use HOST:PORT of a unix:// URL as the name of a socket in the working directory.
-_CLIENTS = "localhost:1"
+_CLIENT_SOCKET = "localhost:1"
 _NAME = "rehearsal"
 MEMBER_FLAGS = (
     f"--name={_NAME}",
@@ -36,13 +36,13 @@ MEMBER_FLAGS = (
 )
 NOT_RESTORED = "its snapshot cannot be restored"
 NOT_STARTED = "etcd does not start with it"
-_PAUSE = 0.05
-_CALL_TIMEOUT = 5.0
-"""Seconds for one attempt to reach it. Until it has read its database, it does not answer."""
+_POLL_SECONDS = 0.05
+_CALL_TIMEOUT_SECONDS = 5.0
+"""Timeout of one attempt to reach the temporary etcd, which does not answer until it has read its database."""
 
 
 class Programs(NamedTuple):
-    """etcd's programs on this machine. Each is a command that its arguments are added to.
+    """The commands that run etcd's binaries on the controller. Callers append their arguments.
 
     Attributes:
         etcd: the server.
@@ -57,72 +57,74 @@ class RestoredEtcd(NamedTuple):
     """A temporary etcd with the data of a backup."""
 
     client: MultiEndpointEtcd3Client
-    host: str = ""  # where it runs; empty for the controller
+    host: str = ""  # the host on which this etcd runs; empty for the controller
 
 
 @contextmanager
 def restored_etcd(
-    place: Workplace, snapshot: Path, programs: Programs, *, quota: int, timeout: float
+    scratch: Workplace, snapshot: Path, programs: Programs, *, quota: int, timeout: float
 ) -> Iterator[RestoredEtcd]:
-    """Restore a snapshot, remove the file, and yield a connection to the etcd: see the next two functions."""
-    restore_in_workplace(place, programs, str(snapshot), timeout=timeout)
+    """Restore a snapshot, delete its file, start a temporary etcd on the data, and yield a connection to it."""
+    restore_in_workplace(scratch, programs, str(snapshot), timeout=timeout)
     snapshot.unlink()  # etcd now has its own copy
-    with started_etcd(place, programs, quota=quota, timeout=timeout) as client:
+    with started_etcd(scratch, programs, quota=quota, timeout=timeout) as client:
         yield RestoredEtcd(client)
 
 
-def restore_in_workplace(place: Workplace, programs: Programs, snapshot: str, *, timeout: float) -> None:
-    """Restore a snapshot to the folder `data` of the workplace, as `nornir-etcd restore` does on a host.
+def restore_in_workplace(scratch: Workplace, programs: Programs, snapshot: str, *, timeout: float) -> None:
+    """Restore a snapshot to the folder `data` in the scratch directory, as `nornir-etcd restore` does on a host.
 
     Args:
-        place: the folder with the snapshot.
-        programs: of the snapshot's release.
+        scratch: the directory with the snapshot.
+        programs: the binaries of the snapshot's release.
         snapshot: path of the file.
-        timeout: seconds.
+        timeout: seconds for the restore.
 
     Raises:
         BackupDamaged: the tool rejects the snapshot.
-        BackupError: it cannot be restored for another reason, or not in time.
+        BackupError: the snapshot cannot be restored for another reason, or not in time.
     """
     command = [*programs.restore, "snapshot", "restore", snapshot, *MEMBER_FLAGS, "--data-dir=data"]
-    if place.run(command, "restore.log", timeout=timeout):
-        raise logged_error(NOT_RESTORED, place.lines("restore.log"))
+    if scratch.run(command, "restore.log", timeout=timeout):
+        raise logged_error(NOT_RESTORED, scratch.lines("restore.log"))
 
 
 @contextmanager
 def started_etcd(
-    place: Workplace, programs: Programs, *, quota: int, timeout: float
+    scratch: Workplace, programs: Programs, *, quota: int, timeout: float
 ) -> Iterator[MultiEndpointEtcd3Client]:
     """Start an etcd on the restored data. Yield a connection to it as soon as it answers, and kill it at the end.
 
     Args:
-        place: the folder with the restored data.
-        programs: of the snapshot's release.
-        quota: of the database, in bytes.
-        timeout: seconds until it answers.
+        scratch: the directory with the restored data.
+        programs: the binaries of the snapshot's release.
+        quota: the database's quota in bytes.
+        timeout: seconds until etcd must answer.
 
     Raises:
         BackupDamaged: etcd rejects the data.
-        BackupError: it does not start for another reason, or not in time.
+        BackupError: etcd does not start for another reason, or not in time.
     """
-    files = one_day_certificates(place.folder)
+    files = one_day_certificates(scratch.folder)
     flags = [
         *MEMBER_FLAGS,
         "--data-dir=data",
         f"--quota-backend-bytes={quota}",
         f"--listen-peer-urls={TEMPORARY_PEER_URL}",
     ]
-    flags += [f"--listen-client-urls=unixs://{_CLIENTS}", f"--advertise-client-urls=unixs://{_CLIENTS}"]
-    process = place.start([*programs.etcd, *flags, *client_tls_flags(place.folder)], "etcd.log")
+    flags += [f"--listen-client-urls=unixs://{_CLIENT_SOCKET}", f"--advertise-client-urls=unixs://{_CLIENT_SOCKET}"]
+    process = scratch.start([*programs.etcd, *flags, *client_tls_flags(scratch.folder)], "etcd.log")
 
     def exit_error() -> BackupError | None:
-        return None if process.poll() is None else logged_error(NOT_STARTED, place.lines("etcd.log"))
+        return None if process.poll() is None else logged_error(NOT_STARTED, scratch.lines("etcd.log"))
 
     try:
-        with connected(files, f"unix:{place.folder}/{_CLIENTS}", timeout=timeout, exit_error=exit_error) as client:
+        with connected(
+            files, f"unix:{scratch.folder}/{_CLIENT_SOCKET}", timeout=timeout, exit_error=exit_error
+        ) as client:
             yield client
     finally:
-        place.end(process)
+        scratch.end(process)
 
 
 @contextmanager
@@ -132,36 +134,39 @@ def connected(
     """Yield a connection to a temporary etcd as soon as it answers.
 
     Args:
-        files: the certificates of this run (`one_day_certificates`).
+        files: the certificates of this run (`write_one_day_certificates`).
         target: a gRPC target.
-        timeout: seconds until it answers.
+        timeout: seconds until etcd must answer.
         exit_error: returns why etcd has exited; None while it runs.
 
     Raises:
-        BackupError: it has exited, or does not answer in time.
+        BackupError: etcd has exited, or does not answer in time.
     """
     from nornir_etcd.etcd_client.connection import Etcd  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
     from nornir_etcd.etcd_client.rpc import linearizable_read  # noqa: PLC0415 - as above
 
     plugin = Etcd()
-    end = time.monotonic() + timeout
+    deadline = time.monotonic() + timeout
     plugin.open(None, extras={**files, "target": target, "server_name": "localhost"})
     with closing(plugin):
         while True:
             try:
-                linearizable_read(plugin.connection, timeout=_CALL_TIMEOUT)
+                linearizable_read(plugin.connection, timeout=_CALL_TIMEOUT_SECONDS)
                 break
             except EtcdError as error:
                 if exited := exit_error():
                     raise exited from error
-                if time.monotonic() > end:
+                if time.monotonic() > deadline:
                     raise BackupError("the restored etcd did not answer in time", found=str(error)) from error
-            time.sleep(_PAUSE)
+            time.sleep(_POLL_SECONDS)
         yield plugin.connection
 
 
 def one_day_certificates(folder: Path, address: str = "localhost") -> dict[str, str]:
-    """Write certificates for one run. If the backup has authentication, its user root may read everything."""
+    """Write a CA, certificate and key for a temporary etcd, valid for one day. Return their paths.
+
+    The certificate is for the user root, who may read everything if the backup has authentication enabled.
+    """
     now = datetime.now(tz=timezone.utc)
     authority = make_authority(_NAME, days=1, now=now)
     leaf = issue(authority, member_request("root", address, days=1), now=now)
@@ -172,13 +177,17 @@ def one_day_certificates(folder: Path, address: str = "localhost") -> dict[str, 
 
 
 def client_tls_flags(folder: Path | str) -> list[str]:
-    """Return the flags with which etcd serves clients with the files of `one_day_certificates`, in this folder."""
+    """Return etcd's flags for client TLS with the files that `write_one_day_certificates` has written to `folder`."""
     files = {"trusted-ca-file": "cacert", "cert-file": "cert", "key-file": "key"}
     return [*(f"--{flag}={folder}/{name}.pem" for flag, name in files.items()), "--client-cert-auth"]
 
 
 def logged_error(problem: str, log: list[str], host: str = "") -> BackupError:
-    """Return why a program exited: its error, the message of a panic, or its last line."""
+    """Return the error for an etcd binary that has failed, with the reason from its log.
+
+    The reason is its error, the message of a panic, or else its last line. If that points to damaged data, the error is
+    a BackupDamaged.
+    """
     lines = [line for line in log if line.strip()]
     errors = fatal_messages(lines) or [line.removeprefix("Error: ") for line in lines if line.startswith("Error: ")]
     reason = (errors or lines or ["no output"])[-1]

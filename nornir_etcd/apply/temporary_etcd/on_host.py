@@ -1,4 +1,4 @@
-"""Restores a snapshot into a temporary etcd on a host, so that the controller runs no program of a host.
+"""Restores a snapshot into a temporary etcd on a host, so that the controller never runs a binary from a host.
 
 The temporary etcd has its own folder and port. It listens on 127.0.0.1 and only accepts the certificate of this run. If
 the controller dies, the host removes it as soon as it notices that the session has ended.
@@ -45,25 +45,25 @@ _PURPOSE = "test-restore the backup"
 _DIAL_SECONDS = 30.0
 _PIECE_BYTES = 256 * 1024
 _PROBLEMS = {"restore": on_controller.NOT_RESTORED, "start": on_controller.NOT_STARTED}
-"""By the first word of the script's line."""
+"""The error message for each stage that on_host.sh can report as failed, by the first word of its output."""
 
 
 @contextmanager
 def etcd_beside_member(
-    nr: Nornir, cluster: Cluster, job: RestoreJob, place: Workplace, snapshot: Path
+    nr: Nornir, cluster: Cluster, job: RestoreJob, scratch: Workplace, snapshot: Path
 ) -> Iterator[on_controller.RestoredEtcd]:
-    """Restore a snapshot on the first member's host that can do it. The leader's host is tried last.
+    """Restore a snapshot on the first suitable member host, and yield the temporary etcd. The leader is tried last.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster.
-        job: what is restored.
-        place: a private folder on the controller.
-        snapshot: the file in it.
+        job: the parameters of the test restore.
+        scratch: a private folder on the controller.
+        snapshot: the snapshot's file in that folder.
 
     Raises:
         BackupDamaged: etcd rejects the snapshot.
-        BackupNotTested: no host can do it.
+        BackupNotTested: no host can run the test restore.
     """
     state = cluster_state(cluster, observe(nr, cluster))
     hosts_by_reason: dict[str, list[str]] = {}
@@ -74,7 +74,9 @@ def etcd_beside_member(
                     raise BackupError(member.host.error.reason)
                 host = nr.inventory.hosts[member.name]
                 functions = with_members_programs(job, member.paths)
-                restored = running.enter_context(_restored(host, nr.config, functions, job, place, snapshot))
+                restored = running.enter_context(
+                    _upload_and_restore(host, nr.config, functions, job, scratch, snapshot)
+                )
             except BackupDamaged:
                 raise
             except NornirEtcdError as error:
@@ -90,7 +92,7 @@ def etcd_beside_member(
 
 @contextmanager
 def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
-    host: Host, config: Config, settings: Settings, job: RestoreJob, place: Workplace, snapshot: Path
+    host: Host, config: Config, settings: Settings, job: RestoreJob, scratch: Workplace, snapshot: Path
 ) -> Iterator[on_controller.RestoredEtcd]:
     """Restore a snapshot on etcd_rehearsal_host, with the image in the cluster's settings.
 
@@ -102,10 +104,12 @@ def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
     if parse_version(settings.etcd_version).line != job.release.line:
         problem = f"it is of etcd {job.release}, but etcd_version is {settings.etcd_version}"
         raise BackupNotTested(problem, remedy="set etcd_version to that minor release for this run")
-    runtime = _runtime_on(host, settings.container_runtime)
+    runtime = _host_runtime(host, settings.container_runtime)
     _provide_image(host, config, runtime, settings)
     try:
-        with _restored(host, config, with_image(job, runtime, settings.etcd_image), job, place, snapshot) as restored:
+        with _upload_and_restore(
+            host, config, with_image(job, runtime, settings.etcd_image), job, scratch, snapshot
+        ) as restored:
             yield restored
     except BackupNotTested as error:
         error.remedy = "correct that, or set etcd_rehearsal_host to another host"
@@ -113,11 +117,11 @@ def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
 
 
 @contextmanager
-def _restored(  # noqa: PLR0913, PLR0917 - as above
-    host: Host, config: Config, functions: str, job: RestoreJob, place: Workplace, snapshot: Path
+def _upload_and_restore(  # noqa: PLR0913, PLR0917 - as above
+    host: Host, config: Config, functions: str, job: RestoreJob, scratch: Workplace, snapshot: Path
 ) -> Iterator[on_controller.RestoredEtcd]:
     """Send a snapshot to a script of `host_scripts`, and connect to its etcd. Remove everything at the end."""
-    files = on_controller.one_day_certificates(place.folder)
+    files = on_controller.one_day_certificates(scratch.folder)
     certificates = [Path(files[name]).read_text() for name in ("cacert", "cert", "key")]
     script = f"{functions}\n{shell_call('serve', *certificates)}"
     with snapshot.open("rb") as file:
@@ -125,31 +129,31 @@ def _restored(  # noqa: PLR0913, PLR0917 - as above
         deadline = 3 * job.seconds + 60
         channel, line = start_script(host, config, script, deadline=deadline, purpose=_PURPOSE, payload=pieces)
     try:
-        port = _port_in(line, host.name)
+        port = _parse_port(line, host.name)
         with closing(RelayingTunnel(host, config)) as tunnel:
-            with suppress(ConnectionRefusedError):  # gRPC would hide why there is no path to the port
+            with suppress(ConnectionRefusedError):  # Dial the port once, because gRPC would hide why it is unreachable.
                 tunnel.dial("127.0.0.1", port, _DIAL_SECONDS).close()
             with on_controller.connected(files, tunnel.listen("127.0.0.1", port), timeout=job.seconds) as client:
                 yield on_controller.RestoredEtcd(client, host.name)
     finally:
-        with suppress(OSError, EOFError):  # the session has ended, and so has the script
+        with suppress(OSError, EOFError):  # If the session has ended, so has the script.
             channel.shutdown_write()
-        channel.status_event.wait(job.seconds)  # until everything is removed
+        channel.status_event.wait(job.seconds)  # Wait until the script has removed everything.
         channel.close()
 
 
-def _port_in(line: bytes, host: str) -> int:
-    """Return the port in the line of on_host.sh, or raise the error that it reports."""
-    kind, _, rest = line.decode(errors="replace").partition(" ")
-    if kind == "port" and re.fullmatch(r"[0-9]{1,5}", rest):
-        return int(rest)
+def _parse_port(line: bytes, host: str) -> int:
+    """Return the port that on_host.sh has printed, or raise the error that it has printed instead."""
+    kind, _, details = line.decode(errors="replace").partition(" ")
+    if kind == "port" and re.fullmatch(r"[0-9]{1,5}", details):
+        return int(details)
     if kind in _PROBLEMS:
-        raise on_controller.logged_error(_PROBLEMS[kind], [rest], host)
-    raise BackupNotTested(quoted_message(rest), host=host)
+        raise on_controller.logged_error(_PROBLEMS[kind], [details], host)
+    raise BackupNotTested(quoted_message(details), host=host)
 
 
-def _runtime_on(host: Host, default: str) -> Runtime:
-    """Return the runtime of a host, which may not belong to a cluster."""
+def _host_runtime(host: Host, default: str) -> Runtime:
+    """Return the runtime that runs etcd on a host, from the host's variables. The host need not belong to a cluster."""
     if FORMS.get(host.get("etcd_deploy_mode"), StaticPod).has_programs:
         return Systemd("etcd.service", runtime(default))
     name = str(host.get("container_runtime", default))

@@ -1,9 +1,9 @@
 # shellcheck shell=sh
-# Restores a snapshot of `size` bytes from stdin into a temporary etcd in `folder`, until stdin is closed or the time is
-# over. That needs `space_mib` and `memory_mib`. It prints one line:
-#   port NUMBER: etcd serves clients                    unfit REASON: this host cannot do it
-#   restore LINE: the tool has failed with this line    start LINE: so has etcd
-# The source of the programs provides `find_programs`, which sets `owner`, and `run_tool` and `run_etcd`.
+# Restores a snapshot of `size` bytes from stdin into a temporary etcd in `folder`. That etcd runs until stdin is closed
+# or the time is over. The host needs `space_mib` and `memory_mib` free. The script prints one of these lines:
+#   port NUMBER: etcd serves clients                    unfit REASON: this host cannot run the test restore
+#   restore LINE: the tool has failed with this line    start LINE: etcd has failed with this line
+# host_scripts.py adds the functions `run_tool`, `run_etcd` and `find_programs`, which sets `owner`.
 : "${folder?}" "${size?}" "${space_mib?}" "${memory_mib?}" "${seconds?}" "${clean?}" "${owner=}"
 
 log=$folder/log
@@ -20,7 +20,7 @@ require_room() {
     free=$(df -Pk "$folder" | awk 'END { print int($4 / 1024) }')
     [ "$free" -ge "$space_mib" ] || unfit "expected $space_mib MiB free in ${folder%/*}, found $free MiB"
 }
-# free_port: prints a port that nothing uses, below those of outgoing connections.
+# free_port: prints an unused port below the range of ephemeral ports.
 free_port() {
     port=$((20000 + $$ % 10000))
     while grep -qi ":$(printf %04x "$port") " /proc/net/tcp /proc/net/tcp6 2>/dev/null; do port=$((port + 1)); done
@@ -34,17 +34,17 @@ begin() {
     echo "$child" >"$folder/pid"
     deadline=$(($(date +%s) + seconds))
 }
-# is_running: after a short pause, whether that program still runs.
+# is_running: pauses briefly, and succeeds if the program that `begin` has started still runs.
 is_running() {
     [ "$(date +%s)" -lt "$deadline" ] || unfit "it took longer than etcd_snapshot_timeout ($seconds s)"
     sleep 0.1 2>/dev/null || sleep 1
     kill -0 "$child" 2>/dev/null
 }
 
-# serve CA CERTIFICATE KEY: does all of that.
+# serve CA CERTIFICATE KEY: receives the snapshot, restores it, and runs etcd on the data.
 serve() {
     find_programs
-    # The programs' user only gets the inner folder, and root writes nothing there afterwards.
+    # The user that runs the binaries only owns the inner folder, and root writes nothing there after handing it over.
     attempt "$folder" mkdir -m 711 "$folder"
     finally "$clean"
     require_room

@@ -1,6 +1,6 @@
-"""Proves backups: restores them into a temporary etcd, and compares the data with what the cluster had.
+"""Runs a test restore: restores a backup into a temporary etcd, and compares the data with the backup's manifest.
 
-Changes nothing in a cluster.
+A test restore changes nothing in the cluster.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
     Restore = Callable[[Workplace, Path], AbstractContextManager[RestoredEtcd]]
-    """Restores a snapshot in a folder on the controller, and connects to the temporary etcd."""
+    """A function that restores a snapshot file from the scratch directory, and connects to the temporary etcd."""
 
 USE_ANOTHER_BACKUP = "use another backup, and find out why this one differs"
 
@@ -48,12 +48,12 @@ def rehearse(
     """Restore a backup into a temporary etcd, compare the data with its manifest, and store the result.
 
     It is restored on the host that etcd_rehearsal_host names; else on the controller, if PATH has etcd of the same
-    minor release; else on a member's host. `verify`, its metrics and `backup list` show when a backup was last proven.
+    minor release; else on a member's host. `verify`, its metrics and `backup list` show when a backup was last tested.
 
     Args:
         nr: Nornir with the whole inventory.
         cluster: the cluster (`clusters_in`).
-        manifest: of the backup (`nornir_etcd.backups.catalogue.backup_manifest_of`).
+        manifest: the backup's manifest (`nornir_etcd.backups.catalogue.read_backup_manifest`).
         tell: called with the number of bytes of the backup that were read.
 
     Raises:
@@ -68,9 +68,9 @@ def rehearse(
     name = settings.etcd_rehearsal_host
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     job = RestoreJob(parse_version(manifest.etcd_version), _database_size(manifest), manifest.quota, timeout)
-    programs = None if name else installed_programs(job.release)
-    if programs:
-        restore: Restore = partial(restored_etcd, programs=programs, quota=manifest.quota, timeout=timeout)
+    binaries = None if name else installed_programs(job.release)
+    if binaries:
+        restore: Restore = partial(restored_etcd, programs=binaries, quota=manifest.quota, timeout=timeout)
     elif not name:
         members = {member.name for member in cluster.members}
         restore = partial(etcd_beside_member, nr.filter(filter_func=lambda host: host.name in members), cluster, job)
@@ -79,20 +79,20 @@ def rehearse(
     else:
         raise InventoryError(f"etcd_rehearsal_host: expected a host of the inventory, found {name!r}")
     try:
-        proof = prove(store, manifest, restore, identity=identity, timeout=timeout, on_host=not programs, tell=tell)
+        result = prove(store, manifest, restore, identity=identity, timeout=timeout, on_host=not binaries, tell=tell)
     finally:
         nr.close_connections(on_failed=True)
-    save_proof(store, manifest.backup, proof)
-    return proof
+    save_proof(store, manifest.backup, result)
+    return result
 
 
-def proof_line(manifest: BackupManifest, proof: Proof) -> str:
-    """Return the result of a successful rehearsal in one line."""
+def proof_line(manifest: BackupManifest, result: Proof) -> str:
+    """Return the one-line message for a successful test restore."""
     data = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
-    line = f"proven: a test restore took {proof.seconds:.1f} s and has {data}, with the same hash as when it was saved"
-    if proof.encryption is None:
+    line = f"proven: a test restore took {result.seconds:.1f} s and has {data}, with the same hash as when it was saved"
+    if result.encryption is None:
         return f"{line}; its Secrets were not counted (`nornir-etcd usage --from {manifest.backup.id}` does that)"
-    return "; ".join(filter(None, (line, secrets_text(proof.encryption))))
+    return "; ".join(filter(None, (line, secrets_text(result.encryption))))
 
 
 def prove(  # noqa: PLR0913 - backup, programs and progress
@@ -111,7 +111,7 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
 
     Args:
         store: the store with the backup.
-        manifest: of the backup.
+        manifest: the backup's manifest.
         restore: restores a snapshot in a folder on the controller, and connects to the temporary etcd.
         identity: file with the private key, if the backup is encrypted.
         timeout: seconds for each answer of etcd.
@@ -120,20 +120,20 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
 
     Raises:
         BackupDamaged: the backup is damaged, or has other data than its manifest.
-        BackupError: it could not be restored.
+        BackupError: the backup could not be restored.
     """
     start = time.monotonic()
     unpacked = sum(file.size for file in manifest.files)
     database = 0 if on_host else WAL_SIZE + _database_size(manifest)
     try:
-        with Workplace(unpacked + database) as place:
-            files = archive.fetch(store, manifest, identity, place.folder / "backup", tell)
+        with Workplace(unpacked + database) as scratch:
+            files = archive.fetch(store, manifest, identity, scratch.folder / "backup", tell)
             fetched = time.monotonic()
-            encryption = _counted(files[DATABASE])  # first, because a restore removes the file
-            start += time.monotonic() - fetched  # a real restore does not take this time
-            with restore(place, files[DATABASE]) as (client, host):
-                _compare(client, manifest, timeout)
-                _prove_writes(client, timeout)
+            encryption = _try_count_encryption(files[DATABASE])  # Count first, because the restore deletes the file.
+            start += time.monotonic() - fetched  # Exclude the counting, which a real restore does not do.
+            with restore(scratch, files[DATABASE]) as (client, host):
+                _compare_with_manifest(client, manifest, timeout)
+                _check_accepts_writes(client, timeout)
     except NornirEtcdError as error:
         subject = f"backup {manifest.backup.id} of {manifest.cluster} is not proven"
         problem = ": ".join(filter(None, (subject, error.host, error.thing)))
@@ -149,24 +149,27 @@ def _database_size(manifest: BackupManifest) -> int:
     return sum(file.size for file in manifest.files if file.name == DATABASE)
 
 
-def _counted(database: Path) -> tuple[EncryptionCount, ...] | None:
-    """Return how the values are stored. None if that fails, as with a full TMPDIR: the backup can still be proven."""
+def _try_count_encryption(database: Path) -> tuple[EncryptionCount, ...] | None:
+    """Count the database's values by how they are encrypted.
+
+    Return None if that fails, as with a full TMPDIR, because the test restore can still succeed.
+    """
     with suppress(BackupError, OSError), open_snapshot(database, DATABASE, list, lambda _: None) as snapshot:
         return count_encryption(snapshot, lambda _: None)
     return None
 
 
-def _compare(client: MultiEndpointEtcd3Client, manifest: BackupManifest, timeout: float) -> None:
+def _compare_with_manifest(client: MultiEndpointEtcd3Client, manifest: BackupManifest, timeout: float) -> None:
     """Compare the data of a restored etcd with a backup's manifest.
 
     Args:
-        client: a connection to it; its user may read everything.
+        client: a connection to the restored etcd, as a user who may read everything.
         manifest: the manifest.
         timeout: seconds for each answer. etcd reads the whole database to compute the hash.
 
     Raises:
         BackupDamaged: the data differs.
-        EtcdError: it does not answer.
+        EtcdError: etcd does not answer.
     """
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
@@ -177,24 +180,25 @@ def _compare(client: MultiEndpointEtcd3Client, manifest: BackupManifest, timeout
     if revision < first or (revision > last and rpc.has_changed(client, since=last, timeout=timeout)):
         expected = f"revision {first}" if first == last else f"a revision from {first} to {last}"
         raise BackupDamaged("", expected=expected, found=f"revision {revision}", remedy=USE_ANOTHER_BACKUP)
-    # After a restore, the newest revision is the compacted one, which some releases refuse by its number (3.5.1).
+    # In a backup taken right after a restore, the newest revision is also the compact revision. Some releases (3.5.1)
+    # refuse that revision by its number, so it is requested as 0.
     hashed = rpc.hash_kv(client, revision=0 if revision == first else first, timeout=timeout)
     if hashed.revision != first:
         hashed = rpc.hash_kv(client, revision=first, timeout=timeout)
     keys = rpc.count_keys(client, revision=first, timeout=timeout)
-    expected = _facts(manifest.keys, manifest.hash_kv, manifest.compact_revision)
-    restored = _facts(keys, hashed.hash, hashed.compact_revision)
+    expected = _describe_data(manifest.keys, manifest.hash_kv, manifest.compact_revision)
+    restored = _describe_data(keys, hashed.hash, hashed.compact_revision)
     if restored != expected:
         raise BackupDamaged(
             f"its data at revision {first}", expected=expected, found=restored, remedy=USE_ANOTHER_BACKUP
         )
 
 
-def _prove_writes(client: MultiEndpointEtcd3Client, timeout: float) -> None:
-    """Write a key into a restored etcd, as clients do after a restore.
+def _check_accepts_writes(client: MultiEndpointEtcd3Client, timeout: float) -> None:
+    """Check that a restored etcd accepts a write, as clients need it to after a real restore.
 
     Raises:
-        BackupError: etcd refuses it.
+        BackupError: etcd refuses the write.
     """
     from nornir_etcd.etcd_client import membership_rpc, rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
@@ -205,7 +209,10 @@ def _prove_writes(client: MultiEndpointEtcd3Client, timeout: float) -> None:
         raise BackupError("the restored etcd refuses writes", found=error.found, remedy=FULL) from error
 
 
-def _facts(keys: int, hash_kv: int, compacted: int) -> str:
-    """Return the facts that must be the same. Without a compaction, etcd's compact revision is -1 or 0."""
+def _describe_data(keys: int, hash_kv: int, compacted: int) -> str:
+    """Describe the key count, hash and compact revision as a text, by which backup and restored data are compared.
+
+    A compact revision of -1 or 0 is omitted, because both mean that etcd has never compacted.
+    """
     facts = f"{plural(keys, 'key')} with hash {hash_kv}"
     return f"{facts} and compact revision {compacted}" if compacted > 0 else facts

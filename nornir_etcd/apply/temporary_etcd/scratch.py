@@ -1,6 +1,7 @@
-"""A private folder on the controller, and the programs that work in it.
+"""Provides a private scratch directory on the controller, and runs programs in it.
 
-Both are gone at the end: also after an error, after Ctrl-C, and if this process is killed. A separate shell sees to it.
+A separate shell, the guard, kills the running program and removes the directory at the end. It does so even after an
+error or Ctrl-C, and if this process is killed.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ from nornir_etcd.report.figures import size
 from nornir_etcd.util.shell_scripts import load_scripts
 
 MAKE_ROOM = "free space there, or set TMPDIR to a folder on another disk"
-_PATH_LENGTH = 90
-"""Maximum characters of the folder's path, so that Unix sockets fit: 107 with their names (unix(7))."""
+_MAX_PATH_BYTES = 90
+"""Maximum length of the directory's path. The path of a Unix socket in it is limited to 107 bytes (unix(7))."""
 
 
 class Workplace:
@@ -43,26 +44,26 @@ class Workplace:
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
-            start_new_session=True,  # Ctrl-C must not end it
+            start_new_session=True,  # Ctrl-C must not end the guard.
         )
         try:
-            self._check()
-        except BaseException:  # also after an interrupt, nothing may stay
+            self._check_space_and_path()
+        except BaseException:  # The directory must be removed after Ctrl-C too.
             self.__exit__()
             raise
         return self
 
     def __exit__(self, *_: object) -> None:
         self._guard.communicate()
-        shutil.rmtree(self.folder, ignore_errors=True)  # only if somebody has killed the shell
+        shutil.rmtree(self.folder, ignore_errors=True)  # This is only needed if the guard was killed.
 
-    def _check(self) -> None:
+    def _check_space_and_path(self) -> None:
         free = shutil.disk_usage(self.folder).free
         if free < self._room:
             expected = f"{size(self._room)} free to restore the backup"
             raise BackupError(f"{self.folder.parent}", expected=expected, found=size(free), remedy=MAKE_ROOM)
-        if len(os.fsencode(self.folder)) > _PATH_LENGTH:
-            expected = f"a path of at most {_PATH_LENGTH} characters, for sockets"
+        if len(os.fsencode(self.folder)) > _MAX_PATH_BYTES:
+            expected = f"a path of at most {_MAX_PATH_BYTES} characters, for sockets"
             problem = "folder for temporary files"
             path = str(self.folder)
             raise BackupError(problem, expected=expected, found=path, remedy="set TMPDIR")
@@ -99,13 +100,13 @@ class Workplace:
         """Kill a program, if it still runs."""
         process.kill()
         process.wait()
-        self._guard_process("")  # its ID may now belong to another process
+        self._guard_process("")  # The PID may now belong to another process.
 
     def run(self, command: Sequence[str], log: str, *, timeout: float) -> int:
         """Run a program in the folder and return its exit code. Arguments and errors are those of `start`.
 
         Raises:
-            BackupError: it does not end within `timeout` seconds.
+            BackupError: the program does not end within `timeout` seconds.
         """
         process = self.start(command, log)
         try:
@@ -117,12 +118,12 @@ class Workplace:
             self.end(process)
 
     def lines(self, log: str) -> list[str]:
-        """Return the output of a program."""
+        """Return the lines of a program's log file in the directory."""
         return (self.folder / log).read_text(errors="replace").splitlines()
 
     def _guard_process(self, pid: int | str) -> None:
-        """Let the guard kill this process if the controller dies."""
+        """Tell the guard shell which PID to kill if the controller dies. An empty string means no process."""
         if self._guard.stdin is not None:
-            with suppress(BrokenPipeError):  # somebody has killed the guard
+            with suppress(BrokenPipeError):  # Somebody has killed the guard.
                 self._guard.stdin.write(f"{pid}\n".encode())
                 self._guard.stdin.flush()

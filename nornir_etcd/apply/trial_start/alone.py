@@ -1,4 +1,4 @@
-"""Changes an invocation of etcd so that it starts alone.
+"""Rewrites etcd's arguments, environment and configuration file so that it starts as a new single-member cluster.
 
 Only valid values are replaced, each where it is given. So etcd still rejects what it would reject at a real start, such
 as a flag that is also set by a variable.
@@ -14,7 +14,7 @@ from nornir_etcd.plan.start.differences import LISTEN_FLAGS
 from nornir_etcd.settings.addresses import ip
 
 Changes = dict[str, str | None]
-"""New values by the name of a flag. None removes it."""
+"""New flag values by flag name. The value None removes the flag."""
 
 STREAMS = ("default", "stderr", "stdout")
 """The values of --log-outputs that write to no file and no journal."""
@@ -23,18 +23,23 @@ _URL = r"(https?://)(\[[^\]]+\]|[^:/\[]+)(:.*)"
 
 
 def alone(invocation: Invocation, scratch: str, is_local: Callable[[str], bool]) -> Invocation:
-    """Return the invocation for a trial.
+    """Return a copy of etcd's invocation for a trial start: a single-member cluster on loopback, with empty data.
 
     Args:
-        invocation: that of the member's next start.
-        scratch: an empty folder. The data goes there, and etcd expects the returned `config` there in the file config.
-        is_local: whether the host has an address. Any other address stays, so that etcd fails on it.
+        invocation: the arguments, environment and configuration of the member's next start.
+        scratch: an empty folder for the data. The caller must provide the returned `config` there, as the file config.
+        is_local: returns whether the host has an address. Any other address stays, so that etcd fails on it.
 
     Raises:
-        ValueError: its configuration file cannot be edited; the message has one line.
+        ValueError: the configuration file cannot be edited; the message has one line.
     """
     flags = invocation.flags()
-    changes = {"data-dir": f"{scratch}/data"} | _network(flags, is_local) | _logging(flags) | _election(flags)
+    changes = (
+        {"data-dir": f"{scratch}/data"}
+        | _network_changes(flags, is_local)
+        | _logging_changes(flags)
+        | _election_changes(flags)
+    )
     if flags.get("wal-dir"):
         changes["wal-dir"] = f"{scratch}/wal"
     if not invocation.config_path:
@@ -43,29 +48,30 @@ def alone(invocation: Invocation, scratch: str, is_local: Callable[[str], bool])
     return _with_flags(edited, {"config-file": f"{scratch}/config"})
 
 
-def _network(flags: Mapping[str, str], is_local: Callable[[str], bool]) -> Changes:
-    """Return the flags for a cluster of one. Each address of the host becomes another one on loopback."""
+def _network_changes(flags: Mapping[str, str], is_local: Callable[[str], bool]) -> Changes:
+    """Return the flag changes for a single-member cluster. Each host address maps to its own loopback address."""
     loopback: dict[str, str] = {}
 
-    def moved(url: str, flag: str) -> str:
-        spare = f"127.0.1.{len(loopback) + 1}"
+    def loopback_url(url: str, flag: str) -> str:
+        unused_address = f"127.0.1.{len(loopback) + 1}"
         if url.startswith(("unix:", "unixs:")):  # etcd would remove the socket of the running member
-            return f"{url.partition(':')[0].replace('unix', 'http')}://{loopback.setdefault(url, spare)}:2379"
+            return f"{url.partition(':')[0].replace('unix', 'http')}://{loopback.setdefault(url, unused_address)}:2379"
         match = re.fullmatch(_URL, url.strip())
         host = match[2].strip("[]") if match else ""
         address = ip(host)
         if flag not in LISTEN_FLAGS:
             moves = True
-        elif address is None:  # etcd listens at no other name, except for metrics (checkBindURLs in embed/config.go)
+        # etcd binds to no host name but localhost, except for metrics (checkBindURLs in embed/config.go).
+        elif address is None:
             moves = host == "localhost" or flag == "listen-metrics-urls"
         else:
             moves = is_local(host) and not address.is_unspecified
-        return f"{match[1]}{loopback.setdefault(host, spare)}{match[3]}" if match and moves else url
+        return f"{match[1]}{loopback.setdefault(host, unused_address)}{match[3]}" if match and moves else url
 
     advertised = "initial-advertise-peer-urls"
     given = {**dict.fromkeys(("listen-peer-urls", advertised), "http://localhost:2380"), **flags}
     names = [flag for flag in (*LISTEN_FLAGS, advertised) if flag in given]
-    urls = {flag: [moved(url, flag) for url in given[flag].split(",")] for flag in names}
+    urls = {flag: [loopback_url(url, flag) for url in given[flag].split(",")] for flag in names}
     changes: Changes = {flag: ",".join(values) for flag, values in urls.items()}
     changes["initial-cluster"] = ",".join(f"{flags.get('name', 'default')}={url}" for url in urls[advertised])
     if flags.get("initial-cluster-state") == "existing":
@@ -75,8 +81,8 @@ def _network(flags: Mapping[str, str], is_local: Callable[[str], bool]) -> Chang
     return changes
 
 
-def _logging(flags: Mapping[str, str]) -> Changes:
-    """Return the flags with which the log shows the start, and stays out of the member's own."""
+def _logging_changes(flags: Mapping[str, str]) -> Changes:
+    """Return the flag changes that make a trial log its start, and keep it out of the member's log files."""
     changes: Changes = {}
     if flags.get("log-level", "").lower() in {"warn", "warning", "error", "dpanic", "panic", "fatal"}:
         changes["log-level"] = "info"
@@ -92,8 +98,8 @@ def _logging(flags: Mapping[str, str]) -> Changes:
     return changes
 
 
-def _election(flags: Mapping[str, str]) -> Changes:
-    """Return short times, because even a single member waits for up to an election timeout."""
+def _election_changes(flags: Mapping[str, str]) -> Changes:
+    """Return the flag changes that shorten elections: even a single member waits for up to one election timeout."""
     times = (flags.get("heartbeat-interval", "100"), flags.get("election-timeout", "1000"))
     if not all(re.fullmatch("[1-9][0-9]{0,5}", time) for time in times):
         return {}
@@ -103,7 +109,7 @@ def _election(flags: Mapping[str, str]) -> Changes:
 
 
 def _with_flags(invocation: Invocation, changes: Changes) -> Invocation:
-    """Return an invocation with other values in its arguments and variables. New flags become arguments."""
+    """Return a copy of the invocation with the changes in its arguments and variables. New flags become arguments."""
     program, *arguments = invocation.words
     words = []
     given = set()

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Starts the etcd of a trial inside its unit. In some containers, systemd goes on if it cannot make a namespace. So this
-# first makes sure that it is neither in the `host_network`, nor sees the member's `database`.
+# Starts the etcd of a trial inside its unit. In some containers, systemd continues if it cannot create a namespace. So
+# this script first checks that it is outside the `host_network`, and cannot see the member's `database`.
 : "${host_network?}" "${database?}" "${scratch?}" "${config?}" "${program?}" "${installed?}" "${exports?}"
 
 launch_alone() {

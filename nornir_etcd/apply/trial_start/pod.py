@@ -1,4 +1,4 @@
-"""The part of a trial's script that starts the container of a static Pod, without the kubelet."""
+"""Builds the part of a trial start's script that runs a static Pod's container without the kubelet."""
 
 from nornir_etcd.deployment.files.invocation import Invocation
 from nornir_etcd.deployment.files.pod import container, pod, user_of
@@ -23,8 +23,8 @@ def pod_script(start: NextStart, trial: Invocation, name: str, folder: str) -> s
     manifest = pod(start.definition)
     user = user_of(manifest["spec"], container(manifest, "etcd"))
     host_runtime = runtime(start.member.settings.container_runtime)
-    described = TrialContainer(
-        image=_listed_name(start),
+    trial_container = TrialContainer(
+        image=_full_image_name(start),
         name=name,
         words=trial.words,
         environment_file=f"{folder}/environment",
@@ -39,19 +39,22 @@ def pod_script(start: NextStart, trial: Invocation, name: str, folder: str) -> s
         environment="".join(f"{variable}\n" for variable in trial.variables),
         config=trial.config,
         sweep=host_runtime.sweep_trials(),
-        start=f'{host_runtime.run_trial(described)}\necho "trial: exit status $?"',
+        start=f'{host_runtime.run_trial(trial_container)}\necho "trial: exit status $?"',
     )
 
 
-def _listed_name(start: NextStart) -> str:
-    """Return the name of the image as the runtime has completed it. ctr knows no short names."""
+def _full_image_name(start: NextStart) -> str:
+    """Return the image's fully qualified name as the runtime lists it, because ctr does not accept short names."""
     image = image_of(start.definition)
     listed = () if isinstance(start.member.host.images, Unknown) else start.member.host.images
     return min((tag for tag in listed if f"/{tag}".endswith(f"/{image}")), key=len, default=image)
 
 
 def _mounts(start: NextStart) -> dict[str, str]:
-    """Return the host's paths by the container's. The data's volume is only among them if it has a needed file."""
+    """Return the trial's mounts, as host paths by container path.
+
+    The data volume is only mounted if it holds a file that etcd needs to start.
+    """
     data = start.member.paths.data
     mounts = {}
     for path, host_path in sorted(start.mounts):

@@ -22,51 +22,53 @@ from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.util.shell_scripts import load_scripts
 
 FRESH_SECONDS = 3.0
-"""If trials take longer than this, the gate observes the cluster again."""
+"""Maximum age of the gate's observation after trial starts. If they take longer, the cluster is observed again."""
 SPARE_SECONDS = 60
-"""The time to prepare a trial and to remove it."""
-# Exit codes of trial.sh.
+"""Extra time, beyond etcd_health_timeout, to prepare a trial start and to clean up after it."""
+# trial.sh exits with these codes if etcd has exited, or if the member would fail in another way.
 EXITED = 3
 WOULD_FAIL = 5
 
-# etcd loads the certificate for clients just before it logs this (server/embed/serve.go). The second form is of 3.4.
+# etcd loads its server certificate just before it logs this line (server/embed/serve.go). 3.4 logs "requests on".
 _SERVES_TLS = "serving client (traffic securely|requests on)"
 _SERVES = "serving (insecure )?client (traffic|requests on)"
 _RELEASE = r'(?:"etcd-version":"|etcd Version: )([\w.+-]{1,40})'
 _BAD_FLAGS_IN_3_4 = r"error verifying flags, (.*?)(?:\. See 'etcd --help'\.)?$"
-_OF_THE_RUNTIME = r"ctr: |docker: |Unable to find image|Incorrect Usage|unknown flag: |trial: .*not found$"
-_OF_THE_TRIAL = r"no space left on device|cannot allocate memory|read-only file system"
+_RUNTIME_ERRORS = r"ctr: |docker: |Unable to find image|Incorrect Usage|unknown flag: |trial: .*not found$"
+_SANDBOX_ERRORS = r"no space left on device|cannot allocate memory|read-only file system"
 
 
 def try_starts(nr: Nornir, starts: Sequence[NextStart]) -> dict[str, Maybe[Trial]]:
-    """Try the next start of members, all at the same time, and return the results by host. They keep running."""
+    """Run a trial start for each of these members in parallel, and return the results by host. No member is stopped."""
     if not starts:
         return {}
     by_host = {start.member.name: start for start in starts}
-    # A function keeps the definitions out of the task's arguments, which Nornir logs.
+    # The closure keeps the definitions out of the task's arguments, which Nornir logs.
     return run_on_hosts(nr, lambda task: _try_start(task, by_host[task.host.name]), hosts=by_host)
 
 
 def _try_start(task: Task, start: NextStart) -> Maybe[Trial]:
     try:
-        script = _script(start)
+        script = _trial_script(start)
     except ValueError as error:
         return Unknown(str(error))
     deadline = start.member.settings.etcd_health_timeout + SPARE_SECONDS
-    ended = run_script(
+    completed = run_script(
         task.host, task.nornir.config, script, deadline=deadline, check=False, purpose="try etcd's start"
     )
-    return _result(start, ended)
+    return _parse_result(start, completed)
 
 
-def _script(start: NextStart) -> str:
-    """Return the script of a trial. Raises ValueError with one line if none is possible."""
-    form = start.member.form
-    if not form.can_start:
+def _trial_script(start: NextStart) -> str:
+    """Return the script of a trial start. Raise ValueError with a one-line reason if no trial is possible."""
+    deploy_mode = start.member.form
+    if not deploy_mode.can_start:
         raise ValueError(start.member.hidden_by)
-    if isinstance(start.invocation, Unknown) or not (form.is_watched or start.program):
+    if isinstance(start.invocation, Unknown) or not (deploy_mode.is_watched or start.program):
         raise ValueError(str(start.written) if isinstance(start.written, ValueError) else "etcd runs in a container")
-    scratch, script_of = (pod.SCRATCH, pod.pod_script) if form.is_watched else (service.SCRATCH, service.service_script)
+    scratch, build_script = (
+        (pod.SCRATCH, pod.pod_script) if deploy_mode.is_watched else (service.SCRATCH, service.service_script)
+    )
     trial = alone(start.invocation, scratch, partial(can_listen_at, start))
     name = f"{TRIAL_PREFIX}{secrets.token_hex(4)}"
     folder = f"/run/{name}"
@@ -74,43 +76,43 @@ def _script(start: NextStart) -> str:
         "ssh/finally.sh",
         "apply/trial_start/trial.sh",
         ready=_SERVES_TLS if "https:" in trial.flags().get("listen-client-urls", "") else _SERVES,
-        clean=load_scripts("apply/temporary_etcd/clean.sh", copy=folder, kill=form.runtime.kill(name)),
+        clean=load_scripts("apply/temporary_etcd/clean.sh", copy=folder, kill=deploy_mode.runtime.kill(name)),
         seconds=start.member.settings.etcd_health_timeout,
-        new_ports=" ".join(_ports(start.flags) - _ports(start.running_flags or start.flags)),
+        new_ports=" ".join(_listen_ports(start.flags) - _listen_ports(start.running_flags or start.flags)),
     )
-    return "\n".join([script_of(start, trial, name, folder), watch, "try_start"])
+    return "\n".join([build_script(start, trial, name, folder), watch, "try_start"])
 
 
-def _ports(flags: Mapping[str, str]) -> set[str]:
+def _listen_ports(flags: Mapping[str, str]) -> set[str]:
     return set(re.findall(r":([1-9]\d{0,4})/?,", "".join(f"{flags.get(flag, '')}," for flag in LISTEN_FLAGS)))
 
 
-def _result(start: NextStart, ended: Completed) -> Maybe[Trial]:
-    log = ended.stdout.decode(errors="replace")
-    reason = re.sub(rf"{TRIAL_PREFIX}\w+\.service(?:: | - )?|Trial start of etcd ?", "", last_lines(ended.stderr))
-    if not ended.exit_status:
+def _parse_result(start: NextStart, completed: Completed) -> Maybe[Trial]:
+    log = completed.stdout.decode(errors="replace")
+    reason = re.sub(rf"{TRIAL_PREFIX}\w+\.service(?:: | - )?|Trial start of etcd ?", "", last_lines(completed.stderr))
+    if not completed.exit_status:
         release = re.search(_RELEASE, log)
         return Trial(release=release[1] if release else "")
-    if ended.exit_status == WOULD_FAIL:
+    if completed.exit_status == WOULD_FAIL:
         return Trial(reason)
-    if ended.exit_status != EXITED:
+    if completed.exit_status != EXITED:
         return Unknown(reason or "its script was killed")
-    return _why_it_exited(start, [line for line in log.splitlines() if line])
+    return _diagnose_exit(start, [line for line in log.splitlines() if line])
 
 
-def _why_it_exited(start: NextStart, lines: Sequence[str]) -> Maybe[Trial]:
-    """Return why etcd has failed; unknown if the cause may be the trial itself."""
+def _diagnose_exit(start: NextStart, lines: Sequence[str]) -> Maybe[Trial]:
+    """Return a failed trial with the reason from etcd's log; Unknown if the trial's own setup may be the cause."""
     is_service = not start.member.form.is_watched
     output = [line for line in lines if not line.startswith(("trial: began", "trial: exit status"))]
     if is_service and "trial: began" not in lines:
         return Unknown(quoted_message(output[0]) if output else "systemd did not start its unit")
-    if error := next((line for line in output if re.match(_OF_THE_RUNTIME, line)), ""):
+    if error := next((line for line in output if re.match(_RUNTIME_ERRORS, line)), ""):
         no_program = re.search("exec: .*", error)
         return Trial(quoted_message(no_program[0])) if no_program else Unknown(quoted_message(error))
     status = next((line.rpartition(" ")[2] for line in lines if line.startswith("trial: exit status")), "")
     bad_flags = re.search(_BAD_FLAGS_IN_3_4, "\n".join(output), re.MULTILINE)
     reason = exit_reason(output) or (bad_flags[1] if bad_flags else "")
-    if status in {"", "137", "143"} or re.search(_OF_THE_TRIAL, reason):  # SIGKILL and SIGTERM
+    if status in {"", "137", "143"} or re.search(_SANDBOX_ERRORS, reason):  # These exit codes mean SIGKILL and SIGTERM.
         if is_service and service.memory_limit(start):
             return Trial("it was killed under the memory limit of its unit")
         return Unknown(reason or "it was killed")

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Runs the file `script` of a `folder` as the transient unit `name`, with the lines of its file `settings`.
+# Runs the file `script` in `folder` as the transient unit `name`. Each line of the file `settings` is a unit property.
 : "${folder?}" "${name?}" "${seconds?}"
 
 set -- --quiet --pipe --wait --collect --unit="$name" --description='Trial start of etcd' --property="RuntimeMaxSec=$seconds"

@@ -1,4 +1,4 @@
-"""The part of a trial's script that lets systemd start a service."""
+"""Builds the part of a trial start's script that runs a service's etcd as a transient systemd unit."""
 
 import posixpath
 import re
@@ -16,24 +16,28 @@ from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 SCRATCH = "/dev/shm"  # noqa: S108 - the unit gets a file system of its own there
-"""This folder exists on every host, so no mount point has to be made."""
+"""The mount point of the trial's private tmpfs. This folder exists on every host, so it need not be created."""
 WAL_BYTES = 2 * 64_000_000
-"""etcd allocates two files for its log (SegmentSizeBytes in server/storage/wal/wal.go). A trial has them in memory."""
+"""Size of etcd's two WAL files (SegmentSizeBytes in server/storage/wal/wal.go), which a trial keeps in memory."""
 SPARE_SECONDS = 10
-_OWN_FOLDERS = {"StateDirectory": "/var/lib", "LogsDirectory": "/var/log", "RuntimeDirectory": "/run"}
-"""systemd makes these folders writable. A trial must not get the settings: they change owners, and remove folders."""
-_OTHER_SURROUNDINGS = r"DynamicUser|Root(?:Directory|Image)|BindPaths|(?:Load|Set|Import)Credential\w*"
+_MANAGED_FOLDERS = {"StateDirectory": "/var/lib", "LogsDirectory": "/var/log", "RuntimeDirectory": "/run"}
+"""The unit settings with which systemd provides writable folders, and the parent of those folders.
+
+A trial must not inherit these settings, because they make systemd change owners and remove folders.
+"""
+_UNSUPPORTED_SETTINGS = r"DynamicUser|Root(?:Directory|Image)|BindPaths|(?:Load|Set|Import)Credential\w*"
 
 
 def service_script(start: NextStart, trial: Invocation, name: str, folder: str) -> str:
     """Return the variables and functions that trial.sh needs for a service.
 
     Raises:
-        ValueError: a trial could not have what the unit gives its process; the message has one line.
+        ValueError: a trial cannot reproduce the unit's environment; the message has one line.
     """
     member = start.member
-    unit.settings(start.definition, f"{CONFINING}|{PRECONDITIONS}")  # raises the error if one cannot be read
-    for setting in settings(start, _OTHER_SURROUNDINGS):
+    # This call raises ValueError if one of the settings cannot be read.
+    unit.settings(start.definition, f"{CONFINING}|{PRECONDITIONS}")
+    for setting in settings(start, _UNSUPPORTED_SETTINGS):
         if setting.words[0] not in {"no", "false"}:
             raise ValueError(f"the unit has {setting.name}=")
     if re.match("[-@:]*[+!]", unit.written_command(start.definition)[0].value):
@@ -73,7 +77,7 @@ def service_script(start: NextStart, trial: Invocation, name: str, folder: str) 
 
 
 def memory_limit(start: NextStart) -> int:
-    """Return the bytes to which a unit limits its memory; 0 if it has no such number."""
+    """Return the unit's memory limit in bytes; 0 if it has no limit that is given as a size."""
     for setting in settings(start, MEMORY_LIMITS)[-1:]:
         if size := re.fullmatch("([0-9]{1,15})([KMGT]?)", setting.words[0]):
             return int(size[1]) << 10 * " KMGT".index(size[2] or " ")
@@ -82,15 +86,15 @@ def memory_limit(start: NextStart) -> int:
 
 def _settings(start: NextStart) -> Iterator[str]:
     yield from map(str, settings(start, CONFINING))
-    if isinstance(start.written, ValueError):  # a script may change the user and the directory
+    if isinstance(start.written, ValueError):  # A wrapper script may change the user and the directory.
         user, _, group = start.last.rows.first("ids").partition(":")
         yield from (f"User={user}", f"Group={group}", f"WorkingDirectory={start.last.invocation.directory}")
 
 
 def _preconditions(start: NextStart) -> Iterator[str]:
     yield from map(str, settings(start, PRECONDITIONS))
-    for setting in settings(start, "|".join(_OWN_FOLDERS)):
-        yield from (f"ReadWritePaths=-{_OWN_FOLDERS[setting.name]}/{word}" for word in setting.words)
+    for setting in settings(start, "|".join(_MANAGED_FOLDERS)):
+        yield from (f"ReadWritePaths=-{_MANAGED_FOLDERS[setting.name]}/{word}" for word in setting.words)
 
 
 def _isolation(start: NextStart) -> Iterator[str]:

@@ -1,8 +1,9 @@
 # shellcheck shell=sh
-# The function of trial.sh for a service. systemd runs a transient unit `name` twice. First it has the unit's `settings`
-# and `preconditions`, one in each line, and only runs `probe` (probe.sh). Then it has the `settings` and the `isolation`,
-# and runs `launcher` (launcher.sh). Both scripts arrive on stdin, so that no variable is among the arguments.
-# If a step installs the `release` first, its program is tried. It needs deployment/modes/systemd.sh.
+# Provides `prepare` to trial.sh for a service. systemd runs the transient unit `name` twice. The first run has the
+# unit's `settings` and `preconditions`, one per line, and only runs `probe` (probe.sh). The second run has the
+# `settings` and the `isolation`, and runs `launcher` (launcher.sh). Both scripts arrive on stdin, so that no variable
+# is among the arguments. If a step will install `release`, the trial uses that release's binary. This script needs
+# deployment/modes/systemd.sh.
 : "${folder?}" "${name?}" "${settings?}" "${preconditions?}" "${isolation?}" "${probe?}" "${launcher?}" "${required?}"
 : "${release?}" "${scratch?}" "${run_unit?}" "${newline?}"
 
@@ -20,7 +21,7 @@ drop_unknown_setting() {
     settings=$(printf '%s\n' "$settings" | sed "/^$unknown=/d")
     preconditions=$(printf '%s\n' "$preconditions" | sed "/^$unknown=/d")
 }
-# The unit is only at fault if the same shell starts without its settings.
+# blame_settings: reports a failed probe. The unit is only at fault if the same probe starts without its settings.
 blame_settings() {
     reason=${output%%"$newline"*}
     case $status:$reason in 203:* | *:'Failed to parse'* | *:'Failed to start transient'*) no_result "${reason:-the unit cannot run /bin/sh}" ;; esac

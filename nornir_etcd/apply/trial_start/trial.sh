@@ -1,13 +1,14 @@
 # shellcheck shell=sh
-# Watches a trial start in its own `folder`. The form's script provides `prepare`, and the command `start`. etcd has
-# started when its log matches `ready`. `clean` ends it, and removes the folder. It needs ssh/finally.sh.
+# Runs and watches a trial start in its own `folder`. pod.sh or service.sh provides `prepare`, and the command `start`
+# runs etcd. etcd has started when its log matches `ready`. `clean` stops etcd and removes the folder. This script needs
+# ssh/finally.sh.
 # Exits with 0 if etcd has started and with 3 if it has exited, with its log on stdout. Exits with 5 if the member would
 # fail in another way, and with 1 if there is no result, with the reason on stderr.
 : "${folder?}" "${start?}" "${ready?}" "${clean?}" "${seconds?}" "${new_ports?}"
 
 would_fail() { printf '%s\n' "$1" >&2; exit 5; }
 no_result() { printf '%s\n' "$1" >&2; exit 1; }
-# pause SECONDS: its output ends the script, by SIGPIPE, if the controller is gone.
+# pause SECONDS: prints a line and sleeps. If the controller is gone, printing ends the script with SIGPIPE.
 pause() { echo; sleep "$1" 2>/dev/null || sleep 1; }
 is_running() { kill -0 "$runtime" 2>/dev/null; }
 
@@ -25,7 +26,7 @@ try_start() {
         [ "$(date +%s)" -lt "$until_" ] || would_fail "etcd did not serve clients within $seconds s (etcd_health_timeout)"
         pause 0.1
     done
-    # Another of its ports may still fail.
+    # Wait a moment longer, because etcd may still fail on another port.
     ! is_running || pause 0.1
     status=0
     is_running || status=3

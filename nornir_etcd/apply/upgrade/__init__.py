@@ -1,1 +1,1 @@
-"""Changes the release of members."""
+"""Upgrades and downgrades members. `rehearsal` tries a release on a copy of the data, and `member` switches to it."""

@@ -1,4 +1,4 @@
-"""Starts a member with another release, and prepares it for an older one."""
+"""Restarts a member with another etcd release, and prepares a member for a downgrade."""
 
 from functools import partial
 
@@ -21,9 +21,9 @@ from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.unknown import Unknown, maybe
 
 RPC_TIMEOUT = 10.0
-"""Seconds to validate or enable a downgrade, which passes through the log of all members."""
+"""Timeout of a request that validates or enables a downgrade, which goes through the raft log of all members."""
 STORAGE_PAUSE = 1.0
-"""Seconds between checks of the storage, which etcd converts within seconds."""
+"""Pause between checks of a member's storage version during a downgrade. etcd converts the storage within seconds."""
 
 
 def upgrade_member(
@@ -73,12 +73,12 @@ def await_version(
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
-        observation: the known state from before.
+        observation: the known state from before the restart.
         restarted: whether to require a container that is not in `observation`. If not, it is required only if the
-            manifest was changed since the observed one was started.
+            manifest was changed since the observed container was started.
 
     Raises:
-        StepFailed: it did not start in time, or something is not as expected.
+        StepFailed: the member did not start in time, runs another release, or is not ready.
         RemoteError: the host could not be read or changed.
     """
     if restarted:
@@ -92,7 +92,7 @@ def await_version(
 def _require_version(task: Task, cluster: Cluster) -> None:
     member = cluster.member(task.host.name)
     seconds = member.settings.etcd_health_timeout
-    if problem := remaining_problem(lambda: _difference(task, cluster), seconds, HEALTH_PAUSE):
+    if problem := remaining_problem(lambda: _find_upgrade_problem(task, cluster), seconds, HEALTH_PAUSE):
         raise StepFailed(
             f"the member is not ready with {member.settings.etcd_image} after {seconds} s",
             host=member.name,
@@ -101,8 +101,8 @@ def _require_version(task: Task, cluster: Cluster) -> None:
         )
 
 
-def _difference(task: Task, cluster: Cluster) -> str:
-    """Return what is not as expected; empty if everything is."""
+def _find_upgrade_problem(task: Task, cluster: Cluster) -> str:
+    """Check that the member runs the expected image and version, and is ready. Return the first problem, if any."""
     member = member_state(task, cluster)
     expected = member.settings.etcd_image
     container = member.host.container
@@ -119,25 +119,25 @@ def _difference(task: Task, cluster: Cluster) -> str:
         return "it is not healthy"
     if version_or_none(status.version) != version:
         return f"it reports etcd {status.version}"
-    return _unready(member, endpoint, ready_path(version))
+    return _readiness_problem(member, endpoint, ready_path(version))
 
 
-def _unready(member: MemberState, endpoint: EndpointObservation, path: str) -> str:
-    """Return why a healthy member fails its readiness probe; empty if it does not."""
+def _readiness_problem(member: MemberState, endpoint: EndpointObservation, path: str) -> str:
+    """Return why a healthy member fails its readiness probe; empty if it passes."""
     if isinstance(endpoint.probes, NoHttp) and (member.flag(HTTP_URLS) or member.flag(WHITELIST)):
-        return ""  # it has just answered a linearizable read, which is what the probe does
+        return ""  # The member has just answered a linearizable read, which is what the probe checks.
     if isinstance(endpoint.probes, Unknown):
         return f"no answer at {path}: {endpoint.probes.reason}"
     answer = endpoint.probes.answers.get(path)
-    # With the v2 API on, 3.5 serves only /health there (see the check member.probes).
+    # With the v2 API on, 3.5 serves only /health, so a 404 is normal (see the check member.probes).
     accepted = (None, 200, 404) if member.has_switch("enable-v2") else (None, 200)
     return "" if answer in accepted else f"{path} answers with status {answer}"
 
 
 def enable_downgrade(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> Result:
-    """Enable etcd's downgrade to the expected minor version, unless it is, and wait until the member can start with it.
+    """Enable etcd's downgrade to the expected minor version, and wait until the member has converted its storage.
 
-    After that, the leader lowers the cluster's version within 4 s, and then each member that of its storage. An older
+    The leader lowers the cluster version within 4 s, and then each member lowers its storage version. An older
     release does not start on newer storage (https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/, step 4).
 
     Args:
@@ -163,14 +163,14 @@ def enable_downgrade(task: Task, cluster: Cluster, *, dry_run: bool | None = Non
         for action in ("validate", "enable"):
             rpc.downgrade(client, action=action, version=minor, timeout=RPC_TIMEOUT)
 
-    def newer_storage() -> str:
+    def check_storage_version() -> str:
         status = maybe(lambda: rpc.member_status(client, timeout=RPC_TIMEOUT))
         if isinstance(status, Unknown):
             return status.reason
         storage = version_or_none(status.storage_version)
         return "" if storage and storage.line <= expected.line else status.storage_version or "none"
 
-    if actual := remaining_problem(newer_storage, seconds, STORAGE_PAUSE):
+    if actual := remaining_problem(check_storage_version, seconds, STORAGE_PAUSE):
         raise StepFailed(
             "the member has not converted its storage for the downgrade",
             host=member.name,

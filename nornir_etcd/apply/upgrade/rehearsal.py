@@ -1,9 +1,12 @@
-"""Starts a release on a copy of a running member's data, on its host, until it has applied the committed entries.
+"""Rehearses an upgrade: starts the new release on a copy of a running member's data, on the member's host.
 
-A slow copy of a database that is in use is torn: bbolt writes to a page again two commits after it was freed, some
-200 ms later. It does not while a reader still needs the page. So during the copy, the controller keeps a snapshot open
-without reading it to its end. The snapshot's first pages point to the pages of that moment, and replace those of the
-copy (Tx.WriteTo in go.etcd.io/bbolt). The snapshot is opened after the log was copied: see upgrade.sh.
+The rehearsal succeeds when that etcd has applied all committed entries of the WAL.
+
+A slow copy of a database that is in use is inconsistent: bbolt reuses a page two commits after it was freed, some 200
+ms later. But bbolt does not reuse a page that a reader still needs. So during the copy, the controller keeps a snapshot
+stream open without reading it to its end. The snapshot's meta pages point to the pages of that moment, and replace the
+meta pages of the copy (Tx.WriteTo in go.etcd.io/bbolt). The snapshot is opened after the WAL was copied: see
+rehearsal.sh.
 """
 
 import re
@@ -36,27 +39,33 @@ from nornir_etcd.ssh.run import Reply, run_script
 from nornir_etcd.util.shell_scripts import load_scripts
 
 HEAD = 128 * 1024
-"""Bytes of the two meta pages of a database, with the largest pages."""
+"""Size of the two meta pages at the start of a bbolt database, at the largest page size."""
 SMALL = 2 * LOOKAHEAD
-"""gRPC receives a smaller snapshot before it is read, which ends it. So such a one is used as a whole."""
+"""The size up to which a snapshot is sent to the host as a whole.
+
+gRPC may buffer all of such a snapshot. That ends the stream, which then no longer protects the pages during a copy.
+"""
 SLOWEST = 2 * 1024 * 1024
-"""Bytes a second that a copy takes at least."""
+"""The slowest copy speed that the time limit of a rehearsal allows for."""
 ATTEMPTS = 2
-"""A copy may miss a file that etcd has just created or removed. A release that fails on the data fails on each copy."""
-# Exit codes of upgrade.sh.
+"""Maximum attempts of a rehearsal, each on a new copy.
+
+A copy may miss a file that etcd has just created or removed. A release that cannot use the data fails on every copy.
+"""
+# These are the exit codes of rehearsal.sh, whose header explains them.
 EXITED = 3
 STUCK = 4
 BAD_COPY = 5
 NO_SPACE = 6
 PROMPT = "the log is copied"
-"""With this line, upgrade.sh asks for the snapshot."""
+"""The line that rehearsal.sh prints to ask the controller for the snapshot."""
 UNCLEAR = "its current release could not be tried for comparison, so the cause may be the new release or the data"
-_OF_THE_RUNTIME = r"^(?:ctr: |docker: |Error: no etcd |Failed to start transient )|^\w+: .*: (?:command )?not found$"
-"""Lines that show that etcd was never started."""
+_RUNTIME_ERRORS = r"^(?:ctr: |docker: |Error: no etcd |Failed to start transient )|^\w+: .*: (?:command )?not found$"
+"""The pattern of errors from the runtime or the shell, which show that etcd was never started."""
 
 
 def rehearse_upgrade(task: Task, cluster: Cluster, observation: ClusterObservation, *, planned: str) -> Result:
-    """Start the expected release on a copy of the data of the host's member. The member only notices a snapshot.
+    """Start the expected release on a copy of the member's data. The running member only has to serve a snapshot.
 
     Args:
         task: the Nornir task.
@@ -77,23 +86,26 @@ def rehearse_upgrade(task: Task, cluster: Cluster, observation: ClusterObservati
     if not tried.exit_status:
         return Result(task.host)
     if not _has_etcd_failed(tried):
-        raise _not_rehearsed(member, tried)
+        raise _not_rehearsed_error(member, tried)
     raise StepFailed(
         f"etcd {member.settings.etcd_version} does not start on a copy of this member's data",
         host=member.name,
-        found=_cause(tried),
-        remedy=f"the member was not changed; {_failure_remedy(task, member, tried)}",
+        found=_failure_cause(tried),
+        remedy=f"the member was not changed; {_diagnose_failure(task, member, tried)}",
     )
 
 
-def _failure_remedy(task: Task, member: MemberState, tried: Completed) -> str:
-    """Return the remedy after a release has failed. It is only at fault if the one that runs starts on a copy."""
-    present = member.present or ""
-    image = image_of(present)
-    is_other = image != member.settings.etcd_image
-    if is_other and version_or_none(image.rpartition(":")[2]):
-        tried = _try_on_copy(task, member, image, present)
-    elif is_other:
+def _diagnose_failure(task: Task, member: MemberState, tried: Completed) -> str:
+    """Try the member's current release on a copy too, and return the remedy for a failed rehearsal.
+
+    The new release is only at fault if the current release does start.
+    """
+    definition = member.present or ""
+    image = image_of(definition)
+    is_other_image = image != member.settings.etcd_image
+    if is_other_image and version_or_none(image.rpartition(":")[2]):
+        tried = _try_on_copy(task, member, image, definition)
+    elif is_other_image:
         return UNCLEAR
     if not tried.exit_status:
         return "look this up in etcd's issues, and choose another release"
@@ -112,8 +124,8 @@ def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -
     database = member.status.db_size if member.status else 0
     deadline = settings.etcd_snapshot_timeout + database / SLOWEST + settings.etcd_start_timeout
     client = etcd_client(task.host, task.nornir.config, member)
-    script = _script(member, image, definition, database)
-    with closing(rpc.snapshot(client, timeout=deadline)) as chunks:  # it begins with its first read
+    script = _rehearsal_script(member, image, definition, database)
+    with closing(rpc.snapshot(client, timeout=deadline)) as chunks:  # The snapshot only begins at the first read.
         reply = Reply(f"{PROMPT}\n".encode(), partial(_snapshot_reply, chunks))
         tried = run_script(
             task.host,
@@ -125,17 +137,20 @@ def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -
             purpose="rehearse the upgrade",
         )
         if tried.exit_status in {EXITED, STUCK}:
-            _require_open(chunks)
+            _require_open_stream(chunks)
     return tried
 
 
 def _snapshot_reply(chunks: Iterator[Any]) -> bytes:
-    head, size = _beginning(chunks)
+    head, size = _read_snapshot_head(chunks)
     return f"{len(head)} {size}\n".encode() + head
 
 
-def _require_open(chunks: Iterator[Any]) -> None:
-    """Read more of a snapshot than gRPC holds. This raises an error if it broke off, so that the copy may be torn."""
+def _require_open_stream(chunks: Iterator[Any]) -> None:
+    """Raise an error if the snapshot stream has broken off, in which case the copy may be inconsistent.
+
+    To find that out, this reads more of the stream than gRPC buffers.
+    """
     length = 0
     for chunk in chunks:
         length += len(chunk.blob)
@@ -143,8 +158,8 @@ def _require_open(chunks: Iterator[Any]) -> None:
             return
 
 
-def _beginning(chunks: Iterator[Any]) -> tuple[bytes, int]:
-    """Return the first pages of a snapshot, or all of a small one, and the size of its database."""
+def _read_snapshot_head(chunks: Iterator[Any]) -> tuple[bytes, int]:
+    """Read the first pages of a snapshot, or all of a small snapshot. Return them with the size of the database."""
     blobs = []
     length = 0
     for chunk in chunks:
@@ -156,7 +171,7 @@ def _beginning(chunks: Iterator[Any]) -> tuple[bytes, int]:
     return b"".join(blobs), length
 
 
-def _script(member: MemberState, image: str, definition: str, size: int) -> str:
+def _rehearsal_script(member: MemberState, image: str, definition: str, size: int) -> str:
     settings = member.settings
     paths = member.paths
     token = secrets.token_hex(4)
@@ -184,35 +199,35 @@ def _script(member: MemberState, image: str, definition: str, size: int) -> str:
     )
 
 
-def _log(tried: Completed) -> list[str]:
+def _log_lines(tried: Completed) -> list[str]:
     lines = tried.stdout.decode(errors="replace").splitlines()
     return [line for line in lines if line.strip(".") and line != PROMPT]
 
 
 def _runtime_error(tried: Completed) -> str:
-    return next((quoted_message(line) for line in _log(tried) if re.search(_OF_THE_RUNTIME, line)), "")
+    return next((quoted_message(line) for line in _log_lines(tried) if re.search(_RUNTIME_ERRORS, line)), "")
 
 
 def _has_etcd_failed(tried: Completed) -> bool:
-    """Whether etcd was started on a copy, and did not apply its entries."""
+    """Return whether etcd itself failed: it was started on the copy, but exited or did not apply the WAL in time."""
     return tried.exit_status in {EXITED, STUCK} and not _runtime_error(tried)
 
 
-def _cause(tried: Completed) -> str:
+def _failure_cause(tried: Completed) -> str:
     """Return why a rehearsal has failed, in etcd's own words if it has exited."""
     if error := _runtime_error(tried):
         return error
     if tried.exit_status != EXITED:
         return last_lines(tried.stderr).removeprefix("rehearsal: ") or "the script was killed"
-    log = _log(tried)
+    log = _log_lines(tried)
     return exit_reason(log) or (quoted_message(log[-1]) if log else "it exited without output")
 
 
-def _not_rehearsed(member: MemberState, tried: Completed) -> StepFailed:
-    """Return the error of a rehearsal that shows nothing about the release."""
-    first = {BAD_COPY: "try again", NO_SPACE: "make room"}.get(tried.exit_status, "correct that")
-    remedy = f"{first}, or pass {argument('skip_rehearsal', '=True')} to upgrade without a rehearsal"
+def _not_rehearsed_error(member: MemberState, tried: Completed) -> StepFailed:
+    """Return the error for a rehearsal that could not be carried out, and so shows nothing about the release."""
+    advice = {BAD_COPY: "try again", NO_SPACE: "make room"}.get(tried.exit_status, "correct that")
+    remedy = f"{advice}, or pass {argument('skip_rehearsal', '=True')} to upgrade without a rehearsal"
     if tried.exit_status == NO_SPACE:
         remedy = room_remedy(member, remedy)
-    problem = f"etcd {member.settings.etcd_version} was not rehearsed: {_cause(tried)}"
+    problem = f"etcd {member.settings.etcd_version} was not rehearsed: {_failure_cause(tried)}"
     return StepFailed(problem, host=member.name, remedy=remedy)

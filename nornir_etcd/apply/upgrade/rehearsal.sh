@@ -1,17 +1,17 @@
 # shellcheck shell=sh
 # Copies the data of a running member, the folders `member` and `wal`, and starts etcd on the `copy` with the command
 # `start`. The original is only read. Its database has about `size` bytes. After the line `prompt`, stdin has a line with
-# two numbers, `head` and `size`, and then the first `head` bytes of a snapshot of `size` bytes: see upgrade.py.
+# two numbers, `head` and `size`, and then the first `head` bytes of a snapshot of `size` bytes: see rehearsal.py.
 # Exits with 3 if etcd exits, with the end of its log on stdout, with 4 if it does not get through its entries, with 5 if
 # the copy is not consistent, and with 6 if there is no space for it. It needs identity.sh.
 : "${member?}" "${wal?}" "${copies?}" "${copy?}" "${prompt?}" "${size?}" "${reserve?}" "${start?}" "${clean?}"
 : "${port?}" "${seconds?}"
 
 log=$copy/log database=$copy/member/snap/db copied=0
-# pause SECONDS: its output ends the script, by SIGPIPE, if the controller is gone.
+# pause SECONDS: prints a line and sleeps. If the controller is gone, printing ends the script with SIGPIPE.
 pause() { echo .; sleep "$1" 2>/dev/null || sleep 1; }
 
-# require_space KIB: the member keeps its reserve.
+# require_space KIB: exits unless KIB are free, in addition to the `reserve` that the member needs.
 require_space() {
     free=$(df -Pk "$copy" | awk 'END { print $4 }') needed=$(($1 + reserve / 1024))
     [ "$free" -lt "$needed" ] || return 0
@@ -19,9 +19,10 @@ require_space() {
     exit 6
 }
 clone() { cp --reflink=always "$1" "$2" 2>/dev/null; }
-# copy_slowly FILE COPY: never by a hard link, through which etcd would write to the original. Each 4 MiB are flushed, so
-# the member waits for that at most. From 128 MiB of the whole copy on, the disk rests after each: at most 80 MiB a
-# second are written then. Only a long copy can fill the cache of a disk, and a short one would mostly consist of rests.
+# copy_slowly FILE COPY: copies a file without stalling the member. A hard link would let etcd write to the original.
+# The copy is flushed every 4 MiB, so the member never waits for more than that. After the first 128 MiB in total, a
+# pause follows each flush, which limits the rate to 80 MiB a second. Only a long copy can fill a disk's cache, and a
+# short copy would mostly consist of pauses.
 copy_slowly() {
     bytes=$(stat -c %s "$1" 2>/dev/null) || return 0  # etcd has removed an old file
     block=0 written=0
@@ -33,9 +34,10 @@ copy_slowly() {
         if [ "$copied" -gt 128 ]; then pause 0.05; else echo .; fi
     done
 }
-# The log comes first, and only then is the database's moment chosen. etcd commits the database before it records a
-# snapshot of raft in the log, so the database has all that are copied. With a later one, 3.7 would panic
-# (recoverSnapshot in server/etcdserver/bootstrap.go). Earlier releases skip those whose file is missing.
+# copy_log: copies the WAL, before the snapshot stream fixes the state of the database. etcd commits the database before
+# it records a raft snapshot in the WAL, so the database covers every raft snapshot that is copied. If a raft snapshot
+# were newer than the database, 3.7 would panic (recoverSnapshot in server/etcdserver/bootstrap.go). Earlier releases
+# skip raft snapshots whose file is missing.
 copy_log() {
     set -- "$member"/snap/*.snap "$wal"/*.wal
     sparse=
@@ -63,7 +65,8 @@ copy_database() {
     echo 'the member has replaced its database during the copy' >&2
     exit 5
 }
-# is_replaced: by a defragmentation, or by a snapshot from the leader, which is in the log before it is in its place.
+# is_replaced: succeeds if a defragmentation or a snapshot from the leader has replaced the member's database. The WAL
+# records such a snapshot before the file is replaced.
 is_replaced() {
     for received in "$member"/snap/*.snap.db; do
         index=${received##*/}
@@ -73,12 +76,13 @@ is_replaced() {
     [ "$(stat -c %i "$member/snap/db")" != "$original" ]
 }
 
-# find_etcd: stores the process that runs on the copy in `pid`. It gives way to the member, also if memory runs out.
+# find_etcd: stores the process that runs on the copy in `pid`, and makes the OOM killer choose it before the member.
 find_etcd() {
     pid=$(database_holder "$database") || return
     { echo 1000 >"/proc/$pid/oom_score_adj"; } 2>/dev/null
 }
-# Without a leader, etcd does not open its client port. This one is only in its own network.
+# metrics: prints etcd's metrics. Without a leader, etcd does not open its client port. The metrics port is only
+# reachable in etcd's own network namespace.
 metrics() {
     if command -v bash >/dev/null; then
         # shellcheck disable=SC2016 # bash expands it
@@ -100,7 +104,7 @@ is_running() { kill -0 "$runtime" 2>/dev/null; }
 
 command -v nsenter >/dev/null || fail nsenter 'is not on the host (Debian, RHEL: util-linux)'
 command -v bash >/dev/null || command -v wget >/dev/null || fail bash 'is not on the host, nor is wget'
-rm -rf "$copies"*  # what a host that lost its power has left
+rm -rf "$copies"*  # A power loss may have left earlier copies behind.
 finally "$clean"
 attempt "$copy" mkdir -p "$copy/member/snap" "$copy/member/wal"
 copy_log
