@@ -118,7 +118,10 @@ def _observe_before_step(context: Context, step: Step, earlier: ClusterObservati
 
 
 def apiserver_away(context: Context, step: Step) -> Refusal | None:
-    """Wait for the other API servers before a step changes one's endpoints. Return a refusal if it must not restart."""
+    """Wait for the other hosts' API servers before a step changes the endpoints of its host's API server.
+
+    Return a refusal if that API server must not restart now, and otherwise None.
+    """
     if step.action is not Action.REPLACE_ETCD_SERVERS:
         return None
     observation, away = await_turn(context.nr, context.cluster, step.host, observe_again(context)[0])
@@ -130,16 +133,14 @@ def apiserver_away(context: Context, step: Step) -> Refusal | None:
             remedy=f"read the API server's log there, and {AGAIN}",
         )
     doubt = "" if context.desired.accept_downtime else unproven_api(observation, step.host)
-    return (
-        Refusal(
+    if doubt:
+        return Refusal(
             "apiserver.last",
             step.host,
             f"the API server was not changed: {doubt}",
             remedy=f"pass {argument('accept_downtime', '=True')} to accept that",
         )
-        if doubt
-        else None
-    )
+    return None
 
 
 def blocked(context: Context, wave: Sequence[Step], applied: Applied) -> Refusal | None:

@@ -46,7 +46,7 @@ def observe_kubeadm_config(nr: Nornir, cluster: Cluster, name: str) -> Maybe[str
 def update_kubeadm_config(task: Task, cluster: Cluster) -> Result:
     """Write the expected version into the ConfigMap kubeadm-config, as the image tag of etcd.
 
-    The tag then applies to every later `kubeadm join` and `kubeadm upgrade`. If another user changes the ConfigMap in the
+    The tag applies to every later `kubeadm join` and `kubeadm upgrade`. If another user changes the ConfigMap in the
     meantime, the API server refuses this change.
 
     Args:

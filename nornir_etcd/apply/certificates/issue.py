@@ -73,7 +73,7 @@ def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, 
     reason = apiserver_due(member, store.read(), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
         store.write_apiserver(member.name, _sign(cluster, certificates.request(member)))
-    return Result(task.host, changed=bool(reason), diff=f"{member.name}.pem: {reason}\n" if reason else "")
+    return _issue_result(task, member.name, reason)
 
 
 def issue_certificate(
@@ -98,7 +98,12 @@ def issue_certificate(
     reason = member_due(member, store.read(), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
         store.write_leaf(member.name, _sign(cluster, leaf_request(member)))
-    return Result(task.host, changed=bool(reason), diff=f"{member.name}.pem: {reason}\n" if reason else "")
+    return _issue_result(task, member.name, reason)
+
+
+def _issue_result(task: Task, name: str, reason: str | None) -> Result:
+    """Return the result of a task that issues a certificate: changed if there is a reason, which the diff shows."""
+    return Result(task.host, changed=bool(reason), diff=f"{name}.pem: {reason}\n" if reason else "")
 
 
 def check_signing(cluster: Cluster, *, new_ca: bool) -> None:

@@ -21,7 +21,10 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
 
 RPC_TIMEOUT = 10.0
-"""Timeout of a membership request. etcd gives up after 5 s plus two election timeouts (Config.ReqTimeout), or 7 s."""
+"""Timeout of a membership request.
+
+etcd itself gives up after 5 s plus two election timeouts (Config.ReqTimeout), which is 7 s by default.
+"""
 RETRY_PAUSE = 0.5
 """Seconds before the next attempt, as between kubeadm's attempts to promote (cmd/kubeadm/app/util/etcd/etcd.go)."""
 

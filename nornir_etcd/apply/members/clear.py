@@ -78,7 +78,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
         cluster: the host's cluster.
         observation: known state of the hosts; read again if not given.
         certificates: also remove etcd's certificate, key and CA from etcd's folder, and the Ansible role's links to
-            them; if another tool built the cluster, move them. The cluster's CA stays, as do files that an API server on
+            them; in another tool's cluster, move them. The cluster's CA stays, as do files that an API server on
             the host uses.
         purge: delete the data instead, if the observation has identified it as a member's. This applies to `member` and
             nothing else in the directory. Other data is renamed.

@@ -5,6 +5,10 @@ A test restore changes nothing in the cluster.
 
 from __future__ import annotations
 
+import os
+import re
+import shutil
+import subprocess
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
@@ -15,9 +19,8 @@ from typing import TYPE_CHECKING
 
 from nornir.core import Nornir
 
-from nornir_etcd.apply.temporary_etcd.etcd_programs import installed_programs
 from nornir_etcd.apply.temporary_etcd.host_scripts import RestoreJob
-from nornir_etcd.apply.temporary_etcd.on_controller import WAL_SIZE, RestoredEtcd, restored_etcd
+from nornir_etcd.apply.temporary_etcd.on_controller import WAL_SIZE, Programs, RestoredEtcd, restored_etcd
 from nornir_etcd.apply.temporary_etcd.on_host import etcd_beside_member, etcd_on_host
 from nornir_etcd.apply.temporary_etcd.scratch import MAKE_ROOM, Workplace
 from nornir_etcd.backups import archive
@@ -26,10 +29,11 @@ from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
-from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.etcd.versions import Version, parse_version
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, InventoryError, NornirEtcdError
 from nornir_etcd.model.backup_manifest import DATABASE, FULL, BackupManifest, Proof
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.plan.stop_start.base import tools_of
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.usage.encryption import secrets_text
 
@@ -40,6 +44,8 @@ if TYPE_CHECKING:
     """A function that restores a snapshot file from the scratch directory, and connects to the temporary etcd."""
 
 USE_ANOTHER_BACKUP = "use another backup, and find out why this one differs"
+_VERSION_SECONDS = 20.0
+_VERSION_LINE = r"(?m)^(?:etcd|etcdutl|etcdctl) [Vv]ersion: (\S+)"
 
 
 def rehearse(
@@ -68,7 +74,7 @@ def rehearse(
     name = settings.etcd_rehearsal_host
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     job = RestoreJob(parse_version(manifest.etcd_version), _database_size(manifest), manifest.quota, timeout)
-    binaries = None if name else installed_programs(job.release)
+    binaries = None if name else _find_installed_binaries(job.release)
     if binaries:
         restore: Restore = partial(restored_etcd, programs=binaries, quota=manifest.quota, timeout=timeout)
     elif not name:
@@ -84,6 +90,30 @@ def rehearse(
         nr.close_connections(on_failed=True)
     save_proof(store, manifest.backup, result)
     return result
+
+
+def _find_installed_binaries(version: Version) -> Programs | None:
+    """Find etcd and its restore tool in PATH. Return None unless both belong to the release series of `version`.
+
+    The controller only runs etcd binaries that the user has installed there.
+    """
+    etcd = shutil.which("etcd")
+    if etcd is None or not _has_release_series([etcd, "--version"], version):
+        return None
+    tools = filter(None, map(shutil.which, tools_of(version)))
+    return next((Programs((etcd,), (tool,)) for tool in tools if _has_release_series([tool, "version"], version)), None)
+
+
+def _has_release_series(command: list[str], version: Version) -> bool:
+    """Run a binary's version command, and return whether it reports the release series of `version`."""
+    environment = {"PATH": os.environ.get("PATH", os.defpath), "ETCDCTL_API": "3"}
+    with suppress(OSError, subprocess.TimeoutExpired, ValueError):
+        completed = subprocess.run(  # noqa: S603 - the user's own program
+            command, capture_output=True, timeout=_VERSION_SECONDS, check=False, env=environment
+        )
+        release = re.search(_VERSION_LINE, completed.stdout.decode(errors="replace"))
+        return release is not None and parse_version(release[1]).line == version.line
+    return False
 
 
 def proof_line(manifest: BackupManifest, result: Proof) -> str:

@@ -104,7 +104,8 @@ is_running() { kill -0 "$runtime" 2>/dev/null; }
 
 command -v nsenter >/dev/null || fail nsenter 'is not on the host (Debian, RHEL: util-linux)'
 command -v bash >/dev/null || command -v wget >/dev/null || fail bash 'is not on the host, nor is wget'
-rm -rf "$copies"*  # A power loss may have left earlier copies behind.
+# A power loss may have left earlier copies behind.
+rm -rf "$copies"*
 finally "$clean"
 attempt "$copy" mkdir -p "$copy/member/snap" "$copy/member/wal"
 copy_log
