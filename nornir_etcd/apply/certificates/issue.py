@@ -17,7 +17,7 @@ from nornir_etcd.signers.sign import find_cfssl, sign
 from nornir_etcd.signers.store import store_of
 
 MAX_NAME = 40
-"""Maximum letters of the cluster's name in its CA's common name, which is limited to 64 (RFC 5280, appendix A.1)."""
+"""Maximum characters of the cluster's name in its CA's common name, which is limited to 64 (RFC 5280, appendix A.1)."""
 
 
 def make_ca(cluster: Cluster) -> None:
@@ -37,14 +37,14 @@ def issue_client(cluster: Cluster) -> None:
     """
     store = store_of(cluster)
     request = controller_request(cluster)
-    if layout(cluster.members[0].settings).foreign and (present := store.read().client.certificate):
-        info = describe(present)  # --client-cert-allowed-hostname may require its names
+    if layout(cluster.members[0].settings).foreign and (current_pem := store.read().client.certificate):
+        info = describe(current_pem)  # --client-cert-allowed-hostname may require the names of the current certificate.
         request = request.with_names((*info.dns_names, *info.ip_addresses))
     store.write_client(_sign(cluster, request))
 
 
 def make_etcd_ca(cluster: Cluster) -> None:
-    """Create a CA of etcd's own: the first one of a cluster without certificates, or the next one of a rotation.
+    """Create a dedicated CA for etcd: the first CA of a cluster without certificates, or the new CA of a rotation.
 
     Raises:
         PkiError: a rotation is already in progress, or the folder cannot be written.
@@ -73,7 +73,7 @@ def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, 
     reason = apiserver_due(member, store.read(), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
         store.write_apiserver(member.name, _sign(cluster, certificates.request(member)))
-    return Result(task.host, changed=bool(reason), diff=f"{member.name}.pem: {reason}\n" if reason else "")
+    return _issue_result(task, member.name, reason)
 
 
 def issue_certificate(
@@ -98,7 +98,12 @@ def issue_certificate(
     reason = member_due(member, store.read(), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
         store.write_leaf(member.name, _sign(cluster, leaf_request(member)))
-    return Result(task.host, changed=bool(reason), diff=f"{member.name}.pem: {reason}\n" if reason else "")
+    return _issue_result(task, member.name, reason)
+
+
+def _issue_result(task: Task, name: str, reason: str | None) -> Result:
+    """Return the result of a task that issues a certificate: changed if there is a reason, which the diff shows."""
+    return Result(task.host, changed=bool(reason), diff=f"{name}.pem: {reason}\n" if reason else "")
 
 
 def check_signing(cluster: Cluster, *, new_ca: bool) -> None:
