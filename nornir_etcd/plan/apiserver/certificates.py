@@ -32,9 +32,9 @@ class ApiServers(NamedTuple):
     """The API servers that a CA rotation affects.
 
     Attributes:
-        hosts: the hosts with an API server that uses this etcd.
-        restarts: the steps, with one wave for each API server.
-        unready: API servers whose files cannot be changed here, one line each with the reason.
+        hosts: the hosts with an API server that uses this etcd and can be changed.
+        restarts: the steps that restart them with the current CAs, in one wave for each API server.
+        unready: one line for each reason why an API server cannot be changed.
     """
 
     hosts: tuple[str, ...]
@@ -80,12 +80,12 @@ def apiservers(state: ClusterState, content: StoreContent, scope: Collection[str
                 unready += [f"{member.name}: kube-apiserver: {reason}" for reason in reasons]
                 continue
             hosts.append(member.name)
-            if member.name in scope and (difference := _differs(member, apiserver, content)):
+            if member.name in scope and (difference := _restart_reason(member, apiserver, content)):
                 restarts.append((Step(member.name, Action.REPLACE_APISERVER, f"the API server: {difference}"),))
     return ApiServers(tuple(hosts), tuple(restarts), tuple(unready))
 
 
-def _differs(member: MemberState, apiserver: ApiServer, content: StoreContent) -> str:
+def _restart_reason(member: MemberState, apiserver: ApiServer, content: StoreContent) -> str:
     flags = expected_flags(member.paths)
     differing = [f"--{name} will be {path}" for name, path in flags.items() if apiserver.files[name] != path]
     if apiserver.trusted_ca != hashlib.sha256(content.trusted or b"").hexdigest():
@@ -107,7 +107,7 @@ def obstacles(apiserver: ApiServer, paths: Layout, host: HostObservation) -> lis
 
 
 def apiserver_file_differences(paths: Layout, pair: Pair, host: HostObservation) -> dict[str, str]:
-    """Return a short description of each difference between the API server's files here and on the host, by path."""
+    """Return, by path, how the API server's key and certificate on a host differ from those on the controller."""
     differences = {
         path: path_difference(host, path, content, mode) for path, content, mode in client_files(paths, pair)
     }

@@ -1,20 +1,19 @@
 """Finds API servers on the members' hosts whose etcd endpoints must change with the membership.
 
-Rules for an API server's --etcd-servers, and the reasons:
+These are the rules for an API server's --etcd-servers:
 
-- If it has a single endpoint and that member is expected, it only gets the others if the operator asks for that. The
-  endpoint may be the member on the same host (as in kubeadm's stacked topology, by a loopback address or the member's
-  own) or another one.
-- If it has several endpoints, and one member is missing or another endpoint is listed, it gets the members in the
-  inventory: that of its own host first, then the others in inventory order. A different order alone is no reason for a
-  restart, because the client uses all endpoints in turn (round_robin in client/v3/internal/resolver/resolver.go of
-  etcd).
-- An endpoint that is not a member's may be a load balancer if it has a name, another port or no TLS. It stays, after
-  the members, and is reported. An IP address with etcd's port beside members counts as a former member's. If it stayed,
-  the API server would write to any etcd with the same CA that is started there later. If it is a load balancer, the
-  plan shows it before it is removed, and the members behind it are in the list.
+- A list with a single member of the inventory gets the other members only if the operator asks for that. That member
+  may be on the same host (as in kubeadm's stacked topology, at a loopback address or its own) or on another host.
+- A list with several endpoints is rewritten if it lacks a member or has an outdated endpoint. It gets the member on the
+  API server's host first, then the rest in inventory order. A different order alone is no reason for a restart, because
+  the client uses all endpoints in turn (round_robin in client/v3/internal/resolver/resolver.go of etcd).
+- An endpoint that belongs to no member may be a load balancer if it has a DNS name, another port or no TLS. It is kept
+  after the members, and reported.
+- An IP address with etcd's port, in a list that also has members, counts as a previous member's and is removed.
+  Otherwise the API server would write to any etcd with the same CA that is started there later. If it is a load
+  balancer after all, the plan shows its removal first, and the members behind it are in the list.
 - A list without any member belongs to another etcd, or has only a load balancer. It stays unchanged, unless it has the
-  address of a known former member: a member's manifest lists those in --initial-cluster.
+  address of a previous member, as listed in the members' --initial-cluster.
 
 A learner cannot be an endpoint, because it refuses most requests (https://etcd.io/docs/v3.5/learning/design-learner/).
 Nor can a member that has yet to join. So the step comes after all membership changes, and its task refuses to run
@@ -48,11 +47,11 @@ KUBEADM = (
 
 
 class EndpointOptions(NamedTuple):
-    """What the operator has asked for about the API servers on the hosts.
+    """The operator's options for the etcd endpoints of the API servers on the hosts.
 
     Attributes:
-        follow_members: their endpoints follow a change of the members.
-        all_members: they get all members, also those that have only one.
+        follow_members: whether to update the endpoints when the membership changes.
+        all_members: whether to give every API server all members, even if it now has only one.
     """
 
     follow_members: bool = False
@@ -78,7 +77,7 @@ class StaleClient(NamedTuple):
 
     @property
     def reason(self) -> str:
-        """The problem with its endpoints, in one line."""
+        """A one-line description of the API server's outdated and missing endpoints."""
         faults = (
             (self.gone, "belongs to no member", "belong to no member"),
             (self.leaving, "belongs to a member that leaves", "belong to members that leave"),
@@ -95,7 +94,7 @@ def asks(member: Member, apiserver: ApiServer, state: ClusterState) -> bool:
 
 
 def gets_all(member: Member, *, requested: bool = False) -> bool:
-    """Whether the API server on a member's host is to have all members: by the inventory, or as requested for a run."""
+    """Whether the API server on a member's host should use all members, by its setting or as `requested`."""
     setting = member.settings.etcd_apiserver_endpoints
     return setting == "all" or (requested and setting != "keep")
 
@@ -112,15 +111,15 @@ def stale_client(
         all_members: whether the operator has asked for all members for this run.
     """
     endpoints = by_owner(member, servers, ownership)
-    present = set(endpoints.named.values())
+    used_members = set(endpoints.named.values())
     client_urls = {expected.name: expected.client_url for expected in ownership.cluster.members}
-    missing = tuple(url for name, url in client_urls.items() if name not in present)
-    is_a_list = len(present) > 1 or (bool(present) and gets_all(member, requested=all_members))
-    if not endpoints.gone and not endpoints.leaving and not (is_a_list and missing):
+    missing = tuple(url for name, url in client_urls.items() if name not in used_members)
+    needs_all_members = len(used_members) > 1 or (bool(used_members) and gets_all(member, requested=all_members))
+    if not endpoints.gone and not endpoints.leaving and not (needs_all_members and missing):
         return None
-    local = (url for url in endpoints.named if (place := place_of(url)) and is_loopback(place.host))
-    own = next(local, member.client_url)
-    expected = (own, *(url for name, url in client_urls.items() if name != member.name), *endpoints.unknown)
+    loopback_urls = (url for url in endpoints.named if (place := place_of(url)) and is_loopback(place.host))
+    own_url = next(loopback_urls, member.client_url)
+    expected = (own_url, *(url for name, url in client_urls.items() if name != member.name), *endpoints.unknown)
     return StaleClient(member.name, endpoints.gone, endpoints.leaving, missing, expected)
 
 
@@ -128,7 +127,7 @@ def pointed_at(text: str, servers: Iterable[str]) -> str:
     """Return an API server's manifest with new endpoints. Every other byte stays the same.
 
     Raises:
-        ValueError: it has a form that cannot be edited; the message has one line.
+        ValueError: the manifest is written in a way that cannot be edited; the message has one line.
     """
     return edited_manifest(text, flags={FLAG: ",".join(servers)}, annotations={})
 
@@ -136,7 +135,7 @@ def pointed_at(text: str, servers: Iterable[str]) -> str:
 def stale_clients(state: ClusterState, *, all_members: bool = False) -> tuple[StaleClient, ...]:
     """Return the API servers whose endpoints differ from the members, in inventory order.
 
-    None if there is no member list from a quorum, because an uncertain list proves nothing.
+    The result is empty without a quorum, because the member list may then be outdated.
     """
     if state.live is None:
         return ()
@@ -166,18 +165,19 @@ def plan_clients(state: ClusterState, scope: Collection[str], *, all_members: bo
     They must come after all membership changes. If a manifest cannot be edited, there is no step, but `apiserver_lines`
     shows it. API servers that have no member at all come first.
     """
-    stales = [stale for stale in stale_clients(state, all_members=all_members) if stale.host in scope]
+    stale_servers = [stale for stale in stale_clients(state, all_members=all_members) if stale.host in scope]
     return tuple(
         (Step(stale.host, Action.REPLACE_ETCD_SERVERS, f"the API server's --{FLAG}: {stale.reason}", diff=diff),)
-        for stale in sorted(stales, key=lambda stale: len(stale.missing) < len(state.members))
+        for stale in sorted(stale_servers, key=lambda stale: len(stale.missing) < len(state.members))
         if not isinstance(diff := servers_diff(state, stale), Unknown)
     )
 
 
 def before_restarts(desired: Desired, state: ClusterState) -> Waves:
-    """Return the steps that give API servers all members in a deploy or an upgrade, if the operator has asked for it.
+    """Return the steps that give API servers all members before a deploy or an upgrade restarts members.
 
-    There are none while a member has yet to join. If the member on a host is down, its API server is left for later.
+    Steps are planned only if the operator has asked for them, and not while a member has yet to join. An API server is
+    skipped if the member on its host is unhealthy.
     """
     if not all(member.entry in state.voters for member in state.members):
         return ()
@@ -196,9 +196,9 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
         if not isinstance(apiserver, ApiServer):
             continue
         endpoints = by_owner(member, apiserver.etcd_servers, ownership)
-        asks_for = f"{client} uses {', '.join(apiserver.etcd_servers) or f'(no --{FLAG})'}"
+        prefix = f"{client} uses {', '.join(apiserver.etcd_servers) or f'(no --{FLAG})'}"
         if state.live is None:
-            yield f"{asks_for}: without a quorum, these cannot be compared with the member list"
+            yield f"{prefix}: without a quorum, these cannot be compared with the member list"
             continue
         if stale := stale_client(member, apiserver.etcd_servers, ownership):
             command = "apiservers" if gets_all(member) else "members apply --update-apiserver"
@@ -207,19 +207,19 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
             if isinstance(diff, Unknown):
                 remedy = f"set it by hand, since {diff.reason}"
             expected = f"expected --{FLAG}={','.join(stale.expected)}"
-            yield f"{asks_for}: {stale.reason}; {expected}; {remedy}{'' if gets_all(member) else f', and {KUBEADM}'}"
+            yield f"{prefix}: {stale.reason}; {expected}; {remedy}{'' if gets_all(member) else f', and {KUBEADM}'}"
         else:
-            yield f"{asks_for}: {_unchanged(member, endpoints, state)}"
+            yield f"{prefix}: {_unchanged_reason(member, endpoints, state)}"
         if endpoints.unknown and endpoints.named:
             yield f"{client}: {', '.join(endpoints.unknown)}: not a known member; left unchanged"
         for resource, servers in apiserver.etcd_servers_overrides:
             overrides = by_owner(member, servers, ownership)
-            if wrong := (*overrides.gone, *overrides.leaving):
-                fault = f"the inventory has no member at {', '.join(wrong)}"
+            if outdated_urls := (*overrides.gone, *overrides.leaving):
+                fault = f"the inventory has no member at {', '.join(outdated_urls)}"
                 yield f"{client}: --{FLAG}-overrides for {resource}: {fault}; set it by hand"
 
 
-def _unchanged(member: MemberState, endpoints: EndpointsByOwner, state: ClusterState) -> str:
+def _unchanged_reason(member: MemberState, endpoints: EndpointsByOwner, state: ClusterState) -> str:
     """Return why an API server's endpoints stay unchanged."""
     present = set(endpoints.named.values())
     if not present:

@@ -1,4 +1,4 @@
-"""Which members the etcd endpoints of an API server belong to."""
+"""Finds the member that each etcd endpoint of an API server belongs to."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from nornir_etcd.unknown import Unknown
 
 
 class Place(NamedTuple):
-    """An endpoint in a comparable form, instead of its text."""
+    """An endpoint's URL in normalised parts, so that different spellings compare equal."""
 
     scheme: str
     host: str  # an IP address in its shortest form, or a name in lower case
@@ -27,13 +27,13 @@ class Place(NamedTuple):
 
 
 class Owners(NamedTuple):
-    """The known owners of endpoints.
+    """The lookup tables that tell which current, leaving or previous member an endpoint belongs to.
 
     Attributes:
         cluster: the cluster as defined in the inventory.
-        expected: hosts in the inventory, by endpoint; without a name for members that others have added.
-        leaving: endpoints of members that leave, and those that members had before they got another address.
-        former: addresses that once belonged to a member.
+        expected: the inventory's host name for each endpoint; empty for a member that is not in the inventory.
+        leaving: the endpoints of leaving members, and the old endpoints of members whose address changes.
+        previous_addresses: the addresses that once belonged to a member.
     """
 
     cluster: Cluster
@@ -41,19 +41,19 @@ class Owners(NamedTuple):
     leaving: frozenset[Place]
     former: frozenset[str]
 
-    def is_etcd(self, place: Place) -> bool:
-        """Whether an endpoint has the same form as the members' endpoints."""
-        return (place.scheme, place.port) == ("https", self.cluster.members[0].client_port)
+    def is_etcd(self, endpoint: Place) -> bool:
+        """Whether an endpoint uses HTTPS and the cluster's client port, as the members' endpoints do."""
+        return (endpoint.scheme, endpoint.port) == ("https", self.cluster.members[0].client_port)
 
 
 class EndpointsByOwner(NamedTuple):
-    """The endpoints in a list, by owner.
+    """The URLs in one endpoint list of an API server, grouped by whom they belong to.
 
     Attributes:
-        named: hosts in the inventory, by endpoint.
-        leaving: endpoints of members that leave.
-        gone: endpoints of former members.
-        unknown: all others.
+        hosts_by_url: the inventory's host name for each URL of a member.
+        leaving: the URLs of members that leave.
+        gone: the URLs of previous members.
+        unknown: all other URLs, such as a load balancer's.
     """
 
     named: Mapping[str, str]
@@ -63,7 +63,7 @@ class EndpointsByOwner(NamedTuple):
 
 
 def endpoint_owners(cluster: Cluster, lists: Iterable[MemberList], hosts: Mapping[str, HostObservation]) -> Owners:
-    """Return the known owners of endpoints.
+    """Return the tables that map endpoints to current, leaving and previous members.
 
     If several members advertise the same client URL, it has no owner: it may be a load balancer. A loopback address,
     the default of --advertise-client-urls, has no owner either: it means the member on the client's own host.
@@ -76,36 +76,38 @@ def endpoint_owners(cluster: Cluster, lists: Iterable[MemberList], hosts: Mappin
     infos = [info for members in lists for info in members.members]
     by_peer_url = {member.peer_url: member.name for member in cluster.members}
     leaving = {host.peer_url for host in cluster.leaving}
-    # The members whose data is or was on a host of the inventory.
+    # These are the IDs of the members whose data is or was on a host of the inventory.
     ids = {host.data.node_id for host in hosts.values() if not isinstance(host.data, Unknown)}
     ids |= {info.id for info in infos if leaving & set(info.peer_urls)}
-    expected = {place: member.name for member in cluster.members if (place := place_of(member.client_url))}
-    advertised: defaultdict[Place, dict[int, str]] = defaultdict(dict)  # the host, or none, by member ID
+    expected = {endpoint: member.name for member in cluster.members if (endpoint := place_of(member.client_url))}
+    # For each endpoint, this maps member IDs to host names. The name is empty if the inventory lacks the member.
+    advertised: defaultdict[Place, dict[int, str]] = defaultdict(dict)
     for info in infos:
         name = next((by_peer_url[url] for url in info.peer_urls if url in by_peer_url), "")
-        for place in filter(None, map(place_of, info.client_urls)):
-            if place not in expected and not is_loopback(place.host):
-                # If a member gets a new peer URL, only one of the lists shows it as the inventory's.
-                advertised[place][info.id] = advertised[place].get(info.id) or name
-    single = {place: next(iter(names.items())) for place, names in advertised.items() if len(names) == 1}
-    gone = frozenset(place for place, (number, name) in single.items() if not name and number in ids)
-    expected |= {place: name for place, (_, name) in single.items() if place not in gone}
-    # The list has no client URLs of a member that is being repaired, and there is none without a quorum.
-    expected = {place: name for place, name in _own_places(cluster, hosts) if place not in advertised} | expected
-    return Owners(cluster, expected, gone, frozenset(_first_addresses(cluster, hosts)))
+        for endpoint in filter(None, map(place_of, info.client_urls)):
+            if endpoint not in expected and not is_loopback(endpoint.host):
+                # If a member gets a new peer URL, only one of the lists matches it to its host.
+                advertised[endpoint][info.id] = advertised[endpoint].get(info.id) or name
+    sole_owners = {endpoint: next(iter(names.items())) for endpoint, names in advertised.items() if len(names) == 1}
+    gone = frozenset(endpoint for endpoint, (member_id, name) in sole_owners.items() if not name and member_id in ids)
+    expected |= {endpoint: name for endpoint, (_, name) in sole_owners.items() if endpoint not in gone}
+    # The members' files fill the gaps: the member list lacks the client URLs of a member under repair, and is not
+    # available without a quorum.
+    expected = {endpoint: name for endpoint, name in _configured_endpoints(cluster, hosts) if endpoint not in advertised} | expected
+    return Owners(cluster, expected, gone, frozenset(_initial_cluster_addresses(cluster, hosts)))
 
 
-def _own_places(cluster: Cluster, hosts: Mapping[str, HostObservation]) -> Iterator[tuple[Place, str]]:
-    """Yield the client URLs in the members' files that are at an address of their peer URLs, each with its host."""
+def _configured_endpoints(cluster: Cluster, hosts: Mapping[str, HostObservation]) -> Iterator[tuple[Place, str]]:
+    """Yield each client URL in a member's files with the host's name, if a peer URL has the same address."""
     for member in cluster.members:
         flags = own_flags(MemberState.of(member, hosts[member.name])) if member.name in hosts else {}
-        for place in filter(None, map(place_of, urls_in(flags.get(CLIENT_URLS, "")))):
-            if place.host in addresses_in(flags, [PEER_URLS]):
-                yield place, member.name
+        for endpoint in filter(None, map(place_of, urls_in(flags.get(CLIENT_URLS, "")))):
+            if endpoint.host in addresses_in(flags, [PEER_URLS]):
+                yield endpoint, member.name
 
 
 def place_of(url: str) -> Place | None:
-    """Return an --etcd-servers endpoint in a comparable form; None if it is invalid. Without a scheme, it uses TLS."""
+    """Parse and normalise a URL of --etcd-servers; return None if it is invalid. The default scheme is https."""
     try:
         parts = urlsplit(url if "://" in url else f"https://{url}")
         host = (parts.hostname or "").rstrip(".")
@@ -120,32 +122,33 @@ def place_of(url: str) -> Place | None:
 
 
 def by_owner(member: Member, servers: Iterable[str], ownership: Owners) -> EndpointsByOwner:
-    """Return the endpoints of a client on a member's host, by owner. A loopback address belongs to that member."""
-    places = {url: place_of(url) for url in servers}
-    named = {url: name for url, place in places.items() if place and (name := _name(member, place, ownership))}
-    leaving = tuple(url for url, place in places.items() if place in ownership.leaving)
-    unowned = {url: place for url, place in places.items() if url not in named and url not in leaving}
-    etcds = {
-        url: place
-        for url, place in unowned.items()
-        if place and place not in ownership.expected and ownership.is_etcd(place)
+    """Group a client's endpoints by owner. The client runs on the host of `member`, which owns loopback URLs."""
+    parsed = {url: place_of(url) for url in servers}
+    hosts_by_url = {url: name for url, endpoint in parsed.items() if endpoint and (name := _owner_name(member, endpoint, ownership))}
+    leaving = tuple(url for url, endpoint in parsed.items() if endpoint in ownership.leaving)
+    unowned = {url: endpoint for url, endpoint in parsed.items() if url not in hosts_by_url and url not in leaving}
+    possible_members = {
+        url: endpoint
+        for url, endpoint in unowned.items()
+        if endpoint and endpoint not in ownership.expected and ownership.is_etcd(endpoint)
     }
-    former = [url for url, place in etcds.items() if place.host in ownership.former]
-    if named or leaving or former:  # beside members, an address with etcd's port counts as a former member's
-        former += [url for url, place in etcds.items() if ip(place.host)]
-    gone = tuple(url for url in unowned if url in former)
-    return EndpointsByOwner(named, leaving, gone, tuple(url for url in unowned if url not in gone))
+    previous_urls = [url for url, endpoint in possible_members.items() if endpoint.host in ownership.former]
+    # In a list with members, an IP address with etcd's port counts as a previous member's.
+    if hosts_by_url or leaving or previous_urls:
+        previous_urls += [url for url, endpoint in possible_members.items() if ip(endpoint.host)]
+    gone = tuple(url for url in unowned if url in previous_urls)
+    return EndpointsByOwner(hosts_by_url, leaving, gone, tuple(url for url in unowned if url not in gone))
 
 
-def _name(member: Member, place: Place, ownership: Owners) -> str:
+def _owner_name(member: Member, endpoint: Place, ownership: Owners) -> str:
     """Return the host in the inventory that an endpoint belongs to; empty if there is none."""
-    return member.name if is_loopback(place.host) and ownership.is_etcd(place) else ownership.expected.get(place, "")
+    return member.name if is_loopback(endpoint.host) and ownership.is_etcd(endpoint) else ownership.expected.get(endpoint, "")
 
 
-def _first_addresses(cluster: Cluster, hosts: Mapping[str, HostObservation]) -> Iterator[str]:
-    """Yield the members' addresses from the time when each of them first started."""
+def _initial_cluster_addresses(cluster: Cluster, hosts: Mapping[str, HostObservation]) -> Iterator[str]:
+    """Yield the addresses in each member's --initial-cluster, which dates from that member's first start."""
     for member in cluster.members:
         start = MemberState.of(member, hosts[member.name]).kept_first_start if member.name in hosts else None
         for _, url in initial_cluster_entries(start.initial_cluster) if start else ():
-            if place := place_of(url):
-                yield place.host
+            if endpoint := place_of(url):
+                yield endpoint.host

@@ -1,4 +1,4 @@
-"""Plans to give the API servers all members, and to keep that in kubeadm's configuration."""
+"""Plans the command `apiservers`, which lists all members in each API server and in kubeadm's configuration."""
 
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -22,13 +22,13 @@ NOT_KUBEADMS = Fault("kubeadm did not build this cluster", "leave the option out
 
 
 class KubeadmConfig(NamedTuple):
-    """Kubeadm's configuration, and what the operator wants written into it.
+    """Kubeadm's configuration, and the values that the operator wants written into it.
 
     Attributes:
-        gets_servers: the members, as the endpoints of API servers.
-        gets_version: the release of etcd.
-        text: None unless this run may change it.
-        gets_metrics: the address of the members' metrics.
+        gets_servers: whether to write the members as the endpoints of API servers.
+        gets_version: whether to write the release of etcd.
+        text: the current configuration; None unless this run may change it.
+        gets_metrics: whether to write the address of the members' metrics.
     """
 
     gets_servers: bool = False
@@ -42,13 +42,13 @@ def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent)
     if state.live is None:
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     hosts = endpoints.followers(desired, state)
-    stales = [stale for stale in endpoints.stale_clients(state, all_members=True) if stale.host in hosts]
+    stale_servers = [stale for stale in endpoints.stale_clients(state, all_members=True) if stale.host in hosts]
     refusals = []
-    for stale in stales:
+    for stale in stale_servers:
         if isinstance(diff := endpoints.servers_diff(state, stale), Unknown):
             flag = f"--{endpoints.FLAG}={','.join(stale.expected)}"
             refusals.append(Refusal("file.uneditable", stale.host, diff.reason, remedy=f"set {flag} in it by hand"))
-    if stales and (unhealthy := [member.name for member in state.members if member.name not in state.healthy]):
+    if stale_servers and (unhealthy := [member.name for member in state.members if member.name not in state.healthy]):
         refusals.append(
             Refusal(
                 "member.unhealthy",
@@ -79,14 +79,14 @@ def _unchanged_notes(desired: Desired, state: ClusterState) -> Iterator[str]:
 
 
 def stopping_apiservers(planned: Plan, state: ClusterState) -> str:
-    """Return which API servers a plan interrupts by a restart of their only member, for how long, and what helps."""
+    """Return a warning about the API servers whose only member the plan restarts; empty if there are none."""
     restarted = {step.host for step in planned.steps if step.disruptive and step.action.touches == "manifest"}
     changed = {step.host for step in planned.steps if step.action is Action.REPLACE_ETCD_SERVERS}
-    sole = {
+    sole_members = {
         host: name for host, name in reliance.improvable(state).items() if name in restarted and host not in changed
     }
     remedy = f"with all members as endpoints, an API server keeps answering: run `{COMMAND}` first"
-    return f"{reliance.stopping(state, sole)}; {remedy}" if sole else ""
+    return f"{reliance.stopping(state, sole_members)}; {remedy}" if sole_members else ""
 
 
 def option_refusal(state: ClusterState, fault: Fault) -> Refusal:
@@ -102,7 +102,8 @@ def config_host(state: ClusterState) -> str:
 def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     """Return the plan with a last step that writes the members into kubeadm's configuration.
 
-    They are written if the operator asks for it. A list that is there already follows the members.
+    The step is added if the operator asks for it, or if the configuration already has a list of members, which is then
+    kept up to date.
     """
     config = desired.get(KubeadmConfig).text
     is_requested = desired.get(KubeadmConfig).gets_servers
@@ -133,7 +134,7 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
 
 
 def _lists_members(config: str, state: ClusterState) -> bool:
-    """Whether kubeadm's configuration gives API servers several members, and nothing else than members."""
+    """Whether kubeadm's configuration lists several etcd endpoints, all of current or previous members."""
     ownership = owners.endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
     servers = etcd_servers(config)
     return len(servers) > 1 and not owners.by_owner(state.members[0], servers, ownership).unknown

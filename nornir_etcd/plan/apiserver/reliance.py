@@ -1,4 +1,4 @@
-"""Which API servers stop working if a member stops.
+"""Finds the API servers that stop working if a member stops.
 
 kubeadm gives each API server only the member on its own host. Before a kubelet starts a changed static Pod, it deletes
 the Pod's mirror through the API server on its host (kubeadm 1.33 and later). Without etcd, this call hangs for 34 s
@@ -17,16 +17,18 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 ENDED_FIRST = 20
 LEFT_RUNNING = 70
-"""Seconds without an answer from such an API server when its member restarts: if it is ended first, and as with
-`kubeadm upgrade`. docs/project/performance.md has the measurements, and `apply.apiserver.end` the reasons for the
-order."""
+"""The downtime of such an API server when its member restarts.
+
+The first figure applies if the API server is stopped first, the second if it keeps running, as with `kubeadm upgrade`.
+docs/project/performance.md has the measurements, and `apply.apiserver.end` the reasons for the order.
+"""
 
 
 _NOT_KNOWN = "it is not known whether one runs"
 
 
 def unknown_for_note(member: MemberState, apiserver: Unknown) -> str:
-    """Return why a host's API server is unknown, for a note. A finding shows why a host was not reached."""
+    """Return why a host's API server is unknown. A connection error is not quoted, because a finding reports it."""
     return f"{_NOT_KNOWN}: {member.name} was not reached" if member.host.error else apiserver.reason
 
 
@@ -51,28 +53,29 @@ def endpoints_by_host(state: ClusterState) -> dict[str, EndpointsByOwner]:
 
 
 def endpoint_lists(state: ClusterState) -> dict[str, list[EndpointsByOwner]]:
-    """Return all lists of endpoints of each API server whose manifest is known, by its host.
+    """Return, by host, each API server's endpoint lists: --etcd-servers, then those of --etcd-servers-overrides.
 
-    It needs each of them: with the etcd of --etcd-servers-overrides paused, kube-apiserver 1.34 fails /livez.
+    API servers whose manifest is unknown are skipped. An API server needs every list: with the etcd of an override
+    paused, kube-apiserver 1.34 fails /livez.
     """
     ownership = endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
     return {
         member.name: [
-            _of_this_cluster(member, by_owner(member, servers, ownership)) for servers in apiserver.etcd_lists
+            _disown_foreign_loopback(member, by_owner(member, servers, ownership)) for servers in apiserver.etcd_lists
         ]
         for member in state.members
         if isinstance(apiserver := apiserver_on(member), ApiServer)
     }
 
 
-def _of_this_cluster(member: MemberState, endpoints: EndpointsByOwner) -> EndpointsByOwner:
-    """Count a loopback endpoint as unknown if the host's member does not listen there: another cluster may."""
-    listening = [place.host for place in map(place_of, member.flag("listen-client-urls").split(",")) if place]
+def _disown_foreign_loopback(member: MemberState, endpoints: EndpointsByOwner) -> EndpointsByOwner:
+    """Return the endpoints with loopback URLs as unknown if the member does not listen there: another etcd may."""
+    listening = [endpoint.host for endpoint in map(place_of, member.flag("listen-client-urls").split(",")) if endpoint]
     if not listening or any(is_loopback(host) or host in EVERYWHERE for host in listening):
         return endpoints
-    local = [url for url in endpoints.named if (place := place_of(url)) and is_loopback(place.host)]
-    named = {url: name for url, name in endpoints.named.items() if url not in local}
-    return endpoints._replace(named=named, unknown=(*endpoints.unknown, *local))
+    loopback_urls = [url for url in endpoints.named if (endpoint := place_of(url)) and is_loopback(endpoint.host)]
+    named = {url: name for url, name in endpoints.named.items() if url not in loopback_urls}
+    return endpoints._replace(named=named, unknown=(*endpoints.unknown, *loopback_urls))
 
 
 def is_used(state: ClusterState, host: str) -> bool:
@@ -81,9 +84,9 @@ def is_used(state: ClusterState, host: str) -> bool:
 
 
 def failing_without(state: ClusterState, hosts: Collection[str]) -> frozenset[str]:
-    """Return the hosts whose API server stops working without the members on some hosts.
+    """Return the hosts whose API server stops working if the members on `hosts` stop.
 
-    A list with a load balancer is not judged.
+    A list with an unknown endpoint is skipped, because that may be a load balancer.
     """
     stopping = set(hosts)
     failing = set()
@@ -101,22 +104,22 @@ def _only_member(endpoints: EndpointsByOwner) -> str:
 
 
 def improvable(state: ClusterState) -> dict[str, str]:
-    """Return the only member in --etcd-servers, by the API server's host, unless the inventory keeps that list."""
-    return {host: name for host, lists in _changeable(state).items() if (name := _only_member(lists[0]))}
+    """Return, by host, the member of each API server that has only one in --etcd-servers and may get more."""
+    return {host: name for host, lists in _extendable_lists(state).items() if (name := _only_member(lists[0]))}
 
 
 def overridden(state: ClusterState) -> dict[str, str]:
-    """Return the same for --etcd-servers-overrides, which no command changes."""
+    """Return, by host, the member that is alone in a list of --etcd-servers-overrides, which no command changes."""
     return {
         host: name
-        for host, lists in _changeable(state).items()
+        for host, lists in _extendable_lists(state).items()
         for endpoints in lists[1:]
         if (name := _only_member(endpoints))
     }
 
 
-def _changeable(state: ClusterState) -> dict[str, list[EndpointsByOwner]]:
-    """Return the lists of the API servers that could have more members."""
+def _extendable_lists(state: ClusterState) -> dict[str, list[EndpointsByOwner]]:
+    """Return the endpoint lists by host, except with etcd_apiserver_endpoints: keep, or in a one-member cluster."""
     keeps = {member.name for member in state.members if member.settings.etcd_apiserver_endpoints == "keep"}
     lists = endpoint_lists(state) if len(state.members) > 1 else {}
     return {host: lists[host] for host in lists if host not in keeps}
@@ -134,30 +137,30 @@ def is_returning(member: MemberState, state: ClusterState) -> bool:
 
 
 def unproven_api(observation: ClusterObservation, host: str) -> str:
-    """Return why it is not known whether the API stays without the API server on a host; empty if that is known."""
+    """Return why it is unclear whether another API server is ready besides that on `host`; empty if it is clear."""
     if host not in observation.possible_apiservers or observation.ready_apiservers - {host}:
         return ""
     doubts = (f"{name}: {why}" for name, why in observation.unclear_apiservers.items() if name != host)
     return next((f"no other API server is known to be ready: {doubt}" for doubt in doubts), "")
 
 
-def stopping(state: ClusterState, sole: Mapping[str, str]) -> str:
-    """Return a sentence about API servers that stop with one member, and for how long.
+def stopping(state: ClusterState, sole_members: Mapping[str, str]) -> str:
+    """Return a sentence that says which API servers stop together with their only member, and for how long.
 
     Args:
         state: the cluster's state.
-        sole: a part of `improvable`.
+        sole_members: the only member of each API server, by the API server's host.
     """
-    is_own = all(host == name for host, name in sole.items())
-    if len(sole) == 1:
-        ((host, name),) = sole.items()
+    is_own = all(host == name for host, name in sole_members.items())
+    if len(sole_members) == 1:
+        ((host, name),) = sole_members.items()
         sentence = f"the API server on {host} stops when {'its own member' if is_own else name} does"
     else:
-        sentence = f"the API servers on {', '.join(sole)} stop when their {'own' if is_own else 'only'} member does"
-    return sentence + pause(state, sole)
+        sentence = f"the API servers on {', '.join(sole_members)} stop when their {'own' if is_own else 'only'} member does"
+    return sentence + pause(state, sole_members)
 
 
-def pause(state: ClusterState, sole: Mapping[str, str]) -> str:
-    """Return the end of that sentence: how long they stop. Empty if no kubelet waits for them."""
-    waits = any(host == name and state.member(name).form.is_watched for host, name in sole.items())
-    return f", for about {ENDED_FIRST} s in each restart ({LEFT_RUNNING} s with `kubeadm upgrade`)" if waits else ""
+def pause(state: ClusterState, sole_members: Mapping[str, str]) -> str:
+    """Return a clause that says how long API servers stop with their only member; empty if no kubelet waits."""
+    kubelet_waits = any(host == name and state.member(name).form.is_watched for host, name in sole_members.items())
+    return f", for about {ENDED_FIRST} s in each restart ({LEFT_RUNNING} s with `kubeadm upgrade`)" if kubelet_waits else ""

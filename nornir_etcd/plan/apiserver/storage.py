@@ -1,4 +1,4 @@
-"""Which API servers on the hosts store objects in a cluster, and where their keys are."""
+"""Finds the API servers that store objects in a cluster, and the paths of their encryption configurations."""
 
 from nornir_etcd.deployment.files.pod import on_host
 from nornir_etcd.model.apiserver import ApiServer
@@ -9,15 +9,15 @@ from nornir_etcd.unknown import NOT_READ, Unknown
 
 
 def storing_servers(state: ClusterState) -> tuple[ServerKeys, ...]:
-    """Return the API servers that have a member among their endpoints. Their files have yet to be read."""
+    """Return the API servers that use a member as an endpoint, with their encryption configurations still unread."""
     servers = []
     for host, lists in endpoint_lists(state).items():
         apiserver = apiserver_on(state.member(host))
-        is_here = [bool(endpoints.named) for endpoints in lists]
-        if not isinstance(apiserver, ApiServer) or not any(is_here):
+        uses_cluster = [bool(endpoints.named) for endpoints in lists]
+        if not isinstance(apiserver, ApiServer) or not any(uses_cluster):
             continue
-        resources = ["", *(_dotted(resource) for resource, _ in apiserver.etcd_servers_overrides)]
-        server = ServerKeys(host, apiserver.etcd_prefix, stored_here=dict(zip(resources, is_here, strict=True)))
+        resources = ["", *(_resource_name(resource) for resource, _ in apiserver.etcd_servers_overrides)]
+        server = ServerKeys(host, apiserver.etcd_prefix, stored_here=dict(zip(resources, uses_cluster, strict=True)))
         if path := on_host(apiserver.mounts, apiserver.encryption_config):
             server = server._replace(path=path, config=NOT_READ)
         elif apiserver.encryption_config:
@@ -26,7 +26,7 @@ def storing_servers(state: ClusterState) -> tuple[ServerKeys, ...]:
     return tuple(servers)
 
 
-def _dotted(override: str) -> str:
+def _resource_name(override: str) -> str:
     """Return `deployments.apps` for `apps/deployments`, and `events` for `/events`."""
     group, _, resource = override.rpartition("/")
     return f"{resource}.{group}" if group else resource or override or "/"

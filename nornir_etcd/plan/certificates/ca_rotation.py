@@ -1,8 +1,21 @@
-"""Plans the next phase of a CA rotation, once every member runs with the previous phase.
+"""Plans the next phase of a CA rotation.
 
-The phases are described in `nornir_etcd.pki.trust`. Each one begins with one change in the controller's folder. The
-resulting changes of files and the restarts are planned like any other difference between the expected and the actual
-state. This includes what an interrupted run has not finished.
+etcd reads its trusted CAs only when it starts, and members restart one at a time. If the CA were replaced in one step,
+restarted members and the remaining ones would reject each other.
+
+The invariant is that every member trusts the CA of every certificate in use. So a rotation has three phases (see
+`nornir_etcd.pki.trust`), and a phase begins only when every member is healthy and runs with the previous one. For
+example, from the CA "old" to the CA "new":
+
+    step            trusted    signs   trust.phase   work on the hosts
+    (before)        old        old     settled
+    ADD_CA          old, new   old     trust-both    copy both CAs, restart in turn
+    SWITCH_SIGNER   old, new   new     new-leaves    copy new certificates, no restart
+    RETIRE_CA       new        new     settled       copy the new CA alone, restart in turn
+
+This module plans only the steps in the first column, each of which changes the controller's folder. The work on the
+hosts is planned like any other difference between the expected and the actual state, so an interrupted run can be
+continued. Before the second and third step, the rotation pauses until the clients are ready: see `_wait_reason`.
 """
 
 from __future__ import annotations
@@ -26,15 +39,14 @@ if TYPE_CHECKING:
     from nornir_etcd.plan.desired import Desired
 
 ROTATE = "https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
-"""How to replace a CA by hand. Neither kubeadm nor kubespray has a command for it."""
+"""The guide to replacing a CA by hand. Neither kubeadm nor kubespray has a command for that."""
 
 HOURS_APART = 24
-"""If the CA is younger than this, it counts as the result of this rotation. So a repeated command creates no second
-one."""
+"""A younger CA counts as the result of this rotation, so that repeating the command does not create another CA."""
 
 
 class Rotation(NamedTuple):
-    """What the operator has confirmed for a CA rotation.
+    """The operator's confirmations for a CA rotation.
 
     Attributes:
         clients_trust_new: all clients trust the new CA.
@@ -69,26 +81,26 @@ def rotation_refusals(desired: Desired, state: ClusterState, content: StoreConte
 
 
 def unproven(state: ClusterState) -> list[Refusal]:
-    """Return the members that may not run with the CAs in their manifests, one line each.
+    """Return a refusal for each member that is not known to be healthy and to trust the current CAs.
 
-    Their manifests and files are as expected, but an older container was started with other CAs.
+    Correct files are not enough: a process that was started before they changed still trusts the previous CAs.
     """
-    doubts = []
+    refusals = []
     for member in state.members:
         if refusal := runtime_refusal(member):
-            doubts.append(refusal)
+            refusals.append(refusal)
         elif member.is_overdue:
             fault = f"etcd has not restarted since its {member.form.noun} changed, and trusts other CAs"
-            doubts.append(Refusal("member.overdue", member.name, fault, remedy=f"see `{member.form.start_log}`"))
-    silent = [member.name for member in state.members if member.name not in state.healthy]
-    return doubts or [
+            refusals.append(Refusal("member.overdue", member.name, fault, remedy=f"see `{member.form.start_log}`"))
+    unhealthy = [member.name for member in state.members if member.name not in state.healthy]
+    return refusals or [
         Refusal(
             "member.unhealthy",
             name,
             "does not answer, and the next phase needs every member",
             remedy="see its log",
         )
-        for name in silent
+        for name in unhealthy
     ]
 
 
@@ -101,12 +113,12 @@ def next_phase(desired: Desired, state: ClusterState, content: StoreContent, cli
         content: content of the controller's folder.
         clients: the API servers on the hosts; they must have everything for the current phase.
     """
-    if doubts := unproven(state):
-        return Plan(refusals=tuple(doubts))
-    if waits := _waits(desired, content, clients):
-        return Plan(notes=(*clients.unready, waits))
-    signer = _signer(content).subject
-    action, reason, coming = {
+    if refusals := unproven(state):
+        return Plan(refusals=tuple(refusals))
+    if wait_reason := _wait_reason(desired, content, clients):
+        return Plan(notes=(*clients.unready, wait_reason))
+    signer = _signing_ca(content).subject
+    action, reason, next_steps_note = {
         "settled": (
             Action.ADD_CA,
             f"phase 1 of 3: make a new CA, and trust it beside '{signer}', which continues to sign",
@@ -123,17 +135,18 @@ def next_phase(desired: Desired, state: ClusterState, content: StoreContent, cli
             "next, every host gets only the new CA and the members restart in turn",
         ),
     }[content.trust.phase]
-    return Plan(waves=((Step("", action, reason),),), notes=(coming,), again=True)
+    return Plan(waves=((Step("", action, reason),),), notes=(next_steps_note,), again=True)
 
 
-def _waits(desired: Desired, content: StoreContent, clients: ApiServers) -> str:
+def _wait_reason(desired: Desired, content: StoreContent, clients: ApiServers) -> str:
     """Return why the next phase cannot begin yet; empty if it can.
 
-    If API servers run on the hosts and are ready, there is no need to wait for other clients: they are etcd's clients.
+    If API servers run on the hosts and all of them can be updated, they are taken to be etcd's only clients. Otherwise,
+    the operator must confirm that the clients are ready.
     """
     phase = content.trust.phase
     rotation = desired.get(Rotation)
-    signer = _signer(content)
+    signer = _signing_ca(content)
     if phase == "settled":
         age = (desired.now - signer.not_before).total_seconds() / 3600
         if content.trust.signer == CLUSTER or rotation.force or age >= HOURS_APART:
@@ -152,6 +165,6 @@ def _waits(desired: Desired, content: StoreContent, clients: ApiServers) -> str:
     return ""
 
 
-def _signer(content: StoreContent) -> CertificateInfo:
+def _signing_ca(content: StoreContent) -> CertificateInfo:
     assert content.ca.certificate is not None  # noqa: S101 - `refusals` has checked that
     return describe(content.ca.certificate)

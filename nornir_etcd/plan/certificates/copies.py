@@ -1,9 +1,9 @@
-"""Finds the certificates of a cluster that others built, and which of them must be renewed.
+"""Finds the certificates of a cluster that another tool built, and decides which of them must be renewed.
 
-A certificate may be on several hosts: kubespray copies those of all etcd hosts to each of them, and its playbooks
-restart etcd if the copies differ (roles/etcd/tasks/check_certs.yml). So all copies are replaced by the same one.
+A certificate may be on several hosts: kubespray copies the certificates of all etcd hosts to each of them, and its
+playbooks restart etcd if the copies differ (roles/etcd/tasks/check_certs.yml). So all copies are replaced together.
 
-A new host gets certificates after those of another member, its sibling, with names and addresses exchanged.
+A new host's certificates are modelled on those of an existing member, its sibling, with names and addresses replaced.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from nornir_etcd.pki.store_content import Pair, StoreContent
 
 KUBESPRAYS = r"(?:admin|member|node)-(.+)"
-"""kubespray's certificates: the name of a file without its extension (roles/etcd/templates/make-ssl-etcd.sh.j2)."""
+"""The pattern of kubespray's certificate file names, without extension (roles/etcd/templates/make-ssl-etcd.sh.j2)."""
 
 
 class Copy(NamedTuple):
@@ -42,16 +42,16 @@ class Copy(NamedTuple):
 
     member: MemberState
     path: str
-    pem: bytes  # empty: it is still missing
+    pem: bytes  # empty if the file is missing
 
     @classmethod
     def of(cls, member: MemberState, path: str) -> Copy:
-        """Return the file at a path, which may be missing."""
+        """Return the copy at a path on a member's host, with empty content if the file is missing."""
         return cls(member, path, member.host.texts.get(path, "").encode())
 
     @property
     def info(self) -> CertificateInfo | None:
-        """Its content; None if it is missing or unreadable, which a finding reports."""
+        """The parsed certificate; None if the file is missing or unreadable, which a finding reports."""
         try:
             return describe(self.pem)
         except PkiError:
@@ -59,26 +59,26 @@ class Copy(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The path of its private key."""
+        """The path of the certificate's private key."""
         return self.member.paths.pairs.get(self.path) or key_beside(self.path)
 
     @property
     def serves(self) -> bool:
-        """Whether etcd serves it on one of its ports."""
+        """Whether etcd serves this certificate on its client or peer port."""
         return self.path in {self.member.paths.certificate, self.member.paths.peer_certificate}
 
 
 class ExistingCertificate(NamedTuple):
-    """A certificate of etcd's CA, with all its copies.
+    """A certificate that etcd's CA has signed, with all its copies.
 
     Attributes:
-        name: of its files in the controller's folder, once it was renewed.
-        copies: one for each host that has it.
-        like: the copy that a new one is made after: the newest one, or for a new host that of its sibling.
-        ca: the CA that signed it, as PEM.
-        pair: the renewed certificate and key; None if there are none.
-        exchanged: for a new host, the names and addresses of its sibling, and its own. For a host with another address,
-            the former one and this one.
+        name: the name of its files in the controller's folder after a renewal.
+        copies: one copy for each host that has or needs the certificate.
+        template: the copy that a new certificate is modelled on: the newest copy or, for a new host, its sibling's.
+        ca: the signing CA, as PEM.
+        pair: the renewed certificate and key on the controller; None if there are none.
+        replacements: the new value for names and addresses in the template. For a new host, it maps the sibling's to
+            the host's own. For a host that has moved, it maps the previous address to the current one.
     """
 
     name: str
@@ -95,21 +95,21 @@ class ExistingCertificate(NamedTuple):
 
     @property
     def owner(self) -> str:
-        """The host whose step renews it: the one that it names, if that host has a copy."""
+        """The host whose step renews the certificate: the host in its name, or else the first host with a copy."""
         return next((host for host in self.hosts if self.name.endswith(host)), self.hosts[0])
 
     @property
     def of_owner(self) -> Copy:
-        """The copy on that host."""
+        """The copy on the host whose step renews the certificate."""
         return self.copies[self.hosts.index(self.owner)]
 
     def exchange(self, name: str) -> str:
-        """Return the name or address that a new one has instead of one of `like`."""
+        """Return the name or address that a new certificate gets in place of the template's `name`."""
         return exchange(name, self.exchanged)
 
     @property
     def request(self) -> LeafRequest:
-        """How long a new one is valid, and the names that it needs besides those of `like`."""
+        """The request for a new certificate: its lifetime, and the names that it needs besides the template's."""
         copy = self.of_owner
         info = describe(self.like.pem)
         member = copy.member
@@ -123,9 +123,9 @@ class ExistingCertificate(NamedTuple):
         return LeafRequest(info.subject, "member", *split_alternative_names(sans), days=days)
 
     def stale(self, copy: Copy) -> str:
-        """Return why the renewed certificate must replace a copy; empty if it must not, or if there is none.
+        """Return why the controller's renewed certificate must replace a copy; empty if the copy can stay.
 
-        The newest one wins, so what another tool has renewed stays.
+        The newest certificate wins, so a later renewal by another tool is kept.
         """
         if self.pair is None or self.pair.certificate is None or self.pair.key is None:
             return ""
@@ -136,26 +136,27 @@ class ExistingCertificate(NamedTuple):
         if renewed.fingerprint == copy.info.fingerprint:
             is_its_key = key is None or key.sha256 in {"", hashlib.sha256(self.pair.key).hexdigest()}
             return "" if is_its_key else f"{copy.key} is not the key of its certificate"
-        is_newer = self._issued_at(renewed) + BACKDATE >= self._issued_at(copy.info)  # others may not backdate theirs
+        # Other tools may not backdate their certificates.
+        is_newer = self._issued_at(renewed) + BACKDATE >= self._issued_at(copy.info)
         is_newer = is_newer and bool(trust_anchors(self.pair.certificate, self.ca))
         return f"{copy.path} is older than the renewed one" if is_newer else ""
 
     def due(self, now: datetime, renewal: Renewal = AS_DUE) -> str:
-        """Return why it must be renewed, or an empty text if it can stay."""
+        """Return why the certificate must be renewed; empty if it can stay."""
         staying = [copy for copy in self.copies if not self.stale(copy)]
         if absent := [copy.member.name for copy in staying if copy.info is None]:
             return f"missing on {', '.join(absent)}"
         infos = [copy.info for copy in staying if copy.info is not None]
         if len(staying) < len(self.copies) and self.pair is not None and self.pair.certificate is not None:
             infos.append(describe(self.pair.certificate))
-        first = min(infos, key=lambda info: info.not_after)
+        first_to_expire = min(infos, key=lambda info: info.not_after)
         ca = describe(self.ca)
         request = self.request
-        if lacking := [name for name in (*request.dns_names, *request.ip_addresses) if not first.names(name)]:
+        if lacking := [name for name in (*request.dns_names, *request.ip_addresses) if not first_to_expire.names(name)]:
             return f"lacks the name{'s' if len(lacking) > 1 else ''} {', '.join(lacking)}"
         until = expiry(ca.not_after, request, now=now)
         days = renewal.days(self.copies[0].member.settings)
-        if reason := due_by_date(first, until, now=now, renew_days=days):
+        if reason := due_by_date(first_to_expire, until, now=now, renew_days=days):
             return with_shortfall(reason, ca, request, now=now)
         return ASKED_FOR if renewal.force else ""
 
@@ -178,38 +179,38 @@ def existing_certificates(state: ClusterState, store: StoreContent) -> list[Exis
     for member in state.members:
         for path in member.paths.pairs:
             copy = Copy.of(member, path)
-            if path not in unused and copy.info is not None and _signer(copy):
-                copies[_name(path, member, state)].append(copy)
-    new = list(_missing(state, store, copies))
-    return [_with_copies(name, of_name, store) for name, of_name in copies.items()] + new
+            if path not in unused and copy.info is not None and _signing_ca(copy):
+                copies[_name_in_store(path, member, state)].append(copy)
+    new = list(_add_new_hosts(state, store, copies))
+    return [_certificate_from_copies(name, its_copies, store) for name, its_copies in copies.items()] + new
 
 
-def _with_copies(name: str, copies: Sequence[Copy], store: StoreContent) -> ExistingCertificate:
+def _certificate_from_copies(name: str, copies: Sequence[Copy], store: StoreContent) -> ExistingCertificate:
     newest = max((copy for copy in copies if copy.info), key=lambda copy: describe(copy.pem).not_before)
-    certificate = ExistingCertificate(name, tuple(copies), newest, _signer(newest), store.leaves.get(name))
+    certificate = ExistingCertificate(name, tuple(copies), newest, _signing_ca(newest), store.leaves.get(name))
     return certificate._replace(exchanged=lost_addresses(certificate.of_owner.member))
 
 
-def _missing(
+def _add_new_hosts(
     state: ClusterState, store: StoreContent, copies: Mapping[str, list[Copy]]
 ) -> Iterator[ExistingCertificate]:
-    """Yield the certificates that new hosts still need. Those that other hosts have are added to their `copies`."""
+    """Yield the certificates to create for new hosts. If another host has one already, add to `copies` instead."""
     for member in filter(is_new, state.members):
-        for path, like in _expected(member, state).items():
-            name = _name(path, member, state)
+        for path, template in _templates_by_path(member, state).items():
+            name = _name_in_store(path, member, state)
             copy = Copy(member, path, b"")
             if name in copies:
                 is_needed = copy.serves or name.endswith(member.name) or name in store.leaves
                 if is_needed and all(present.member != member for present in copies[name]):
                     copies[name].append(copy)
-            elif like is not None:
-                words = dict.fromkeys(sibling_addresses(like.member, state.members), member.address)
-                words |= sibling_names(like.member, member)
-                yield ExistingCertificate(name, (copy,), like, _signer(like), store.leaves.get(name), words)
+            elif template is not None:
+                replacements = dict.fromkeys(sibling_addresses(template.member, state.members), member.address)
+                replacements |= sibling_names(template.member, member)
+                yield ExistingCertificate(name, (copy,), template, _signing_ca(template), store.leaves.get(name), replacements)
 
 
-def _expected(member: MemberState, state: ClusterState) -> dict[str, Copy | None]:
-    """Return the paths of a new host's certificates, with the certificate of a sibling after which to make each."""
+def _templates_by_path(member: MemberState, state: ClusterState) -> dict[str, Copy | None]:
+    """Return the paths of a new host's certificates, each with the sibling's copy that serves as its template."""
     models: dict[str, Copy | None] = dict.fromkeys(member.paths.pairs)
     for sibling in state.members:
         for path in () if is_new(sibling) else sibling.paths.pairs:
@@ -218,7 +219,7 @@ def _expected(member: MemberState, state: ClusterState) -> dict[str, Copy | None
                 models.setdefault(path, None)
             target = own_path(path, sibling_names(sibling, member))
             is_expected = target in member.paths.pairs or target != path
-            if is_expected and models.get(target) is None and _signer(copy):
+            if is_expected and models.get(target) is None and _signing_ca(copy):
                 models[target] = copy
     if member.host.apiserver is None:
         models.pop(member.paths.apiserver_certificate, None)
@@ -227,13 +228,13 @@ def _expected(member: MemberState, state: ClusterState) -> dict[str, Copy | None
 
 
 def is_new(member: MemberState) -> bool:
-    """Whether a host has not been a member yet: it lacks a certificate of etcd's, and anything that starts etcd."""
+    """Whether a host has not been a member yet: it lacks a server or peer certificate, and has no definition."""
     served = (member.paths.certificate, member.paths.peer_certificate)
     return any(map(member.host.lacks, served)) and member.lacks_definition
 
 
 def is_kubesprays(member: MemberState) -> bool:
-    """Whether a member's certificates have kubespray's names."""
+    """Whether a member's certificate file is named as kubespray names it: `member-HOST`."""
     hosts = {f"member-{name}" for name in (member.name, member.host.hostname)}
     return member.settings.etcd_preset == "found" and _stem(member.paths.certificate) in hosts
 
@@ -242,24 +243,24 @@ def host_not_in_inventory(certificate: ExistingCertificate, state: ClusterState)
     """Return the host that a certificate of kubespray is for, if it is not in the inventory; otherwise empty."""
     first = certificate.copies[0]
     host = re.fullmatch(KUBESPRAYS, _stem(first.path))
-    return host[1] if host and host[1] not in _names(state) and is_kubesprays(first.member) else ""
+    return host[1] if host and host[1] not in _host_names(state) and is_kubesprays(first.member) else ""
 
 
-def _name(path: str, member: MemberState, state: ClusterState) -> str:
+def _name_in_store(path: str, member: MemberState, state: ClusterState) -> str:
     """Return the name of a certificate in the controller's folder, which is unique in the cluster.
 
     If a file's name has a host's name, as kubespray's `member-node1.pem`, it is the same certificate on all hosts.
     kubeadm's files have the same names on all hosts, and are all different.
     """
     stem = _stem(path)
-    of_a_host = any(re.search(rf"(?:^|[-_.]){re.escape(name)}$", stem) for name in _names(state))
-    of_a_host = of_a_host or (is_kubesprays(member) and bool(re.fullmatch(KUBESPRAYS, stem)))
-    if of_a_host and member.settings.etcd_preset != "kubeadm":
+    names_a_host = any(re.search(rf"(?:^|[-_.]){re.escape(name)}$", stem) for name in _host_names(state))
+    names_a_host = names_a_host or (is_kubesprays(member) and bool(re.fullmatch(KUBESPRAYS, stem)))
+    if names_a_host and member.settings.etcd_preset != "kubeadm":
         return stem
     return f"{stem}-{member.name}"
 
 
-def _names(state: ClusterState) -> set[str]:
+def _host_names(state: ClusterState) -> set[str]:
     return {name for host in state.hosts for name in (host.name, host.host.hostname) if name}
 
 
@@ -267,8 +268,8 @@ def _stem(path: str) -> str:
     return posixpath.splitext(posixpath.basename(path))[0]
 
 
-def _signer(copy: Copy) -> bytes:
-    """Return which of the CAs that its host's etcd trusts has signed a certificate, as PEM; empty if none has."""
+def _signing_ca(copy: Copy) -> bytes:
+    """Return the CA that signed a copy, as PEM; empty if no CA that the host's etcd trusts has signed it."""
     paths = copy.member.paths
     texts = copy.member.host.texts
     bundle = "".join(texts.get(path, "") for path in (paths.trusted_ca, paths.peer_trusted_ca))

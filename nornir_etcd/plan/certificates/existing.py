@@ -1,4 +1,4 @@
-"""Plans the renewal of certificates in clusters that others built: same CA, same names, same files."""
+"""Plans the renewal of certificates in clusters that another tool built. The CA, names and paths stay the same."""
 
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
@@ -30,21 +30,21 @@ BY_KUBESPRAY = "run kubespray's playbook cluster.yml with force_etcd_cert_refres
 class CertificatePlan(NamedTuple):
     """The certificate steps for one cluster."""
 
-    issue: tuple[Step, ...] = ()  # on the controller, in order: CA, client, members
-    place: tuple[Step, ...] = ()  # on hosts
+    issue: tuple[Step, ...] = ()  # steps that sign on the controller, in order: CA, client, members
+    place: tuple[Step, ...] = ()  # steps that copy the members' files to the hosts
     refusals: tuple[Refusal, ...] = ()
-    clients: tuple[Step, ...] = ()  # on hosts: files for API servers
+    clients: tuple[Step, ...] = ()  # steps that copy the API servers' files to the hosts
     notes: tuple[str, ...] = ()
 
     def placing(self, state: ClusterState) -> Waves:
-        """Copy files to serving members one at a time, so that an error affects only the first one."""
+        """Return the waves that copy the files. Serving members get a wave each, so an error affects only one."""
         return (*([(step,) for step in self.place] if state.life == "live" else [self.place]), self.clients)
 
 
 def plan_existing(
     desired: Desired, state: ClusterState, store: StoreContent, *, required: bool = False
 ) -> CertificatePlan:
-    """Plan certificates that are due. `plan_certificates` explains the arguments."""
+    """Plan the due renewals in a cluster that another tool built. `plan_certificates` explains the arguments."""
     if all(map(is_new, state.members)):
         preset = state.members[0].settings.etcd_preset
         remedy = "correct the paths, or set etcd_preset to cfssl to build a new cluster"
@@ -60,7 +60,7 @@ def plan_existing(
         )
     certificates = existing_certificates(state, store)
     notes = []
-    due: dict[str, str] = {}  # the reason, by name
+    due: dict[str, str] = {}  # the reason for renewal, by certificate name
     for certificate in certificates:
         reason = certificate.due(desired.now, desired.get(Renewal, default=Renewal()))
         if not reason or desired.scope.isdisjoint(certificate.hosts):
@@ -71,12 +71,12 @@ def plan_existing(
         else:
             due[certificate.name] = reason
     renewed = [certificate for certificate in certificates if certificate.name in due]
-    if renewed and (missing := _cannot_sign(renewed, state, store)):
+    if renewed and (refusal := _signing_refusal(renewed, state, store)):
         # A change that needs no certificates is still possible.
         if required or any(is_new(certificate.copies[0].member) for certificate in renewed):
-            return CertificatePlan(refusals=(missing,), notes=tuple(notes))
-        return CertificatePlan(notes=(*notes, str(missing)))
-    # A certificate that a new host lacks is also replaced on the others that have it.
+            return CertificatePlan(refusals=(refusal,), notes=tuple(notes))
+        return CertificatePlan(notes=(*notes, str(refusal)))
+    # A certificate that is issued for a new host is also replaced on all other hosts that have a copy.
     joining = [certificate for certificate in renewed if any(copy.info is None for copy in certificate.copies)]
     scope = desired.scope.union(*(certificate.hosts for certificate in joining))
     paths: defaultdict[str, defaultdict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
@@ -86,14 +86,14 @@ def plan_existing(
         Step(host, Action.ISSUE_CERTIFICATE, "; ".join(f"{', '.join(files)}: {why}" for why, files in reasons.items()))
         for host, reasons in paths.items()
     ]
-    if client_reason := _client_due(desired, state, store):
+    if client_reason := _client_renewal_reason(desired, state, store):
         issue.insert(0, Step("", Action.ISSUE_CLIENT, f"the controller's client certificate: {client_reason}"))
     place = [
         Step(member.name, Action.PLACE_FILES, "; ".join(lines))
         for member in state.on(scope)
         if (lines := _differences(member, state, store, certificates, due))
     ]
-    return CertificatePlan(tuple(issue), tuple(place), tuple(_shared_outside_scope(renewed, scope)), notes=tuple(notes))
+    return CertificatePlan(tuple(issue), tuple(place), tuple(_partial_selection_refusals(renewed, scope)), notes=tuple(notes))
 
 
 def inventory_lines(state: ClusterState) -> Iterator[str]:
@@ -147,7 +147,7 @@ def _differences(
     certificates: Sequence[ExistingCertificate],
     due: Container[str],
 ) -> list[str]:
-    """Return what must be replaced on a host."""
+    """Return a description of each certificate or key file that must be copied to a host."""
     lines = [f"{path} is absent" for path in (*missing_cas(member, state), *missing_ca_keys(member, state, store))]
     copies = [(leaf, copy) for leaf in certificates for copy in leaf.copies if copy.member.name == member.name]
     if renewed := [copy.path for leaf, copy in copies if leaf.name in due]:
@@ -155,10 +155,10 @@ def _differences(
     return [*lines, *filter(None, (leaf.stale(copy) for leaf, copy in copies if leaf.name not in due))]
 
 
-def _client_due(desired: Desired, state: ClusterState, store: StoreContent) -> str | None:
+def _client_renewal_reason(desired: Desired, state: ClusterState, store: StoreContent) -> str | None:
     """Return why the controller needs a new client certificate; None if it does not, or none can be issued."""
     if store.ca.certificate is None or store.ca.key is None:
-        return None  # it is a copy of another client's
+        return None  # The controller uses a copy of another client's certificate.
     if store.client.certificate is None or store.client.key is None:
         return "missing"
     info = describe(store.client.certificate)
@@ -168,7 +168,7 @@ def _client_due(desired: Desired, state: ClusterState, store: StoreContent) -> s
     return due_by_date(info, until, now=desired.now, renew_days=days, force=renewal.force)
 
 
-def _cannot_sign(due: Sequence[ExistingCertificate], state: ClusterState, store: StoreContent) -> Refusal | None:
+def _signing_refusal(due: Sequence[ExistingCertificate], state: ClusterState, store: StoreContent) -> Refusal | None:
     """Return why certificates that are due cannot be issued here, and what to do; None if they can."""
     ca = store.ca
     first = due[0]
@@ -188,9 +188,9 @@ def _cannot_sign(due: Sequence[ExistingCertificate], state: ClusterState, store:
     return None
 
 
-def _shared_outside_scope(certificates: Iterable[ExistingCertificate], scope: frozenset[str]) -> Iterator[Refusal]:
-    """Yield certificates that are also on hosts that may not change."""
+def _partial_selection_refusals(certificates: Iterable[ExistingCertificate], scope: frozenset[str]) -> Iterator[Refusal]:
+    """Yield a refusal for each certificate that also has a copy on a host outside the selection."""
     for certificate in certificates:
-        if left_out := [host for host in certificate.hosts if host not in scope]:
-            fault = f"{certificate.copies[0].path} is also on {', '.join(left_out)}, which the selection leaves out"
+        if unselected := [host for host in certificate.hosts if host not in scope]:
+            fault = f"{certificate.copies[0].path} is also on {', '.join(unselected)}, which the selection leaves out"
             yield Refusal("selection.partial", "", fault, remedy="select all of them")

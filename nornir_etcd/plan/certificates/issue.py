@@ -32,7 +32,7 @@ NONE = Hosts()
 class _Signer(NamedTuple):
     """The CA that signs, and the rule for when to renew its certificates."""
 
-    ca_pem: bytes | None  # None: it does not exist yet
+    ca_pem: bytes | None  # None if the CA does not exist yet
     now: datetime
     renewal: Renewal
 
@@ -97,7 +97,7 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
     for member in state.on(desired.scope):
         if reason := signer.due(member, store.leaves.get(member.name), leaf_request(member)):
             issue.append(Step(member.name, Action.ISSUE_CERTIFICATE, f"its certificate: {reason}"))
-        place += _place(member, store, new=bool(reason), first_start=member.name in bootstrap)
+        place += _copy_steps(member, store, new=bool(reason), first_start=member.name in bootstrap)
         if isinstance(member.host.apiserver, Unknown) or member.host.apiserver is None:
             continue
         if reason := signer.due(member, store.apiservers.get(member.name), certificates.request(member)):
@@ -123,12 +123,12 @@ def ca_to_make(state: ClusterState, store: StoreContent) -> Literal["cluster", "
     If the cluster has no certificates yet, a separate CA for etcd is created at once; otherwise by a rotation.
     """
     expected = state.members[0].settings.etcd_ca
-    if expected == "dedicated" and store.trust.signer == CLUSTER and not _in_use(state, store):
+    if expected == "dedicated" and store.trust.signer == CLUSTER and not _has_certificates(state, store):
         return "dedicated"
     return None if store.ca.certificate is not None else "cluster"
 
 
-def _in_use(state: ClusterState, store: StoreContent) -> bool:
+def _has_certificates(state: ClusterState, store: StoreContent) -> bool:
     """Whether any certificate was issued for etcd, or any host has a CA for it."""
     if store.leaves or store.client.certificate is not None:
         return True
@@ -136,7 +136,7 @@ def _in_use(state: ClusterState, store: StoreContent) -> bool:
 
 
 def certificate_differences(member: MemberState, store: StoreContent) -> list[str]:
-    """Return a short description of each difference between the certificate files here and on the host."""
+    """Return a description of each difference between a member's certificate files and those on the controller."""
     host = member.host
     paths = member.paths
     leaf = store.leaves.get(member.name)
@@ -144,7 +144,7 @@ def certificate_differences(member: MemberState, store: StoreContent) -> list[st
     if leaf is not None:
         contents |= {paths.certificate: leaf.certificate, paths.key: leaf.key}
     lines = []
-    # The role's ca.pem is written only if it is missing, because others than etcd may use it.
+    # The Ansible role's ca.pem is written only if it is missing, because other programs may use it too.
     if member.settings.etcd_ca == "cluster" and not host.has(paths.ca):
         lines.append(f"{paths.ca} is absent")
     if without_key(member, store) is not None:
@@ -154,21 +154,21 @@ def certificate_differences(member: MemberState, store: StoreContent) -> list[st
         return [f"{paths.etcd} is absent", *lines, *_wrong_links(links, host)]
     for path, mode in paths.modes.items():
         if path == paths.etcd and path not in host.files:
-            continue  # its state is unknown, but the files in it were read
+            continue  # The folder's state is unknown, but the files in it were read.
         if difference := certificates.path_difference(host, path, contents.get(path), mode):
             lines.append(f"{path} {difference}")
         elif member.is_moving and paths.form.is_watched:
-            continue  # the service still reads them; the move gives them to root
+            continue  # The systemd service still reads the files. The move to a static Pod gives them to root.
         elif (owner := host.files[path].owner.partition(":")[0]) and owner != host.etcd_uid:
             lines.append(f"{path} belongs to user ID {owner}, expected {paths.user}")
     return [*lines, *_wrong_links(paths.links, host)]
 
 
 def without_key(member: MemberState, store: StoreContent) -> bytes | None:
-    """Return the CA file's expected content if an earlier release has written the CA's key into it.
+    """Return the host's CA file without the CA's private key, if an earlier release wrote the key into it.
 
-    The rest stays, because others use it. None if the file stays as it is: only its owner can read it, or the
-    controller does not have that key, so this may be the only copy.
+    The rest of the file is kept, because other programs use it. Return None if the file needs no change: it has no key,
+    only its owner can read it, or the controller lacks the key, so that this may be the only copy.
     """
     text = member.host.texts.get(member.paths.ca, "").encode()
     file = member.host.files.get(member.paths.ca)
@@ -179,11 +179,11 @@ def without_key(member: MemberState, store: StoreContent) -> bytes | None:
 
 
 def _has_key(store: StoreContent, key: bytes) -> bool:
-    """Return whether the controller has a CA's private key too."""
+    """Whether the controller's folder has this private key of a CA."""
     pairs = [pair for pair in store.authorities.values() if pair.certificate and pair.key]
     try:
         public_key = keys.load_key(key).public_key()
-    except PkiError:  # it is encrypted
+    except PkiError:  # The key is encrypted.
         return any(key == pair.key for pair in pairs)
     return any(public_key == load_certificate(pair.certificate).public_key() for pair in pairs if pair.certificate)
 
@@ -210,15 +210,16 @@ def _ca_refusals(state: ClusterState, store: StoreContent) -> Iterator[Refusal]:
         )
         return
     texts = {member.name: member.host.texts.get(f"{member.paths.etcd}/{CA}", "") for member in state.members}
-    trusting = {name for name, text in texts.items() if _knows(store, text, whole=True)}
+    trusting = {name for name, text in texts.items() if _knows_cas(store, text, whole=True)}
     for member in state.members:
-        yield from filter(None, [_foreign_ca(member, store, trusting - {member.name})])
+        yield from filter(None, [_foreign_ca_refusal(member, store, trusting - {member.name})])
 
 
-def _foreign_ca(member: MemberState, store: StoreContent, trusting: Collection[str]) -> Refusal | None:
-    """Return that a CA on the host is unknown to the controller; None if it knows all.
+def _foreign_ca_refusal(member: MemberState, store: StoreContent, trusting: Collection[str]) -> Refusal | None:
+    """Return a refusal if the host has a CA that the controller does not know; otherwise None.
 
-    If all hosts have another CA, somebody is replacing it. If `others` have the controller's, one file was overwritten.
+    If all hosts have another CA, somebody is replacing it. If other hosts (`trusting`) still have the controller's CA,
+    this host's file may just have been overwritten.
     """
     paths = member.paths
     folder = member.settings.generate_certs_dir
@@ -229,9 +230,9 @@ def _foreign_ca(member: MemberState, store: StoreContent, trusting: Collection[s
         if not store.known:
             remedy = "copy the cluster's ca.pem and ca-key.pem there"
             return Refusal("ca.missing", member.name, f"{path}: the host has a CA and {folder} has none", remedy=remedy)
-        # If it was overwritten, its certificates are placed again, and this file with them.
+        # An overwritten CA file is not refused, because it is copied again with the member's certificates.
         is_overwritten = trusting and not is_general and _is_overwritten(member, store, text)
-        if not is_overwritten and not _knows(store, text, whole=not is_general):
+        if not is_overwritten and not _knows_cas(store, text, whole=not is_general):
             remedy = "put the cluster's CA and key into that folder: this command never replaces a CA"
             if not is_general:
                 fetch = f"rsync -a CONTROLLER:{folder}/ {folder}/"
@@ -243,7 +244,7 @@ def _foreign_ca(member: MemberState, store: StoreContent, trusting: Collection[s
 
 
 def _address_refusals(state: ClusterState, scope: frozenset[str]) -> Iterator[Refusal]:
-    """Yield members whose address in the live list would be missing in their new certificate.
+    """Yield a refusal for each member whose new certificate would lack its address in the live member list.
 
     Peers connect to the address in the list, and reject a certificate without it
     (https://etcd.io/docs/v3.5/op-guide/security/). The member is identified by the ID in its data, because its URL
@@ -264,7 +265,7 @@ def _address_refusals(state: ClusterState, scope: frozenset[str]) -> Iterator[Re
                 )
 
 
-def _knows(store: StoreContent, text: str, *, whole: bool) -> bool:
+def _knows_cas(store: StoreContent, text: str, *, whole: bool) -> bool:
     """Whether the controller knows the CAs in a host's file, even if they are no longer trusted.
 
     With `whole`, it must know all of them, because a rotation from another controller adds one. Otherwise one is
@@ -279,7 +280,7 @@ def _knows(store: StoreContent, text: str, *, whole: bool) -> bool:
 
 
 def _is_overwritten(member: MemberState, store: StoreContent, text: str) -> bool:
-    """Whether a host's file no longer has the CA of the certificate beside it, and the controller has that CA."""
+    """Whether a host's CA file (`text`) lacks the issuer of the member's certificate, which the controller trusts."""
     certificate = member.host.texts.get(member.paths.certificate, "").encode()
     try:
         is_ours = bool(store.trusted and trust_anchors(certificate, store.trusted))
@@ -291,7 +292,7 @@ def _is_overwritten(member: MemberState, store: StoreContent, text: str) -> bool
         return is_ours
 
 
-def _place(member: MemberState, store: StoreContent, *, new: bool, first_start: bool) -> list[Step]:
+def _copy_steps(member: MemberState, store: StoreContent, *, new: bool, first_start: bool) -> list[Step]:
     differences = certificate_differences(member, store)
     if new:
         differences.insert(0, "a new certificate")

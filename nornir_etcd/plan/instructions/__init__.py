@@ -1,5 +1,9 @@
-"""What an operator types instead of a command that cannot change the cluster.
+"""Writes manual instructions for an operator, for the case that a command cannot change the cluster itself.
 
-Each public function for a command takes the expected and the observed state, and returns one line: the numbered steps,
-or why none are safe yet.
+The instructions use the planners' rules, so that they do not advise a change that is known to be unsafe. Each command
+has a function that takes the expected and the observed state. It returns one line: the numbered steps, or what must be
+corrected first.
+
+For example, if a flag differs from the inventory, the steps for each member are: wait for `safe-to-stop`, edit the
+flag, restart etcd. The leader comes last. Begin with that function, `deployment.flag_instructions`.
 """

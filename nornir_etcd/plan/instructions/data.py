@@ -1,4 +1,4 @@
-"""The steps of a restore and of a recovery (https://etcd.io/docs/v3.5/op-guide/recovery/)."""
+"""Writes the manual steps of a restore and of a recovery (https://etcd.io/docs/v3.5/op-guide/recovery/)."""
 
 import posixpath
 
@@ -16,12 +16,12 @@ from nornir_etcd.plan.instructions.members import edit_stopped
 from nornir_etcd.settings import Settings
 
 SNAPSHOT = f"/root/{DATABASE}"
-"""Where the operator puts the snapshot on each host. Other users must not read it."""
+"""The path where the operator puts the snapshot on each host. Other users must not be able to read it."""
 DANGER = "with it, each start removes all other members"
 
 
 def restore_data(desired: Desired, state: ClusterState) -> str:
-    """Return the steps that give all members the data of a backup. No member stops before all have it."""
+    """Return the manual steps that restore a backup. No member stops until every host has the restored data."""
     restoration = desired.find(Restoration)
     members = state.members
     unread = [member.host.unreadable for member in members if member.host.error is not None]
@@ -29,18 +29,18 @@ def restore_data(desired: Desired, state: ClusterState) -> str:
         return ""
     if fault := list_disagreement(state) or next(iter(unread or origin_refusals(state)), None):
         return f"first correct this: {fault}"
-    if bare := [member.name for member in members if member.lacks_definition]:
-        return f"first set up etcd on {', '.join(bare)} without starting it"
-    steps = _copying(restoration, members[0].settings)
-    steps += [_restore(member, restoration, state) for member in members]
+    if without_definition := [member.name for member in members if member.lacks_definition]:
+        return f"first set up etcd on {', '.join(without_definition)} without starting it"
+    steps = _copy_steps(restoration, members[0].settings)
+    steps += [_restore_step(member, restoration, state) for member in members]
     steps += ["stop etcd's clients", *map(stop, members), *map(set_data_aside, members)]
-    steps += [_move_in(member, restoration) for member in members]
+    steps += [_move_step(member, restoration) for member in members]
     steps += [*map(start, members), "run `nornir-etcd verify`, and start the clients"]
     return f"only if all writes since {restoration.name} may be lost: {numbered(steps)}"
 
 
 def recover_quorum(desired: Desired, state: ClusterState) -> str:
-    """Return the steps that make a cluster of the member with the newest data, if the rules of `recover` allow it."""
+    """Return the manual steps that restart the cluster from the member with the newest data, as `recover` would."""
     if state.live is not None:
         return "a quorum answers, so there is nothing to recover; to replace a member, run `nornir-etcd members apply`"
     if refusal := next(recovery_refusals(desired, state), None):
@@ -64,7 +64,7 @@ def recover_quorum(desired: Desired, state: ClusterState) -> str:
     return f"only if the writes that {member.name} has not committed may be lost: {numbered(steps)}"
 
 
-def _copying(restoration: Restoration, settings: Settings) -> list[str]:
+def _copy_steps(restoration: Restoration, settings: Settings) -> list[str]:
     manifest = restoration.manifest
     if manifest is None:
         return [f"copy {restoration.name}, unpacked, to {SNAPSHOT} on each host"]
@@ -80,16 +80,16 @@ def _copying(restoration: Restoration, settings: Settings) -> list[str]:
     return [*steps, f"in the workspace, run `{unpack}`", f"copy {DATABASE} to {SNAPSHOT} on each host"]
 
 
-def _staging(member: MemberState, restoration: Restoration) -> str:
+def _staging_directory(member: MemberState, restoration: Restoration) -> str:
     return f"{member.paths.data}/.restoring-{restoration.token}"
 
 
-def _restore(member: MemberState, restoration: Restoration, state: ClusterState) -> str:
+def _restore_step(member: MemberState, restoration: Restoration, state: ClusterState) -> str:
     running = version_or_none(member.status.version) if member.status else None
     release = running or parse_version(member.settings.etcd_version)
     members = ",".join(f"{host.etcd_name}={url}" for host in state.members for url in peer_urls(host))
     words = ["etcdutl" if has_feature(release, ETCDUTL) else "etcdctl", "snapshot", "restore", SNAPSHOT]
-    words += [f"--data-dir={_staging(member, restoration)}", f"--name={member.etcd_name}"]
+    words += [f"--data-dir={_staging_directory(member, restoration)}", f"--name={member.etcd_name}"]
     words += [f"--initial-cluster={members}", f"--initial-cluster-token={restoration.token}"]
     words.append(f"--initial-advertise-peer-urls={','.join(peer_urls(member))}")
     if not restoration.checksum:
@@ -99,10 +99,13 @@ def _restore(member: MemberState, restoration: Restoration, state: ClusterState)
     return run_on(member, command_line(*words))
 
 
-def _move_in(member: MemberState, restoration: Restoration) -> str:
-    """The inventory does not know the user of a plain process, so the data keeps the owner of its directory."""
+def _move_step(member: MemberState, restoration: Restoration) -> str:
+    """Return the manual step that moves the restored data into the member's data directory.
+
+    The inventory does not know the user of a plain process, so in that case the data gets the directory's owner.
+    """
     paths = member.paths
-    staging = _staging(member, restoration)
+    staging = _staging_directory(member, restoration)
     owner = paths.user if member.form.can_start else f"--reference={paths.data}"
     commands = [
         command_line("mv", "-T", f"{staging}/member", paths.guard),

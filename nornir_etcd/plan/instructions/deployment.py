@@ -1,4 +1,4 @@
-"""The steps that change flags, releases and certificates, one member at a time."""
+"""Writes the manual steps that change flags, releases and certificates, one member at a time."""
 
 from collections.abc import Iterable, Iterator
 
@@ -23,21 +23,21 @@ DOWNGRADES = "https://etcd.io/docs/v3.6/downgrades/"
 
 
 def change_flags(desired: Desired, state: ClusterState) -> str:
-    """Return the steps that start stopped members, and give all members the flags of the inventory."""
-    members = _in_turn(desired, state)
+    """Return the manual steps that start stopped members, and give all members the flags of the inventory."""
+    members = _restart_order(desired, state)
     if unread := [member for member in members if member.host.error is not None]:
         return f"first correct this: {unread[0].host.unreadable}"
-    unfit = [member for member in members if not member.has_data or any(data_refusals(member, state))]
-    if list_disagreement(state) or (unfit and state.live):
+    without_valid_data = [member for member in members if not member.has_data or any(data_refusals(member, state))]
+    if list_disagreement(state) or (without_valid_data and state.live):
         return change_members(desired, state)
     if state.life == "new":
         return "install etcd with the tool that has built the cluster"
-    members = [member for member in members if member not in unfit]
-    if unfit and not any(member.is_surely_down for member in members):
+    members = [member for member in members if member not in without_valid_data]
+    if without_valid_data and not any(member.is_surely_down for member in members):
         return change_members(desired, state)
     shows_release = all(member.form.can_start for member in members)
     other_release = version_refusals(state) if shows_release else ()
-    if refusals := [*other_release, *_flag_faults(members)]:
+    if refusals := [*other_release, *_edit_refusals(members)]:
         return f"first correct this: {refusals[0]}"
     steps: list[str] = []
     for member in members:
@@ -45,20 +45,20 @@ def change_flags(desired: Desired, state: ClusterState) -> str:
         if member.lacks_definition:
             steps.append(f"on {member.name}, put {member.paths.definition} back")
         if changes or member.is_surely_down or member.awaits_start:
-            steps += _restart(member, changes)
+            steps += _restart_steps(member, changes)
     return numbered(steps) or "no flag differs from the inventory, and no member waits for a start"
 
 
 def change_release(desired: Desired, state: ClusterState) -> str:
-    """Return the steps of an upgrade, if the rules of `upgrade` allow it."""
+    """Return the manual steps of an upgrade, or why the rules of `upgrade` do not allow it."""
     verdict = judge_upgrade(desired, state)
-    refusals = [*unasked_downgrade(desired, state), *verdict.refusals, *_flag_faults(state.on(desired.scope))]
+    refusals = [*unasked_downgrade(desired, state), *verdict.refusals, *_edit_refusals(state.on(desired.scope))]
     if fault := list_disagreement(state) or next(iter(refusals), None):
         return f"first correct this: {fault}"
     if verdict.kind == "downgrade-minor":
         return f"the whole cluster must be prepared for an older minor release: follow {DOWNGRADES}"
     steps: list[str] = []
-    for member in _in_turn(desired, state):
+    for member in _restart_order(desired, state):
         expected = parse_version(member.settings.etcd_version)
         running = version_or_none(member.status.version) if member.status else None
         if running is None or running == expected:
@@ -67,12 +67,12 @@ def change_release(desired: Desired, state: ClusterState) -> str:
         if running.line != expected.line and member.hidden_by and not isinstance(member.flags, Unknown):
             flags |= translate_flags(member.flags, expected)[0]
         changes = (member.form.release_remedy(member.definition or ""), flag_changes(member, flags))
-        steps += _restart(member, ", ".join(filter(None, changes)))
+        steps += _restart_steps(member, ", ".join(filter(None, changes)))
     return numbered(["run `nornir-etcd backup create`", *steps]) if steps else "all members already run this release"
 
 
 def replace_certificates(desired: Desired, state: ClusterState) -> str:
-    """Return which files to replace. Only their issuer can renew them."""
+    """Return the manual steps that replace the members' certificates, which only their issuer can renew."""
     steps = []
     for member in state.on(desired.scope):
         paths = dict.fromkeys(map(member.flag, ("key-file", "cert-file", "peer-key-file", "peer-cert-file")))
@@ -84,7 +84,7 @@ def replace_certificates(desired: Desired, state: ClusterState) -> str:
 
 
 def change_apiservers(desired: Desired, state: ClusterState) -> str:
-    """Return the steps that give each API server all members."""
+    """Return the manual steps that list all members in each API server's --etcd-servers."""
     if state.live is None or list_disagreement(state):
         return "first make the cluster healthy: see `nornir-etcd verify`"
     steps = []
@@ -96,7 +96,7 @@ def change_apiservers(desired: Desired, state: ClusterState) -> str:
     return numbered(steps) or "no API server on the hosts lacks a member"
 
 
-def _flag_faults(members: Iterable[MemberState]) -> Iterator[Refusal]:
+def _edit_refusals(members: Iterable[MemberState]) -> Iterator[Refusal]:
     for member in members:
         if masked := mask_fault(member):
             yield masked.refusal("member.masked", member.name)
@@ -106,12 +106,12 @@ def _flag_faults(members: Iterable[MemberState]) -> Iterator[Refusal]:
             yield error.fault.refusal("file.uneditable", member.name)
 
 
-def _in_turn(desired: Desired, state: ClusterState) -> list[MemberState]:
-    """Return the selected members: first those that are down, which costs no margin, and last the leader."""
+def _restart_order(desired: Desired, state: ClusterState) -> list[MemberState]:
+    """Return the selected members in restart order: stopped members first, which risk no quorum, the leader last."""
     return sorted(state.on(desired.scope), key=lambda member: (not member.is_surely_down, member.name == state.leader))
 
 
-def _restart(member: MemberState, changes: str) -> Iterator[str]:
+def _restart_steps(member: MemberState, changes: str) -> Iterator[str]:
     if not member.is_surely_down:
         yield f"wait until `nornir-etcd safe-to-stop {member.name}` allows the stop"
     if changes:

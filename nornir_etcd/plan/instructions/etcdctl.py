@@ -1,4 +1,4 @@
-"""Commands of etcdctl with the endpoints and the files that a cluster needs."""
+"""Builds etcdctl command lines with the endpoints and TLS files that a cluster needs."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -12,33 +12,36 @@ from nornir_etcd.plan.desired import Desired
 
 
 class ControllerFiles(NamedTuple):
-    """The paths with which the controller connects: by host, then by etcdctl's option."""
+    """The paths of the controller's TLS files, by host and then by the name of etcdctl's option."""
 
     paths: Mapping[str, Mapping[str, str]] = {}
 
 
 class Etcdctl(NamedTuple):
-    """Where etcdctl runs, and the options with which it reaches the cluster from there."""
+    """The machine on which the operator runs etcdctl, and the options that reach the cluster from there."""
 
     place: str
     options: str
 
     def command(self, *words: str) -> str:
-        """Return a whole command."""
+        """Return the etcdctl command line with these arguments and the connection options."""
         return f"{command_line('etcdctl', *words)} {self.options}"
 
     def step(self, *words: str) -> str:
-        """Return the step that runs it."""
+        """Return the instruction "on HOST, run ..." for etcdctl with these arguments."""
         return f"on {self.place}, run `{self.command(*words)}`"
 
 
 def on_controller(members: Sequence[MemberState], desired: Desired) -> Etcdctl:
-    """Return etcdctl with the controller's own files."""
+    """Return an `Etcdctl` that reaches the members from the controller, with the controller's TLS files."""
     return Etcdctl("the controller", _options(members, desired.get(ControllerFiles).paths.get(members[0].name, {})))
 
 
 def on_host(member: MemberState, desired: Desired) -> Etcdctl:
-    """Return etcdctl on a member's host, which no firewall keeps out; on the controller if the host lacks the files."""
+    """Return an `Etcdctl` for a member's host, or for the controller if the host lacks suitable TLS files.
+
+    The host is preferred because no firewall is in the way there.
+    """
     files = _host_files(member) if member.host.error is None else None
     return on_controller([member], desired) if files is None else Etcdctl(member.name, _options([member], files))
 
@@ -51,7 +54,10 @@ def _options(members: Sequence[MemberState], files: Mapping[str, str]) -> str:
 
 
 def _host_files(member: MemberState) -> dict[str, str] | None:
-    """With authentication, only the controller's certificate is known to name a user who may change members."""
+    """Return the TLS files that etcdctl can use on a member's host, by option; None if there are no suitable ones.
+
+    With authentication enabled, only the controller's certificate is known to name a user who may change members.
+    """
     paths = member.paths
     if member.tls("client") in {"none", "auto"}:
         return {}

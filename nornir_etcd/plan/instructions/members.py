@@ -1,4 +1,4 @@
-"""The steps that change members, in the order of `members apply`.
+"""Writes the manual steps that change the membership, in the order of `members apply`.
 
 They follow https://etcd.io/docs/v3.5/op-guide/runtime-configuration/.
 """
@@ -29,14 +29,14 @@ OWN_CLUSTER = ("force-new-cluster", "discovery", "discovery-srv")
 
 
 def change_members(desired: Desired, state: ClusterState) -> str:
-    """Return the steps from the live members to those of the inventory."""
-    others = {member.name for member in outsiders(state)}
-    if not others and (disagreement := list_disagreement(state)):
+    """Return the manual steps that make the live member list match the inventory."""
+    outsider_names = {member.name for member in outsiders(state)}
+    if not outsider_names and (disagreement := list_disagreement(state)):
         return str(disagreement)
     if state.live is None:
         return f"no quorum answers: {quorum_remedy(state)}"
     entries = live.entries_of(state)
-    hosts = [_without_data(host) if host.name in others else host for host in state.hosts]
+    hosts = [_without_data(host) if host.name in outsider_names else host for host in state.hosts]
     corrupt = corruption.damages(state)
     differences = member_differences(
         hosts, entries, state.cluster_id, corrupt, desired.get(Removal, default=Removal()).given_up
@@ -50,17 +50,17 @@ def change_members(desired: Desired, state: ClusterState) -> str:
         return f"first give one of {', '.join(change.name for change in stuck)} a peer URL that no member has"
     if not order:
         return "; ".join(differences.notes) or "the members already match the inventory"
-    return _in_order(order, desired, state)
+    return _instructions_for_changes(order, desired, state)
 
 
 def with_move(advice: str, host: str, state: ClusterState) -> str:
-    """Return advice to move another cluster's data away with its commands, and other advice unchanged."""
+    """Return the advice with the commands appended, if it says to move another cluster's data away."""
     members = [member for member in state.on([host]) if member.has_data]
     return f"{advice}: {giving_up(members)}" if members and advice.endswith(MOVE_AWAY) else advice
 
 
 def replace_member(member: MemberState, desired: Desired, state: ClusterState) -> str:
-    """Return the steps that replace a member that is only known by its endpoint; empty if they may cost the quorum."""
+    """Return the manual steps that replace a member known only by its endpoint; empty if they risk the quorum."""
     staying = [other for other in state.by_id.values() if other.name in state.healthy and other.entry != member.entry]
     if member.entry is None or 2 * len(staying) <= len(state.voters) or list_disagreement(state):
         return ""
@@ -68,8 +68,8 @@ def replace_member(member: MemberState, desired: Desired, state: ClusterState) -
     urls = ",".join(member.entry.spelled_peer_urls)
     listed = {info.name: info.spelled_peer_urls for info in state.listed}
     removal = etcdctl.step("member", "remove", hexadecimal(member.entry.id))
-    steps = [stop(member), set_data_aside(member), removal, _add(etcdctl, member.entry.name, urls)]
-    return numbered([*steps, edit_stopped(member, _joining(listed)), start(member), _promote(etcdctl, urls)])
+    steps = [stop(member), set_data_aside(member), removal, _add_step(etcdctl, member.entry.name, urls)]
+    return numbered([*steps, edit_stopped(member, _join_flags(listed)), start(member), _promote_step(etcdctl, urls)])
 
 
 def edit_stopped(member: MemberState, flags: Mapping[str, str | None]) -> str:
@@ -83,7 +83,7 @@ def _without_data(member: MemberState) -> MemberState:
     return replace(member, host=replace(member.host, data=DataDirectory("empty")))
 
 
-def _in_order(order: Sequence[Change], desired: Desired, state: ClusterState) -> str:
+def _instructions_for_changes(order: Sequence[Change], desired: Desired, state: ClusterState) -> str:
     hosts = {host.name: host for host in state.hosts}
     serving = [host for host in state.hosts if is_healthy(host.endpoint) and is_itself(host, state.live)]
     listed = {info.id: (info.name or hexadecimal(info.id), info.spelled_peer_urls) for info in state.listed}
@@ -109,28 +109,28 @@ def _in_order(order: Sequence[Change], desired: Desired, state: ClusterState) ->
             steps += stop(member), set_data_aside(member)
         elif member and change.kind not in {"remove", "clear"}:
             joined[member.etcd_name] = peer_urls(member)
-            steps += _starting(change, member, serving[0], etcdctl, {**dict(listed.values()), **joined})
+            steps += _start_steps(change, member, serving[0], etcdctl, {**dict(listed.values()), **joined})
             serving.append(member)
     return numbered(steps)
 
 
-def _starting(
+def _start_steps(
     change: Change, member: MemberState, sibling: MemberState, etcdctl: Etcdctl, listed: Mapping[str, Sequence[str]]
 ) -> Iterator[str]:
     """Yield the steps for a member that joins, or moves to another address."""
     urls = ",".join(peer_urls(member))
     joins = change.kind in {"add", "resume"}
-    flags: dict[str, str | None] = {**_urls(member, sibling)}
+    flags: dict[str, str | None] = {**_url_flags(member, sibling)}
     if member.lacks_definition:
-        yield _install(member, sibling)
+        yield _install_step(member, sibling)
         flags["data-dir"] = member.paths.data
     if joins:
-        flags |= {"name": member.etcd_name, **_joining(listed)}
+        flags |= {"name": member.etcd_name, **_join_flags(listed)}
         flags |= {name: None for name in OWN_CLUSTER if name in _flag_names(member)}
     if joins and member.host.lacks(member.paths.data) and member.form.can_start:
         yield run_on(member, command_line("install", "-d", "-m", "700", "-o", member.paths.user, member.paths.data))
     if change.kind == "add":
-        yield _add(etcdctl, member.etcd_name, urls)
+        yield _add_step(etcdctl, member.etcd_name, urls)
     elif not change.runs:
         yield stop(member)
     if change.kind == "update":
@@ -139,20 +139,20 @@ def _starting(
         yield edit_stopped(member, flags)
         yield start(member)
     if joins:
-        yield _promote(etcdctl, urls, change.id)
+        yield _promote_step(etcdctl, urls, change.id)
 
 
 def _flag_names(member: MemberState) -> set[str]:
     return {name for flags in (member.written_flags, member.flags) if isinstance(flags, dict) for name in flags}
 
 
-def _urls(member: MemberState, sibling: MemberState) -> dict[str, str]:
+def _url_flags(member: MemberState, sibling: MemberState) -> dict[str, str]:
     """Return the flags with a member's URLs: its own if they fit the inventory, otherwise like those of a sibling."""
     model = {name: sibling.flag(name) for name in URLS if sibling.flag(name)}
     return own_flags(member) or joining_urls(model, member)
 
 
-def _install(member: MemberState, sibling: MemberState) -> str:
+def _install_step(member: MemberState, sibling: MemberState) -> str:
     release = sibling.status.version if sibling.status else member.settings.etcd_version
     files = ", ".join(sibling.form.parts(sibling.definition or "", sibling.paths.definition))
     step = f"on {member.name}, set up etcd {release} as on {sibling.name} ({files}) without starting it"
@@ -163,19 +163,22 @@ def _install(member: MemberState, sibling: MemberState) -> str:
     return step
 
 
-def _joining(listed: Mapping[str, Sequence[str]]) -> dict[str, str]:
+def _join_flags(listed: Mapping[str, Sequence[str]]) -> dict[str, str]:
     members = ",".join(f"{name}={url}" for name, urls in sorted(listed.items()) for url in urls)
     return {"initial-cluster": members, "initial-cluster-state": "existing"}
 
 
-def _add(etcdctl: Etcdctl, name: str, urls: str) -> str:
-    """A learner that does not start costs no quorum."""
+def _add_step(etcdctl: Etcdctl, name: str, urls: str) -> str:
+    """Return the manual step that adds a member as a learner, which cannot cost the quorum if it fails to start."""
     return etcdctl.step("member", "add", name, f"--peer-urls={urls}", "--learner")
 
 
-def _promote(etcdctl: Etcdctl, urls: str, member_id: int = 0) -> str:
-    """The ID of a new member depends on when it is added, so the command looks it up by its peer URL."""
+def _promote_step(etcdctl: Etcdctl, urls: str, member_id: int = 0) -> str:
+    """Return the manual step that promotes a learner.
+
+    A new member's ID depends on when it is added. So without `member_id`, the command looks the ID up by peer URL.
+    """
     url = urls.partition(",")[0]
     lookup = f"$({etcdctl.command('member', 'list')} | grep -F {quoted(url + ',')} | cut -d, -f1)"
-    number = hexadecimal(member_id) if member_id else lookup
-    return f"on {etcdctl.place}, run `etcdctl member promote {number} {etcdctl.options}` until etcd accepts it"
+    id_argument = hexadecimal(member_id) if member_id else lookup
+    return f"on {etcdctl.place}, run `etcdctl member promote {id_argument} {etcdctl.options}` until etcd accepts it"

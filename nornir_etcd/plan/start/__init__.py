@@ -1,15 +1,16 @@
-"""Decides whether a running member would start again.
+"""Decides whether a running member would start again after a stop.
 
-etcd reads its program, its flags and its CAs only when it starts. Any of them can be broken for months while the member
-serves, and no list of such faults is complete. So what runs is proven, and what would start next is tried:
+etcd reads its binary, its flags and its CAs only when it starts. Any of them can be broken for months while the member
+serves, and no list of such faults is complete. So the next start counts as safe only if it equals the last start, or if
+the difference has been checked:
 
 1. `differences` compares what the process was started from with what would start now. If nothing differs, the running
-   process is the proof.
-2. If something differs, `nornir_etcd.apply.trial_start` starts it beside the member, without data and without peers.
-3. Rules judge what such a trial cannot show, because it concerns the data, the peers or the boot.
+process shows that the start works.
+2. If something differs, `nornir_etcd.apply.trial_start` starts a second etcd that way, without data and without peers.
+3. Rules check what a trial start cannot show, because it concerns the data, the peers or the boot.
 
-For example, a unit gets `--quota-backend-bytes=8GB`. It is newer than the process, so a trial follows, in which etcd
-rejects the value. With `--force-new-cluster` the trial would pass, so that flag has a rule.
+For example, a unit gets `--quota-backend-bytes=8GB`. The unit is newer than the process, so a trial start follows, in
+which etcd rejects the value. With `--force-new-cluster` the trial start would pass, so that flag has a rule.
 
-`verdict.start_fault` is the one function that the gate, `maintain` and `verify` ask.
+Begin with `verdict.start_fault`, which the gate, `maintain` and `verify` all call.
 """

@@ -1,4 +1,4 @@
-"""The rules about certificates that have changed. A trial has no peers, so it cannot show whether they accept them."""
+"""Checks whether a member and its peers would accept each other's certificates. A trial start has no peers."""
 
 from __future__ import annotations
 
@@ -28,26 +28,26 @@ def is_served(start: NextStart, path: str) -> bool:
     """
     endpoint = start.member.endpoint
     for prefix, served in (("", endpoint.served_client), ("peer-", endpoint.served_peer)):
-        certificate = _path(start, f"{prefix}cert-file")
-        if path in {certificate, _path(start, f"{prefix}key-file")} and not isinstance(served, Unknown):
-            leaf = _loaded(served)[:1]
+        certificate = _flag_path(start, f"{prefix}cert-file")
+        if path in {certificate, _flag_path(start, f"{prefix}key-file")} and not isinstance(served, Unknown):
+            leaf = _parse_certificates(served)[:1]
             # A container may still have a file that the host has replaced.
-            is_present = not start.last.is_contained or leaf == _in_file(start.member, certificate)[:1]
+            is_present = not start.last.is_contained or leaf == _certificates_at(start.member, certificate)[:1]
             if leaf and is_present and start.running_flags:
                 return True
     return False
 
 
 def has_valid_cas(start: NextStart, path: str) -> bool:
-    """Whether a path is that of its trusted CAs, and they can be read. Renewals often write that file again."""
-    is_trusted = path in {_path(start, "trusted-ca-file"), _path(start, "peer-trusted-ca-file")}
-    return is_trusted and bool(_in_file(start.member, path))
+    """Whether a path is one of the member's trusted CA files, and is readable. Renewals often rewrite that file."""
+    is_trusted = path in {_flag_path(start, "trusted-ca-file"), _flag_path(start, "peer-trusted-ca-file")}
+    return is_trusted and bool(_certificates_at(start.member, path))
 
 
 def faults(start: NextStart, peers: Sequence[MemberState]) -> Iterator[Maybe[Fault]]:
     """Yield why the member and its healthy peers would not accept each other on new connections."""
     member = start.member
-    for flag, rule in (("peer-trusted-ca-file", _distrusts), ("peer-cert-file", _is_distrusted)):
+    for flag, rule in (("peer-trusted-ca-file", _trusted_ca_faults), ("peer-cert-file", _peer_certificate_faults)):
         if not start.flags.get(flag) or not member.has_mutual_tls:
             continue
         file = start.file(start.flags[flag])
@@ -55,27 +55,27 @@ def faults(start: NextStart, peers: Sequence[MemberState]) -> Iterator[Maybe[Fau
             if peers and start.changes(flag) and not start.planned:
                 yield Unknown(f"--{flag} is now {file.path}, which the inventory does not name")
         elif start.changes(flag) or start.last.has_changed(file.stamped_as):
-            if _in_file(member, file.path):
+            if _certificates_at(member, file.path):
                 yield from rule(member, file.path, peers)
             else:
                 yield Fault(f"{file.path} has no readable certificate", PUT_BACK)
-    yield from _excluded_peers(start, peers)
+    yield from _allowed_name_faults(start, peers)
 
 
-def _distrusts(member: MemberState, path: str, peers: Sequence[MemberState]) -> Iterator[Fault]:
-    """Yield that the CAs in a file have signed the certificate of no peer."""
-    chains = [chain for peer in peers if (chain := _in_file(peer, peer.paths.peer_certificate))]
-    if chains and not any(_is_signed(chain, _in_file(member, path)) for chain in chains):
+def _trusted_ca_faults(member: MemberState, path: str, peers: Sequence[MemberState]) -> Iterator[Fault]:
+    """Yield a fault if the CAs in the member's file have signed none of its peers' certificates."""
+    chains = [chain for peer in peers if (chain := _certificates_at(peer, peer.paths.peer_certificate))]
+    if chains and not any(_is_signed(chain, _certificates_at(member, path)) for chain in chains):
         yield Fault(f"no CA in {path} has signed the certificates of its peers", PUT_BACK)
 
 
-def _is_distrusted(member: MemberState, path: str, peers: Sequence[MemberState]) -> Iterator[Fault]:
-    """Yield that no peer accepts the certificate in a file."""
+def _peer_certificate_faults(member: MemberState, path: str, peers: Sequence[MemberState]) -> Iterator[Fault]:
+    """Yield each reason why the peers would reject the certificate at `path`: its issuer, names or key usages."""
     remedy = f"{PUT_BACK}, or have a new certificate issued"
-    trusted = [ca for peer in peers for ca in _in_file(peer, peer.paths.peer_trusted_ca)]
+    trusted = [ca for peer in peers for ca in _certificates_at(peer, peer.paths.peer_trusted_ca)]
     if not trusted:
         return
-    if not _is_signed(_in_file(member, path), trusted):
+    if not _is_signed(_certificates_at(member, path), trusted):
         yield Fault(f"no CA that its peers trust has signed {path}", remedy)
     certificate = describe(member.host.texts[path].encode())
     if member.entry is not None and not certificate.names(member.address):
@@ -85,20 +85,20 @@ def _is_distrusted(member: MemberState, path: str, peers: Sequence[MemberState])
             yield Fault(f"{path} does not allow {usage}, which its peers require", remedy)
 
 
-def _excluded_peers(start: NextStart, peers: Sequence[MemberState]) -> Iterator[Fault]:
-    """Yield that a new list of allowed names has that of no peer."""
+def _allowed_name_faults(start: NextStart, peers: Sequence[MemberState]) -> Iterator[Fault]:
+    """Yield a fault if a changed --peer-cert-allowed-cn or --peer-cert-allowed-hostname matches no peer."""
     for flag in ("peer-cert-allowed-cn", "peer-cert-allowed-hostname"):
         if not start.flags.get(flag) or not start.changes(flag) or start.flags.get("peer-client-cert-file"):
             continue
         names = start.flags[flag].split(",")
-        readable = [peer for peer in peers if _in_file(peer, peer.paths.peer_certificate)]
-        shown = [describe(peer.host.texts[peer.paths.peer_certificate].encode()) for peer in readable]
-        allowed = [each.subject in names if flag.endswith("cn") else any(map(each.names, names)) for each in shown]
+        readable = [peer for peer in peers if _certificates_at(peer, peer.paths.peer_certificate)]
+        leaves = [describe(peer.host.texts[peer.paths.peer_certificate].encode()) for peer in readable]
+        allowed = [leaf.subject in names if flag.endswith("cn") else any(map(leaf.names, names)) for leaf in leaves]
         if allowed and not any(allowed):
             yield Fault(f"--{flag} allows the certificate of none of its peers", "correct that flag")
 
 
-def _path(start: NextStart, flag: str) -> str:
+def _flag_path(start: NextStart, flag: str) -> str:
     return start.file(start.flags[flag]).path if start.flags.get(flag) else ""
 
 
@@ -106,11 +106,11 @@ def _is_signed(chain: Sequence[x509.Certificate], trusted: Sequence[x509.Certifi
     return any(certificate == ca or issued_by(certificate, ca) for certificate in chain for ca in trusted)
 
 
-def _in_file(member: MemberState, path: str) -> list[x509.Certificate]:
-    return _loaded(member.host.texts.get(path, "").encode())
+def _certificates_at(member: MemberState, path: str) -> list[x509.Certificate]:
+    return _parse_certificates(member.host.texts.get(path, "").encode())
 
 
-def _loaded(pem: bytes) -> list[x509.Certificate]:
+def _parse_certificates(pem: bytes) -> list[x509.Certificate]:
     """Return the certificates in a text; none if it cannot be read."""
     try:
         describe(pem)

@@ -13,11 +13,11 @@ LISTEN_FLAGS = ("listen-peer-urls", "listen-client-urls", "listen-client-http-ur
 
 
 class Difference(NamedTuple):
-    """One way in which the next start differs from the last one.
+    """One way in which a member's next start differs from its last start.
 
     Attributes:
-        text: what differs, as a sentence.
-        needs_trial: whether only a trial can judge it. The rules are enough for a file with valid CAs.
+        text: a sentence that describes the difference.
+        needs_trial: whether only a trial start can check it. The rules are enough for a file with valid CAs.
     """
 
     text: str
@@ -25,18 +25,18 @@ class Difference(NamedTuple):
 
 
 def differences(start: NextStart) -> list[Difference]:
-    """Return what differs; nothing if the running process proves the next start."""
-    found = [Difference(text) for text in (*_of_the_definition(start), *_of_the_host(start))]
+    """Return how a member's next start differs from the start of its running process."""
+    changes = [Difference(text) for text in (*_definition_differences(start), *_host_differences(start))]
     for file in start.files:
         if not file.stamped_as:
-            found.append(Difference(f"{file.path} could not be inspected"))
+            changes.append(Difference(f"{file.path} could not be inspected"))
         elif start.last.has_changed(file.stamped_as) and not certificates.is_served(start, file.path):
-            found.append(Difference(_changed(file.path), not certificates.has_valid_cas(start, file.path)))
-    return found
+            changes.append(Difference(_change_message(file.path), not certificates.has_valid_cas(start, file.path)))
+    return changes
 
 
 def can_listen_at(start: NextStart, host: str) -> bool:
-    """Whether a host name or an address may be one of the member's host."""
+    """Whether etcd could bind to this name or address on the member's host; true if that is not known."""
     addresses = start.member.host.addresses
     address = ip(host)
     if address is None or isinstance(addresses, Unknown) or start.last.rows.first("nonlocal") == "1":
@@ -44,26 +44,26 @@ def can_listen_at(start: NextStart, host: str) -> bool:
     return address.is_loopback or address.is_unspecified or address in set(map(ip, addresses))
 
 
-def _changed(path: str) -> str:
+def _change_message(path: str) -> str:
     return f"{path} has changed since etcd started"
 
 
-def _of_the_definition(start: NextStart) -> Iterator[str]:
+def _definition_differences(start: NextStart) -> Iterator[str]:
     form = start.member.form
     if start.planned:
         yield f"it gets a new {form.noun}"
-    yield from map(_changed, start.changed_sources)
+    yield from map(_change_message, start.changed_sources)
     if form.is_watched:
         yield from pod.differences(start)
     elif form.unit:
         yield from service.differences(start)
 
 
-def _of_the_host(start: NextStart) -> Iterator[str]:
+def _host_differences(start: NextStart) -> Iterator[str]:
     last = start.last
-    program = start.program
-    if program and (last.has_changed(program) or not last.is_same_file(program, f"/proc/{last.pid}/exe")):
-        yield _changed(program)
+    binary = start.program
+    if binary and (last.has_changed(binary) or not last.is_same_file(binary, f"/proc/{last.pid}/exe")):
+        yield _change_message(binary)
     for path in start.flags.get("log-outputs", "").split(","):
         if not last.is_contained and (last.lacks(path) or path in last.rows.all("readonly")):
             yield f"its log {path} is missing or not writable"

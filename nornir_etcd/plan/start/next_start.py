@@ -1,4 +1,4 @@
-"""What a member would start from next, beside what it was started from."""
+"""Works out the definition, flags and files of a member's next start, for comparison with its last start."""
 
 from __future__ import annotations
 
@@ -47,27 +47,28 @@ class NextStart:
 
     @cached_property
     def definition(self) -> str:
-        """The text that starts it. A planned unit keeps the files with variables that its drop-ins name."""
+        """The manifest or unit of the next start. A planned unit keeps the environment files of existing drop-ins."""
         present = self.member.definition or ""
         if not (self.planned and unit.has_parts(present)):
             return self.planned or present
-        *files, program = unit.parts(self.planned).items()
+        *files, binary = unit.parts(self.planned).items()
         merged = unit.joined(dict([*files, *unit.parts(present).items(), *files]))
         try:
             kept = [(path, unit.parts(merged)[path]) for path in unit.environment_files(merged)]
         except ValueError:
             return self.planned
-        return unit.joined(dict([*files, *kept, program]))
+        return unit.joined(dict([*files, *kept, binary]))
 
     @cached_property
     def changed_sources(self) -> list[str]:
-        """The manifest, units, drop-ins, scripts and files with variables that have changed since the last start."""
+        """The manifest, units, drop-ins, scripts and environment files that have changed since the last start."""
         last = self.last
         sources = [self.member.paths.definition, *(last.rows.all("source") if self.member.form.unit else ())]
         # `systemctl set-property` has applied these files to the running process.
         sources = [path for path in dict.fromkeys(sources) if "/system.control/" not in path]
         changed = [path for path in sources if last.has_changed(path)]
-        if isinstance(self.written, ValueError):  # otherwise, the flags show whether a missing file was there before
+        # With a readable definition, the flags show whether a missing file was there before.
+        if isinstance(self.written, ValueError):
             changed += self.removed_sources
         return [path for path in changed if path not in map(posixpath.dirname, changed)]
 
@@ -79,7 +80,7 @@ class NextStart:
 
     @cached_property
     def written(self) -> Invocation | ValueError:
-        """How its definition calls etcd, or why that cannot be read."""
+        """The invocation of etcd as parsed from the definition, or the error if it cannot be parsed."""
         member = self.member
         fields = {
             "status.podIP": member.address,
@@ -95,7 +96,7 @@ class NextStart:
 
     @cached_property
     def invocation(self) -> Maybe[Invocation]:
-        """How etcd would be called. A script that has not changed calls it as it did before."""
+        """The invocation of etcd at the next start. An unchanged wrapper script is assumed to repeat the last one."""
         if not isinstance(self.written, ValueError):
             return self.written
         if self.planned or self.changed_sources:
@@ -104,7 +105,7 @@ class NextStart:
 
     @cached_property
     def flags(self) -> dict[str, str]:
-        """The flags that etcd would get, with its own paths; none if they are not known."""
+        """The flags of the next start, with paths as etcd sees them; empty if they are not known."""
         try:
             return command_flags(self.definition) if isinstance(self.invocation, Unknown) else self.invocation.flags()
         except ValueError:
@@ -120,12 +121,12 @@ class NextStart:
             return {}
 
     def changes(self, flag: str) -> bool:
-        """Whether etcd may get another value for a flag than it has. If the next flags are not known, it is false."""
+        """Whether a flag may have a different value after the next start; false if the next flags are not known."""
         return bool(self.flags) and (not self.running_flags or self.flags.get(flag) != self.running_flags.get(flag))
 
     @cached_property
     def mounts(self) -> tuple[Mount, ...]:
-        """What etcd would see of its host."""
+        """The mounts through which etcd would see the host's files."""
         return known_mounts(self.definition, self.member.mounts)
 
     @cached_property
@@ -136,18 +137,18 @@ class NextStart:
         return [self.file(invocation.full_path(path)) for path in paths]
 
     def file(self, path: str) -> NamedFile:
-        """Return a file by its path for etcd.
+        """Return the file that etcd would open at `path`.
 
-        A container keeps a mounted file or folder even if the host has replaced it, so the host's path comes first. A
-        service may have mounts of its own, so the view of its process does.
+        A running container keeps a mounted file or folder even if the host has replaced it, so the host's path is
+        preferred. A service may have mounts of its own, so there the path under /proc/PID/root is preferred.
         """
         host_path = on_host(self.mounts, path)
-        viewed = f"/proc/{self.last.pid}/root{path}"
-        candidates = (host_path, viewed) if self.last.is_contained else (viewed, host_path)
-        return NamedFile(host_path or path, next((each for each in candidates if each in self.last.stamps), ""))
+        proc_path = f"/proc/{self.last.pid}/root{path}"
+        candidates = (host_path, proc_path) if self.last.is_contained else (proc_path, host_path)
+        return NamedFile(host_path or path, next((candidate for candidate in candidates if candidate in self.last.stamps), ""))
 
     @property
     def program(self) -> str:
-        """The path of the program that would start; empty if it is in an image, or not known."""
+        """The path of the etcd binary that would start; empty if it is in an image, or not known."""
         is_in_image = self.member.form.is_watched or (self.last.is_contained and not self.planned)
         return "" if is_in_image or isinstance(self.invocation, Unknown) else self.invocation.words[0]

@@ -1,4 +1,4 @@
-"""What the next start of a static Pod needs from the kubelet and the container runtime."""
+"""Checks whether the kubelet and the container runtime would start a member's static Pod again."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def differences(start: NextStart) -> Iterator[str]:
-    """Yield that the name of the image now means another one than the container has."""
+    """Yield a difference if the manifest's image name now refers to another image than the running container's."""
     member = start.member
     image = image_of(start.definition)
     ids = _image_ids(member, image)
@@ -30,17 +30,17 @@ def differences(start: NextStart) -> Iterator[str]:
 
 
 def faults(start: NextStart) -> Iterator[Maybe[Fault]]:
-    """Yield why the kubelet would not start the Pod. A trial does not ask the kubelet."""
+    """Yield why the kubelet would not start the Pod. A trial start bypasses the kubelet, so it cannot show this."""
     member = start.member
     image = image_of(start.definition)
-    if not image:  # the manifest is invalid, which another rule reports
+    if not image:  # The manifest is invalid, which another rule reports.
         return
     for volume in mappings_in(pod(start.definition)["spec"], "volumes"):
         source = volume["hostPath"] if isinstance(volume.get("hostPath"), dict) else {}
         path = posixpath.normpath(str(source.get("path")))
         if source.get("type") in ("Directory", "File") and start.last.lacks(path):
             yield Fault(f"{path} is missing, which the Pod mounts", "put it back")
-    if start.planned:  # preflight has checked the host, and an earlier step pulls the image
+    if start.planned:  # Preflight has checked the host, and an earlier step pulls the image.
         return
     manifests = member.host_details.manifests
     if not isinstance(manifests, Unknown) and manifests.etcd:
@@ -48,13 +48,14 @@ def faults(start: NextStart) -> Iterator[Maybe[Fault]]:
         yield Fault(problem, "find out which file the running etcd comes from, and move the others out")
     if isinstance(member.host.images, Unknown):
         yield member.host.images
-    elif "@" not in image and not _image_ids(member, image):  # a runtime may list an image with a digest without a name
+    # A reference by digest is not checked, because a runtime may list such an image without its name.
+    elif "@" not in image and not _image_ids(member, image):
         yield Fault(f"the host no longer has the image {image}", "pull it there, or run `nornir-etcd images load`")
-    yield from _ignored_edit(start)
+    yield from _ignored_edit_faults(start)
 
 
 def kubelet_faults(member: MemberState) -> Iterator[Maybe[Fault]]:
-    """Yield why a manifest that is taken out and put back would not stop and start the member."""
+    """Yield why moving the manifest out of the kubelet's folder and back would not stop and start the member."""
     kubelets = member.host_details.kubelets
     if isinstance(kubelets, Unknown):
         yield Fault(f"it is not known whether a kubelet runs: {kubelets.reason}", "look at it on the host")
@@ -68,7 +69,7 @@ def kubelet_faults(member: MemberState) -> Iterator[Maybe[Fault]]:
 
 
 def needed_registry(member: MemberState) -> Fault | None:
-    """Return that the kubelet pulls the image at every start, which no observation can promise to work."""
+    """Return a fault if the kubelet pulls the image at every start, because the registry may be down then."""
     manifest = member.definition or ""
     image = image_of(manifest)
     if not image:
@@ -86,8 +87,8 @@ def _image_ids(member: MemberState, name: str) -> set[str]:
     return {image_id for tag, image_id in images.items() if f"/{tag}".endswith(f"/{name}") or name.endswith(f"/{tag}")}
 
 
-def _ignored_edit(start: NextStart) -> Iterator[Fault]:
-    """Yield that the kubelet has not applied an edit in its usual time, so it may not start that Pod at all."""
+def _ignored_edit_faults(start: NextStart) -> Iterator[Fault]:
+    """Yield a fault if the kubelet is overdue in applying an edited manifest: it may not start that Pod at all."""
     if not start.changed_sources or start.member.is_restarting or not start.running_flags or "$(" in start.definition:
         return
     if differing := [flag for flag in start.flags if start.changes(flag)]:

@@ -1,4 +1,4 @@
-"""The rules for members of every form: about the data, the peers, and files that are plainly unusable."""
+"""Checks the next start in every deploy mode: the member's data, its peer URL, and missing or unusable files."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _FORCED_IN_A_SCRIPT = rf"""(?m)^[^#\n]*(?:-{FORCE}(?!=["']?[0fF$])|ETCD_FORCE_NE
 
 
 def forced_cluster(member: MemberState, state: ClusterState, planned: str = "") -> Fault | None:
-    """Return that a member would start with --force-new-cluster, even if it is down now.
+    """Return a fault if a member would start with --force-new-cluster, even if it is down now.
 
     The flag acts at every start, and not only at the first one after a rescue (etcd#8169, etcd#14009).
     """
@@ -65,34 +65,34 @@ def _is_forced(member: MemberState, planned: str) -> bool:
 
 
 def unfit_release(member: MemberState, release: str) -> Fault | None:
-    """Return that a release may not start on the data that the running one has written.
+    """Return a fault if `release` may not start on the data that the running release has written.
 
     See mustDetectDowngrade in server/etcdserver/api/membership/downgrade.go. An older patch release may lack a fix that
     the data needs, and a cluster accepts no member that is two minor versions ahead.
     """
     running = version_or_none(member.other_release or (member.status.version if member.status else ""))
-    following = version_or_none(release)
-    if running is None or following is None:
+    next_release = version_or_none(release)
+    if running is None or next_release is None:
         return None
-    if running <= following and following.line <= (running.major, running.minor + 1):
+    if running <= next_release and next_release.line <= (running.major, running.minor + 1):
         return None
-    problem = f"it would start as etcd {following}, which may not work with the data of {running}"
+    problem = f"it would start as etcd {next_release}, which may not work with the data of {running}"
     return Fault(problem, f"put etcd {running} back on the host")
 
 
 def faults(start: NextStart) -> Iterator[Fault]:
-    """Yield why a member would not start, or not as the member that it is."""
-    yield from _unusable_files(start)
-    yield from _unreadable_definition(start)
+    """Yield why a member would not start, or would start without its data or its peer URL."""
+    yield from _file_faults(start)
+    yield from _definition_faults(start)
     lost = [flag for flag in ("listen-peer-urls", "wal-dir") if flag in start.running_flags and flag not in start.flags]
     if lost and start.flags and start.removed_sources:
         yield Fault(f"{start.removed_sources[0]} is missing, and no other file sets --{lost[0]}", "put it back")
-    yield from _without_its_data(start)
+    yield from _data_faults(start)
     if start.changes("listen-peer-urls") and not _listens_for_peers(start):
         yield Fault(f"it would not listen for its peers at {start.member.peer_url}", "correct --listen-peer-urls")
 
 
-def _unusable_files(start: NextStart) -> Iterator[Fault]:
+def _file_faults(start: NextStart) -> Iterator[Fault]:
     last = start.last
     if start.program and not start.planned and last.lacks(start.program):
         yield Fault(f"{start.program} is missing", "put it back")
@@ -111,8 +111,11 @@ def _keeps_its_user(start: NextStart) -> bool:
     return not start.planned and not start.changed_sources
 
 
-def _unreadable_definition(start: NextStart) -> Iterator[Fault]:
-    """Yield that a text which has changed is invalid. One that has not changed has started the process."""
+def _definition_faults(start: NextStart) -> Iterator[Fault]:
+    """Yield a fault if the definition or the configuration file has changed and is now invalid.
+
+    An unchanged file needs no check, because the running process was started from it.
+    """
     error = start.written
     is_invalid = isinstance(error, ValueError) and not isinstance(error, Hidden)
     if is_invalid and start.changed_sources:
@@ -125,7 +128,7 @@ def _unreadable_definition(start: NextStart) -> Iterator[Fault]:
                 yield Fault(str(cause), "correct it")
 
 
-def _without_its_data(start: NextStart) -> Iterator[Fault]:
+def _data_faults(start: NextStart) -> Iterator[Fault]:
     last = start.last
     paths = start.member.paths
     flags = with_host_paths(start.flags, start.mounts)
@@ -140,7 +143,7 @@ def _without_its_data(start: NextStart) -> Iterator[Fault]:
     if folder and start.changes("wal-dir") and not is_its_log:
         yield Fault(f"its WAL is in {folder}, and it would start without that", "correct --wal-dir")
     repair = "save a backup; then stop it, and run `nornir-etcd members apply`, which rebuilds it"
-    if _lacks_a_log(logs):
+    if _has_deleted_wal_file(logs):
         yield Fault(f"a file of its WAL in {folder} was deleted", repair)
     if is_its_data and last.rows.first("unlocked"):
         yield Fault(f"{paths.database} is no longer the database that it works on", f"put that file back, or {repair}")
@@ -149,15 +152,15 @@ def _without_its_data(start: NextStart) -> Iterator[Fault]:
             yield Fault(f"etcd's user can no longer write to {path}", "correct its owner or mode")
 
 
-def _lacks_a_log(logs: Sequence[str]) -> bool:
-    """Whether one of the open files of its WAL was deleted. etcd itself opens an old one for a moment to purge it."""
+def _has_deleted_wal_file(logs: Sequence[str]) -> bool:
+    """Whether a recent WAL file that etcd has open was deleted. Older files do not count: etcd may be purging them."""
     names = filter(None, (re.search(r"/([0-9a-f]{16})-[0-9a-f]{16}\.wal( \(deleted\))?$", path) for path in logs))
     is_deleted = {int(name[1], 16): bool(name[2]) for name in names}
     return any(is_deleted[number] for number in is_deleted if number > max(is_deleted) - KEPT_LOGS)
 
 
 def _listens_for_peers(start: NextStart) -> bool:
-    """Whether it has the scheme and the port of its peer URL. The address may differ, as behind NAT."""
+    """Whether the member would listen with its peer URL's scheme and port. The address may differ, as behind NAT."""
     member = start.member
     scheme = member.peer_url.partition(":")[0]
     urls = urls_in(start.flags.get("listen-peer-urls", "http://localhost:2380"))

@@ -1,4 +1,4 @@
-"""What the next start of a service needs from systemd, and which of its settings a trial covers."""
+"""Checks whether systemd would start a member's unit again, and lists the settings that a trial start covers."""
 
 from __future__ import annotations
 
@@ -23,22 +23,25 @@ CONFINING = (
     r"|SecureBits|LockPersonality|MemoryDenyWriteExecute|ProcSubset|KeyringMode|Device(?:Allow|Policy)"
     r"|(?:ReadOnly|Inaccessible)(?:Paths|Directories)|BindReadOnlyPaths|SocketBind\w+"
 )
-"""The etcd of a trial gets these settings of the unit."""
+"""The settings of the unit that also apply to the etcd of a trial start."""
 PRECONDITIONS = (
     r"Condition\w+|Assert\w+|EnvironmentFile|ReadWrite(?:Paths|Directories)|Nice|(?:CPU|IO)Scheduling\w+|CPUAffinity"
 )
-"""Before a trial, systemd starts a shell with these too. Its etcd must neither write nor rival the member."""
+"""The settings that are tested by starting a shell before a trial start.
+
+The trial's etcd does not get them, because it must neither write to the member's paths nor compete with the member.
+"""
 REQUIREMENTS = r"Requires|Requisite|BindsTo"
 MEMORY_LIMITS = r"MemoryMax|MemoryLimit"
 HOOKS = r"ExecCondition|ExecStartPre|ExecStartPost"
-"""These commands may do anything, so a trial does not run them."""
+"""The settings that run extra commands. A trial start skips them, because the commands may do anything."""
 _HARMLESS = (
     r"FailureAction|Restart\w*|StartLimit\w+|Timeout\w*Sec|Kill\w+|SendSIG\w+|OOM\w+|Slice"
     r"|ExecStop\w*|ExecReload|Syslog\w+|Log[A-Z]\w+|NotifyAccess|PermissionsStartOnly|SuccessExitStatus"
     r"|\w+Accounting|\w+Weight|CPUQuota|CPUShares|Memory(?:Min|Low|High|SwapMax)|RemoveIPC|Delegate"
     r"|(?:State|Logs|Cache|Runtime|Configuration)Directory\w*|Environment|UnsetEnvironment"
 )
-"""These do not decide whether etcd starts, or are part of its invocation."""
+"""The settings that cannot prevent a start, or that are already covered as part of etcd's invocation."""
 _COVERED = (
     rf"(?:{CONFINING}|{PRECONDITIONS}|{REQUIREMENTS}|{MEMORY_LIMITS}|ExecStart)=.*|(?:{HOOKS})=-.*"
     r"|Type=(?:simple|exec|notify|idle)|Standard\w+=[a-z+]+|\w+=(?:no|false)"
@@ -55,16 +58,17 @@ def settings(start: NextStart, names: str) -> list[unit.Setting]:
 
 
 def differences(start: NextStart) -> Iterator[str]:
-    """Yield what differs although no file is newer than the process, as after a restart without `daemon-reload`."""
+    """Yield the differences that file times do not reveal, such as after a restart without `daemon-reload`."""
     rows = start.last.rows
     if start.running_flags and not isinstance(start.written, ValueError):
         for flag in sorted({*start.flags, *start.running_flags}):
-            if start.changes(flag) and not re.search("pass|secret", flag):  # the host does not show such variables
+            # The observation omits variables that may hold secrets.
+            if start.changes(flag) and not re.search("pass|secret", flag):
                 yield f"--{flag} in its files is not what etcd runs with"
     if rows.first("NeedDaemonReload") == "yes":
         yield f"systemd has not loaded the present files of {start.member.form.unit}"
     has_its_user = not rows.all("user") or rows.first("ids").startswith(f"{rows.first('user')}:")
-    if not has_its_user and not isinstance(start.written, ValueError):  # a script may change the user
+    if not has_its_user and not isinstance(start.written, ValueError):  # A script may change the user.
         yield "the user of the unit is not the one that etcd runs as"
     for setting in settings(start, _NEEDED_PATHS):
         for path in setting.words:
@@ -80,7 +84,7 @@ def faults(start: NextStart) -> Iterator[Maybe[Fault]]:
         remedy = "put a line `ExecStart=` without a value before the one that is to count"
         yield Fault(f"{name} has more than one ExecStart, which systemd refuses", remedy)
     if not start.planned and rows.first("NeedDaemonReload") != "yes":
-        yield from _of_the_loaded_unit(start)
+        yield from _loaded_unit_faults(start)
     if image := rows.first("pulls"):
         yield Fault(f"Docker no longer has the image that runs as {image}", "pull or tag it again")
     for setting in settings(start, f"{HOOKS}|ExecStart"):
@@ -88,11 +92,11 @@ def faults(start: NextStart) -> Iterator[Maybe[Fault]]:
         if start.last.lacks(program) and program != start.program:
             yield Fault(f"{program} is missing, which {setting.name}= runs", "put it back")
     if start.changed_sources:
-        yield from _uncovered(start)
+        yield from _uncovered_changes(start)
 
 
 def mask_fault(member: MemberState) -> Fault | None:
-    """Return that a member's unit is masked; None if it is not. That is done on purpose, so only people undo it."""
+    """Return a fault if a member's unit is masked. Masking is deliberate, so unmasking is left to the operator."""
     masks = [path for path in member.form.masks if path in member.host.files]
     mask = next((path for path in masks if member.host.files[path].target == "/dev/null"), None)
     if mask is None:
@@ -100,13 +104,16 @@ def mask_fault(member: MemberState) -> Fault | None:
     unit = member.form.unit
     runtime = " --runtime" * mask.startswith("/run/")
     remedy = f"on {member.name}, run `systemctl unmask{runtime} {unit}`"
-    if mask == member.paths.unit:  # the link has taken the unit's place
+    if mask == member.paths.unit:  # The link to /dev/null has replaced the unit file.
         remedy += f", and put the unit back at {mask} if you have it"
     return Fault(f"{unit} is masked, so nothing starts etcd", remedy)
 
 
-def _uncovered(start: NextStart) -> Iterator[Unknown]:
-    """Yield what may have changed, and is no part of a trial. A setting that is not known here counts too."""
+def _uncovered_changes(start: NextStart) -> Iterator[Unknown]:
+    """Yield an `Unknown` for each possibly changed setting or file that a trial start does not cover.
+
+    Settings that this module does not list count as not covered.
+    """
     try:
         for setting in unit.settings(start.definition, rf"(?!(?:{_HARMLESS})$)\w+"):
             if setting.path in start.changed_sources and not re.fullmatch(_COVERED, str(setting), re.DOTALL):
@@ -119,7 +126,7 @@ def _uncovered(start: NextStart) -> Iterator[Unknown]:
             yield Unknown(f"{path} has changed since etcd started, and no trial covers that file")
 
 
-def _of_the_loaded_unit(start: NextStart) -> Iterator[Maybe[Fault]]:
+def _loaded_unit_faults(start: NextStart) -> Iterator[Maybe[Fault]]:
     rows = start.last.rows
     name = start.member.form.unit
     if not rows.first("LoadState"):
@@ -135,7 +142,7 @@ def _of_the_loaded_unit(start: NextStart) -> Iterator[Maybe[Fault]]:
 
 
 def systemctl_faults(start: NextStart) -> Iterator[Fault]:
-    """Yield why `systemctl stop` and `systemctl start` would not stop and start this process, or not it alone."""
+    """Yield why `systemctl stop` and `start` would not work on this etcd process, or would stop other units too."""
     rows = start.last.rows
     name = start.member.form.unit
     if rows.first("outside") or rows.first("ActiveState") != "active":

@@ -1,4 +1,4 @@
-"""The one answer to whether a member would start again."""
+"""Combines the rules and the trial start into the decision whether a member would start again."""
 
 from __future__ import annotations
 
@@ -60,7 +60,10 @@ def start_fault(
 
 
 def needed_trial(member: MemberState, state: ClusterState, stop: Disturbance, planned: str = "") -> NextStart | None:
-    """Return the start to try; None if nothing differs, or if a rule has decided. See `start_fault`."""
+    """Return the start that needs a trial; None if nothing differs, or if a rule has already found a fault.
+
+    `start_fault` explains the arguments.
+    """
     start = _next_start(member, planned)
     if start is None or not _has_something_to_lose(member, state, planned) or not differences(start):
         return None
@@ -68,23 +71,23 @@ def needed_trial(member: MemberState, state: ClusterState, stop: Disturbance, pl
 
 
 def _has_something_to_lose(member: MemberState, state: ClusterState, planned: str) -> bool:
-    """Whether it may be worse off afterwards. A new definition for a member that does not serve is its repair."""
+    """Whether a stop could leave the member worse off. A new definition for an unhealthy member is a repair."""
     return member.name in state.healthy or not (planned or member.is_surely_down)
 
 
-def _has_another_form(member: MemberState) -> bool:
-    """Whether it is yet to be moved. Its host was then read for the form that the inventory expects."""
+def _is_in_other_deploy_mode(member: MemberState) -> bool:
+    """Whether the member has yet to move to the inventory's deploy mode, for which its host was observed."""
     return member.is_moving and member.lacks_definition
 
 
 def _next_start(member: MemberState, planned: str) -> NextStart | None:
     last = member.host.last_start
-    if not isinstance(last, LastStart) or (_has_another_form(member) and not planned):
+    if not isinstance(last, LastStart) or (_is_in_other_deploy_mode(member) and not planned):
         return None
-    run = member.host.container
-    if run is not None and run.running and run.created_ns:
+    container = member.host.container
+    if container is not None and container.running and container.created_ns:
         # If the clock was set forward, the process looks younger than it is. systemd reports only whole seconds.
-        last = last._replace(started_at=min(last.started_at, run.created_ns / 1e9 + 1))
+        last = last._replace(started_at=min(last.started_at, container.created_ns / 1e9 + 1))
     return NextStart(member, last, planned)
 
 
@@ -98,9 +101,9 @@ def _findings(
         yield member.host.error
         return
     if not planned:
-        yield from _of_the_present_files(member)
+        yield from _current_file_faults(member)
     start = _next_start(member, planned)
-    yield from _of_the_stop(member, stop, start)
+    yield from _stop_faults(member, stop, start)
     if start is not None:
         yield from rules.faults(start)
         yield from certificates.faults(start, state.on(state.healthy - {member.name}))
@@ -108,7 +111,7 @@ def _findings(
             yield from pod.faults(start)
         elif start.member.form.unit and start.definition:
             yield from service.faults(start)
-        yield _of_the_trial(start, trial)
+        yield _trial_fault(start, trial)
     elif isinstance(member.host.last_start, Unknown):
         yield member.host.last_start
     has_lost_data = not isinstance(member.host.data, Unknown) and not member.has_data
@@ -116,15 +119,15 @@ def _findings(
         yield Fault(f"its data is no longer in {member.paths.data}", SEE)
 
 
-def _of_the_present_files(member: MemberState) -> Iterator[Maybe[Fault | None]]:
-    """Yield that a member only runs because it was started before its definition or its program went away."""
+def _current_file_faults(member: MemberState) -> Iterator[Maybe[Fault | None]]:
+    """Yield the faults of a member whose definition or binary was removed, masked or replaced while it runs."""
     paths = member.paths
     yield service.mask_fault(member)
-    if _has_another_form(member):
+    if _is_in_other_deploy_mode(member):
         yield Unknown(f"it is started by {paths.elsewhere}, which does not match etcd_deploy_mode")
     if member.lacks_definition and member.present is None:
         missing = f"there is no {paths.definition}"
-        # If the runtime does not list it, something else has started this etcd.
+        # If the runtime does not list this etcd, something else has started it.
         yield Unknown(missing) if member.host.is_idle else Fault(missing, "put that file back")
     if member.other_release:
         on_disk = release_of(member.definition or "")
@@ -133,15 +136,15 @@ def _of_the_present_files(member: MemberState) -> Iterator[Maybe[Fault | None]]:
             yield Fault(f"its program was replaced by an unknown release, {on_disk}", SEE)
 
 
-def _of_the_stop(member: MemberState, stop: Disturbance, start: NextStart | None) -> Iterator[Maybe[Fault | None]]:
-    """Yield what depends on who starts the member again: its machine at boot, or this program."""
+def _stop_faults(member: MemberState, stop: Disturbance, start: NextStart | None) -> Iterator[Maybe[Fault | None]]:
+    """Yield the faults that depend on how the member stops: by a restart, for offline work, or with its machine."""
     form = member.form
     if stop == "machine":
         yield boot_fault(member)
         if form.is_watched and (registry := pod.needed_registry(member)):
             yield Unknown(registry.reason)
     elif start is not None and (start.planned or stop == "offline") and not member.is_moving:
-        yield sandbox_fault(member)  # the kubelet makes a new sandbox
+        yield sandbox_fault(member)  # The kubelet creates a new sandbox.
     if stop != "offline":
         return
     if not form.can_start:
@@ -156,21 +159,24 @@ def _of_the_stop(member: MemberState, stop: Disturbance, start: NextStart | None
 
 
 def _manual_defragmentation(member: MemberState) -> str:
-    """Return the steps for an operator. The new database belongs to who has made it, and 3.4 has no etcdutl."""
+    """Return the manual steps of an offline defragmentation.
+
+    The tool must run as etcd's user, who has to own the new database. etcd 3.4 has no etcdutl.
+    """
     tool = "etcdctl" if member.status and member.status.version.startswith("3.4.") else "etcdutl"
     defragment = shlex.join([tool, "defrag", "--data-dir", member.paths.data])
     stop = f"when `nornir-etcd safe-to-stop {member.name}` allows it: {commands.stop(member)}"
     return f"{stop}; run `{defragment}` as etcd's user; {commands.start(member)}"
 
 
-def _of_the_trial(start: NextStart, trial: Maybe[Trial] | None) -> Maybe[Fault | None]:
-    found = differences(start)
-    if found and isinstance(trial, Trial):
-        if not trial.failure:  # the policy for upgrades has judged a planned release
+def _trial_fault(start: NextStart, trial: Maybe[Trial] | None) -> Maybe[Fault | None]:
+    changes = differences(start)
+    if changes and isinstance(trial, Trial):
+        if not trial.failure:  # The upgrade policy has already checked a planned release.
             return None if start.planned else rules.unfit_release(start.member, trial.release)
         remedy = "correct that in the inventory or on the host" if start.planned else "correct that on the host"
-        return Fault(f"{found[0].text}, and a trial start failed: {trial.failure}", remedy)
-    untried = next((difference.text for difference in found if difference.needs_trial), "")
+        return Fault(f"{changes[0].text}, and a trial start failed: {trial.failure}", remedy)
+    untried = next((difference.text for difference in changes if difference.needs_trial), "")
     if untried and isinstance(trial, Unknown):
         return Unknown(f"{untried}, and no trial start was possible: {trial.reason}")
     return Unknown(untried) if untried else None
