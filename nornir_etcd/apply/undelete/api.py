@@ -15,26 +15,26 @@ from nornir_etcd.plan.undelete.managers import MANAGER
 from nornir_etcd.ssh.tunnel import Tunnel
 
 THREADS = 8
-"""Requests at a time. An API server gives administrators far more."""
+"""The number of concurrent requests. An API server allows administrators far more."""
 TIMEOUT = 70.0
-"""Seconds for an answer. An API server gives up after 60 (--request-timeout)."""
+"""The time to wait for a response. An API server gives up after 60 seconds (--request-timeout)."""
 START_SECONDS = 30.0
 """Seconds to wait for an API server that is starting."""
 READY_PATH = "/readyz"
 _LIVE_PATH = "/livez"
-"""Succeeds once a server has started, while it reaches etcd. /readyz also fails for one object that is unreadable."""
+"""The probe that passes if a server has started and reaches etcd. /readyz would also fail for one unreadable object."""
 _NOT_LIVE = (HTTPStatus.FORBIDDEN, HTTPStatus.INTERNAL_SERVER_ERROR)
-_ATTEMPTS = 4
+_MAX_ATTEMPTS = 4
 _BUSY = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE)
 _JSON = "application/json"
 _DISCOVERY = ",".join(f"{_JSON};g=apidiscovery.k8s.io;v={name};as=APIGroupDiscoveryList" for name in ("v2", "v2beta1"))
 METADATA = f"{_JSON};g=meta.k8s.io;v=v1;as=PartialObjectMetadataList"
-"""To list objects without their content."""
+"""The Accept header that lists only the metadata of objects."""
 
 
 @dataclass(frozen=True)
 class Answer:
-    """The status of a response, and its JSON: an object, or a Status."""
+    """An API server's response: the HTTP status, and the JSON body with an object or a Status."""
 
     status: int
     body: Body = field(repr=False)
@@ -46,20 +46,20 @@ class Answer:
 
     @property
     def message(self) -> str:
-        """Why it has not. This may quote the object."""
+        """The error message of a failed request, in one line. It may quote the object, including secrets."""
         return " ".join(str(self.body.get("message") or f"HTTP {self.status}").split())
 
 
 @dataclass(frozen=True)
 class Server:
-    """An API server, as a host reaches it.
+    """The address and credentials with which a host reaches an API server.
 
     Attributes:
-        host: that host.
-        address: of the server, which its certificate has.
-        port: its port.
-        context: verifies the server, and has the client's certificate.
-        token: for a client without a certificate.
+        host: the name of the host from which the connection is made.
+        address: the server's address, which must be in its certificate.
+        port: the server's port.
+        context: the TLS context that verifies the server and holds the client's certificate.
+        token: the bearer token of a client without a certificate.
     """
 
     host: str
@@ -70,7 +70,7 @@ class Server:
 
 
 class Api:
-    """The connections to an API server, which are used again. They end with the tunnel. Thread-safe."""
+    """A thread-safe client for the Kubernetes API. It reuses its connections, which end with the SSH tunnel."""
 
     def __init__(self, server: Server, tunnel: Tunnel) -> None:
         self.host = server.host
@@ -80,20 +80,20 @@ class Api:
         self._lock = threading.Lock()
 
     def close(self) -> None:
-        """Close the connections."""
+        """Close the idle connections."""
         with self._lock:
             while self._idle:
                 self._idle.pop().close()
 
     def get(self, path: str, accept: str = _JSON) -> Answer:
-        """Read a path."""
+        """Send a GET request, and return the response even if its status is an error."""
         return self._send("GET", path, None, {"Accept": accept})
 
     def find(self, path: str, accept: str = _JSON) -> Body | None:
-        """Return an object or a list; None if it does not exist.
+        """Read the object or list at a path; return None if it does not exist.
 
         Raises:
-            StepFailed: that is unknown.
+            StepFailed: the request has failed in another way than with HTTP 404.
         """
         answer = self.get(path, accept)
         if answer.is_ok or answer.status == HTTPStatus.NOT_FOUND:
@@ -109,15 +109,15 @@ class Api:
         return self._send("PUT", f"{path}?fieldManager={MANAGER}", body, {"Content-Type": _JSON})
 
     def patch(self, path: str, changes: Body, manager: str = MANAGER) -> Answer:
-        """Change fields of an object. With a resourceVersion among them, it must not have changed meanwhile."""
+        """Send a merge patch. If `changes` has a resourceVersion, the object must not have changed since."""
         headers = {"Content-Type": "application/merge-patch+json"}
         return self._send("PATCH", f"{path}?fieldManager={manager}", changes, headers)
 
     def catalogue(self) -> Catalogue:
-        """Return the resources that it stores.
+        """Read the resources that the API server stores, from its aggregated discovery.
 
         Raises:
-            StepFailed: it does not list them.
+            StepFailed: the server does not list them.
         """
         lists = [self.find(path, _DISCOVERY) or {} for path in ("/api", "/apis")]
         if any(groups.get("kind") != "APIGroupDiscoveryList" for groups in lists):
@@ -127,25 +127,25 @@ class Api:
         return Catalogue(tuple(resource for groups in lists for resource in discovered(groups)))
 
     def _send(self, method: str, path: str, body: Body | None, headers: dict[str, str]) -> Answer:
-        """Send a request, and again if that may help. No request here does harm if it arrives twice.
+        """Send a request, and retry if the connection fails or the server is busy. All requests are safe to repeat.
 
         Raises:
             StepFailed: the server does not answer, or does not work.
             RemoteError: the host cannot connect to it.
         """
-        payload = None if body is None else _as_go_writes(body)
+        payload = None if body is None else _encode_like_go(body)
         reason = ""
-        for attempt in range(_ATTEMPTS):
+        for attempt in range(_MAX_ATTEMPTS):
             time.sleep(max(0, attempt - 1))
             try:
                 answer = self._exchange(method, path, payload, headers)
             except (OSError, HTTPException) as error:
                 reason = one_line(error)
-                self.close()  # the other connections are as old
+                self.close()  # The idle connections are just as old, and may be broken too.
                 if isinstance(error, (TimeoutError, ssl.SSLCertVerificationError)):
                     break
                 continue
-            if answer.status not in _BUSY or attempt == _ATTEMPTS - 1:
+            if answer.status not in _BUSY or attempt == _MAX_ATTEMPTS - 1:
                 return answer
         raise self._failure("does not answer", reason)
 
@@ -165,7 +165,7 @@ class Api:
     def _request(
         self, connection: HTTPConnection, method: str, path: str, payload: bytes | None, headers: dict[str, str]
     ) -> Answer:
-        """Send one request. If the server closes the connection with its answer, that has no socket afterwards."""
+        """Send one request. If the server closes the connection after its response, `connection.sock` becomes None."""
         headers = {"Accept": _JSON, "User-Agent": "nornir-etcd", **headers}
         if self._server.token:
             headers["Authorization"] = f"Bearer {self._server.token}"
@@ -183,12 +183,12 @@ class Api:
         return Answer(response.status, body if isinstance(body, dict) else {})
 
     def _connect_when_live(self) -> HTTPConnection:
-        """Connect to a server that has started: until then, it forbids everything or lacks resources.
+        """Connect once the server has finished starting. Until then, it forbids everything or lacks resources.
 
         Each connection is checked, because one address may lead to several servers.
 
         Raises:
-            StepFailed: there is none in time.
+            StepFailed: no server is live within `START_SECONDS`.
         """
         end = time.monotonic() + START_SECONDS
         while True:
@@ -204,14 +204,14 @@ class Api:
     def _connect(self) -> HTTPConnection:
         server = self._server
         connection = HTTPConnection(server.address, server.port)
-        connection.auto_open = False  # it would connect from this machine, and without TLS
+        connection.auto_open = False  # A reconnect would come from this machine, and without TLS.
         with self._tunnel.dial(server.address, server.port, TIMEOUT) as plain:
             connection.sock = server.context.wrap_socket(plain, server_hostname=server.address)
         return connection
 
 
-def _as_go_writes(body: Body) -> bytes:
-    """Return JSON in the bytes of Go's encoding/json.
+def _encode_like_go(body: Body) -> bytes:
+    """Encode a body as JSON with the same bytes as Go's encoding/json.
 
     A ControllerRevision keeps its data as it was sent, and controllers compare that byte by byte with their template.
     """

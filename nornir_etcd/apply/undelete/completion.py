@@ -1,4 +1,4 @@
-"""Gives a created object what its creation could not: its rollout, its owners and its field managers.
+"""Completes a created object with what a create request cannot set: its rollout, owners and field managers.
 
 The object itself shows which of these it lacks, so the next run continues after an interruption at any point.
 """
@@ -17,8 +17,8 @@ from nornir_etcd.plan.undelete.item import AGAIN, REVISIONS, Item, field_at
 from nornir_etcd.plan.undelete.managers import has_own_manager
 from nornir_etcd.plan.undelete.rollouts import PENDING_ROLLOUT, pending_rollout
 
-_ATTEMPTS = 12
-"""Controllers write to a new object several times within its first second."""
+_MAX_RETRIES = 12
+"""The number of retries after a conflict. Controllers write to a new object several times within its first second."""
 
 
 def is_observed(body: Body) -> bool:
@@ -27,7 +27,7 @@ def is_observed(body: Body) -> bool:
 
 
 def continue_rollout(work: Undeletion, item: Item, body: Body) -> Item:
-    """Give a workload its former status, and then its real spec. plan/undelete/rollouts.py explains why."""
+    """Give a workload its previous status, and then its real spec. plan/undelete/rollouts.py explains why."""
     pending = pending_rollout(body)
     if not pending:
         return item
@@ -41,23 +41,23 @@ def continue_rollout(work: Undeletion, item: Item, body: Body) -> Item:
     has_controller = work.wait(url, is_observed)
     answer = work.api.patch(f"{url}/status", {"status": pending["status"]})
     if answer.is_ok:
-        answer = _change(work, url, answer.body, release)
+        answer = _retry_on_conflict(work, url, answer.body, release)
     if not answer.is_ok:
-        return _without(work, item, "its former spec", answer)
+        return _incomplete_item(work, item, "its former spec", answer)
     if has_controller and work.wait(url, is_observed):
-        # The controller has counted the replay as two rollouts. The lower number returns first, which keeps the order.
+        # The controller has counted the replay as two rollouts. Restoring the lower number first keeps their order.
         for name, number in pending["numbers"].items():
             _renumber(work, ObjectId("controllerrevisions", item.id.namespace, name), number)
     return item
 
 
 def _renumber(work: Undeletion, revision: ObjectId, number: int) -> None:
-    """Give a revision its former number, in the name of the controller that manages this field."""
+    """Give a ControllerRevision its previous number, in the name of the controller that manages this field."""
     work.api.patch(revision.url("apps/v1"), {"revision": number}, manager="kube-controller-manager")
 
 
 def complete(work: Undeletion, item: Item, body: Body) -> Item:
-    """Give an object its owners and its former field managers. `body` is its last known state."""
+    """Give an object its owners and its previous field managers. `body` is its last known state."""
     if lacking := [owner for owner in item.owners if owner not in work.uids]:
         return item.refused(f"it exists, but its owner {lacking[0]} did not come back")
     url = item.id.url(body["apiVersion"])
@@ -72,16 +72,18 @@ def complete(work: Undeletion, item: Item, body: Body) -> Item:
     answer = Answer(HTTPStatus.OK, body)
     lacks = "its owners"
     if field_at(body, "metadata", "annotations", PENDING_OWNERS):
-        answer = _change(work, url, body, give_owners)
+        answer = _retry_on_conflict(work, url, body, give_owners)
     if answer.is_ok and (item.managers or has_own_manager(answer.body)):
         lacks = "its field managers"
-        answer = _change(work, url, answer.body, lambda now: patch(now, managedFields=work.managers(item, now)))
+        answer = _retry_on_conflict(
+            work, url, answer.body, lambda now: patch(now, managedFields=work.managers(item, now))
+        )
     if answer.status == HTTPStatus.NOT_FOUND:
         if item.id.resource in {*REVISIONS, "pods", "jobs"}:
             return item.noting("its controller has removed it since")
         return item.refused("it was created, and deleted again at once", f"stop what deletes it, and {AGAIN}")
     if not answer.is_ok:
-        return _without(work, item, lacks, answer)
+        return _incomplete_item(work, item, lacks, answer)
     if has_own_manager(answer.body):
         # The server ignores managedFields if it cannot convert the object to the version of each entry.
         remedy = remedy_for_conversion(work.api, item) if item.id.is_custom else AGAIN
@@ -89,15 +91,15 @@ def complete(work: Undeletion, item: Item, body: Body) -> Item:
     return item
 
 
-def _without(work: Undeletion, item: Item, lacks: str, answer: Answer) -> Item:
+def _incomplete_item(work: Undeletion, item: Item, lacks: str, answer: Answer) -> Item:
     item = refused(work.api, item, answer)
     return replace(item, reason=f"it exists, but did not get {lacks}: {item.reason}")
 
 
-def _change(work: Undeletion, url: str, body: Body, send: Callable[[Body], Answer]) -> Answer:
-    """Send a change of an object, and again for its newest state after a conflict."""
+def _retry_on_conflict(work: Undeletion, url: str, body: Body, send: Callable[[Body], Answer]) -> Answer:
+    """Call `send` with an object's body. After a conflict, read the object again and retry."""
     answer = send(body)
-    for attempt in range(_ATTEMPTS):
+    for attempt in range(_MAX_RETRIES):
         if answer.status != HTTPStatus.CONFLICT:
             break
         work.check()

@@ -1,4 +1,4 @@
-"""Creates one object, and compares what the API server has made of it."""
+"""Creates one object, and reports the fields in which the result differs from the request."""
 
 import json
 from copy import deepcopy
@@ -17,11 +17,11 @@ from nornir_etcd.plan.undelete.volumes import volume_of
 
 
 def create(work: Undeletion, item: Item) -> tuple[Item, Body]:
-    """Return the item with its outcome, and the object if this program has created it."""
+    """Create an item's object. Return the item with its outcome, and the new body; empty if nothing was created."""
     url = item.id.url(item.body["apiVersion"])
     if item.is_begun and (begun := work.api.find(url)):
-        return _created(work, item, begun)
-    if obstacle := _obstacle(work, item):
+        return _record_creation(work, item, begun)
+    if obstacle := _prepare_or_refuse(work, item):
         return obstacle, {}
     body = deepcopy(item.body)
     if item.owners.keys() - work.uids.keys():
@@ -36,52 +36,52 @@ def create(work: Undeletion, item: Item) -> tuple[Item, Body]:
             item = item.noting("it has another cluster IP: the former one is taken", "update what uses that address")
             item = replace(item, differences=("spec.clusterIP",))
     if answer.is_ok:
-        return _created(work, _compared(item, answer.body), answer.body)
+        return _record_creation(work, _with_server_changes(item, answer.body), answer.body)
     # Admission and allocators answer before the storage does, so a conflict may have another status.
     if (existing := work.api.get(url)).is_ok:
-        return _after_conflict(work, item, body, existing.body)
+        return _resolve_conflict(work, item, body, existing.body)
     return refused(work.api, item, answer), {}
 
 
-def _obstacle(work: Undeletion, item: Item) -> Item | None:
+def _prepare_or_refuse(work: Undeletion, item: Item) -> Item | None:
     if not item.is_early and (lacking := [owner for owner in item.owners if owner not in work.uids]):
         return item.refused(f"its owner {lacking[0]} did not come back")
     if lacking := [name for name in item.needs if name not in work.uids]:
         needed = work.items[lacking[0]]
         return item.refused(f"it waits for {needed.id}: {needed.reason}", needed.remedy)
-    if item.volume and (reason := _release(work, item)):
+    if item.volume and (reason := _free_volume(work, item)):
         return item.refused(reason, AGAIN)
     return None
 
 
-def _created(work: Undeletion, item: Item, body: Body) -> tuple[Item, Body]:
+def _record_creation(work: Undeletion, item: Item, body: Body) -> tuple[Item, Body]:
     work.uids[item.id] = metadata(body)["uid"]
-    if item.id.resource == DEFINITIONS:  # If it is never established, its objects are refused.
+    if item.id.resource == DEFINITIONS:  # A CRD's objects are refused until it is established.
         work.wait(item.id.url(body["apiVersion"]), _is_established)
     return replace(item, state="created"), body
 
 
-def _compared(item: Item, body: Body) -> Item:
+def _with_server_changes(item: Item, body: Body) -> Item:
     if paths := differences(item.id, item.body, body):
         reason = "the API server has changed it: by admission, a default or its schema"
         item = item.noting(reason, f"check these fields; to see the former ones, {TO_FOLDER}")
     return replace(item, differences=(*item.differences, *paths))
 
 
-def _after_conflict(work: Undeletion, item: Item, body: Body, existing: Body) -> tuple[Item, Body]:
+def _resolve_conflict(work: Undeletion, item: Item, body: Body, existing: Body) -> tuple[Item, Body]:
     volumes = filter(None, (volume_of(item.id, state) for state in (body, existing)))
     bodies = {name: volume for name in volumes if (volume := work.api.find(name.url("v1")))}
     present = Present(Catalogue(), objects={item.id: existing, **bodies})
     if metadata(existing).get("deletionTimestamp"):
         return item.refused(*still_deleted(item.id, present)), {}
     if is_incomplete(existing):  # The request has arrived twice.
-        return _created(work, _compared(item, existing), existing)
+        return _record_creation(work, _with_server_changes(item, existing), existing)
     paths = differences(item.id, body, existing)
     namespace = work.items.get(ObjectId(NAMESPACES, "", item.id.namespace))
     if namespace and namespace.state == "created" and is_blank_account(item.id, existing):
         metadata(body)["resourceVersion"] = metadata(existing)["resourceVersion"]
         answer = work.api.update(item.id.url("v1"), body)
-        return _created(work, item, answer.body) if answer.is_ok else (refused(work.api, item, answer), {})
+        return _record_creation(work, item, answer.body) if answer.is_ok else (refused(work.api, item, answer), {})
     work.uids[item.id] = metadata(existing)["uid"]
     item = replace(item, state="exists", reason="", remedy="", differences=paths)
     return with_remedy(item, body, {}, present) if paths else item, {}
@@ -97,8 +97,8 @@ def _is_established(definition: Body) -> bool:
     return any((condition["type"], condition["status"]) == ("Established", "True") for condition in conditions)
 
 
-def _release(work: Undeletion, claim: Item) -> str:
-    """Reserve a released volume for the name of its claim, without the UID. Return why that was not done.
+def _free_volume(work: Undeletion, claim: Item) -> str:
+    """Remove the old claim's UID from a released volume, so that the new claim can bind. Return any failure as text.
 
     A request that only removes fields makes nobody a field manager.
     """

@@ -38,7 +38,7 @@ def write_objects(work: Undeletion, folder: Path) -> None:
             metadata(body)["ownerReferences"] = work.references(item)
         files[folder / file_name(item.id)] = yaml_writer.document(body).encode()
         written[item.id] = replace(item, state="written")
-        # A manifest cannot set field managers, and kubectl skips files with this ending in a folder.
+        # A manifest cannot set field managers, so they go into a `.managers` file, which kubectl skips in a folder.
         if any(entry.get("operation") == "Apply" and not entry.get("subresource") for entry in item.managers):
             patch = {"metadata": {"managedFields": work.managers(item, {})}}
             files[folder / f"{file_name(item.id)}.managers"] = json.dumps(patch).encode()

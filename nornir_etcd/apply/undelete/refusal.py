@@ -10,7 +10,7 @@ from nornir_etcd.plan.undelete.versions import definition_of
 
 
 def refused(api: Api, item: Item, answer: Answer) -> Item:
-    """Return an item with the reason and the remedy for an answer."""
+    """Return the item as refused, with the reason and remedy for the API server's error response."""
     reason = rejection(answer.message, item.body)
     if "failed calling webhook" in answer.message:
         for webhook in read_webhooks(api):

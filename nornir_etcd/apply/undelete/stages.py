@@ -1,4 +1,4 @@
-"""Creates deleted objects through the API in their order."""
+"""Creates the planned objects through the API server, stage by stage, and retries those that it refuses."""
 
 import json
 import threading
@@ -19,42 +19,42 @@ from nornir_etcd.plan.undelete.item import BINDINGS, REVISIONS, WEBHOOKS, Item, 
 from nornir_etcd.plan.undelete.planner import failure
 
 ROUNDS = 3
-"""A refused object is tried again: a controller may still have to create its account, or serve its definition."""
+"""The attempts to create an object. Its ServiceAccount may not exist yet, or its CRD may not be served yet."""
 ROUND_PAUSE = 1.0
 _CACHE_SECONDS = 10.0
 _AGAIN = "when that is solved, run the same command again"
 
 
-class _Progress:
-    """Counts the bytes of the objects that were sent. One that is sent again counts once."""
+class _CreationProgress:
+    """A progress counter for the bytes of the objects that were sent. A retried object counts once."""
 
-    def __init__(self, items: Iterable[Item], tell: Callable[[int, int], None]) -> None:
+    def __init__(self, items: Iterable[Item], report_progress: Callable[[int, int], None]) -> None:
         self._unsent = {item.id: len(json.dumps(item.body)) for item in items if item.body}
         self._total = sum(self._unsent.values())
         self._done = 0
-        self._tell = tell
+        self._report_progress = report_progress
         self._lock = threading.Lock()
 
-    def sent(self, item: Item) -> None:
-        """Count an object."""
+    def count_sent(self, item: Item) -> None:
+        """Add an object's size to the progress and report it, unless the object was counted before."""
         with self._lock:
             if item.id in self._unsent:
                 self._done += self._unsent.pop(item.id)
-                self._tell(self._done, self._total)
+                self._report_progress(self._done, self._total)
 
 
-def create_objects(work: Undeletion, tell: Callable[[int, int], None]) -> None:
-    """Create the planned objects, stage by stage. One that is refused does not stop the others.
+def create_objects(work: Undeletion, report_progress: Callable[[int, int], None]) -> None:
+    """Create the planned objects, stage by stage. A refused object does not stop the rest.
 
     Args:
-        work: the objects.
-        tell: takes the bytes that were sent, and their total.
+        work: the objects, and the client for the API server.
+        report_progress: a callback for the bytes that were sent, and their total.
 
     Raises:
         StepFailed: an object is refused or unreadable, the API server does not answer, or the run is interrupted.
     """
     planned = [item.if_accepted or item for item in work.with_state("planned")]
-    creation = _Creation(work, _Progress(planned, tell))
+    creation = _Creation(work, _CreationProgress(planned, report_progress))
     # A quota and each stage after it can refuse other objects, so all earlier ones are retried and completed first.
     for _, phase in groupby(planned, lambda item: max(item.stage[0], stage_of("resourcequotas") - 1)):
         creation.run(list(phase))
@@ -65,17 +65,17 @@ def create_objects(work: Undeletion, tell: Callable[[int, int], None]) -> None:
 
 
 class _Creation:
-    """Creates objects, and keeps those that it cannot complete yet."""
+    """The creation of a run's objects. It remembers created objects until their owners exist, to complete them."""
 
-    def __init__(self, work: Undeletion, progress: _Progress) -> None:
+    def __init__(self, work: Undeletion, progress: _CreationProgress) -> None:
         self._work = work
         self._progress = progress
         self._incomplete: dict[ObjectId, tuple[Item, Body]] = {}
 
     def run(self, items: Sequence[Item]) -> None:
-        """Create and complete some objects."""
+        """Create the items stage by stage, retry refused ones, and then restore their owners and field managers."""
         work = self._work
-        items = [item for item in items if self._may_return(item)]
+        items = [item for item in items if self._check_admission_item(item)]
         for attempt in range(ROUNDS):
             time.sleep(ROUND_PAUSE if attempt and items else 0)
             for _, group in groupby(items, lambda item: item.stage):
@@ -91,10 +91,10 @@ class _Creation:
         item, body = create(work, planned)
         work.items[item.id] = item
         work.items[item.id] = item = continue_rollout(work, item, body)
-        self._progress.sent(item)
+        self._progress.count_sent(item)
         if item.state == "created":
             self._incomplete[item.id] = (item, body)
-            # An incomplete namespace shows the next run that this command has created it.
+            # A namespace is completed last, so that after an interruption the next run sees that `undelete` created it.
             if item.id.resource != NAMESPACES and all(owner in work.uids for owner in item.owners):
                 self._complete(item.id)
 
@@ -107,9 +107,9 @@ class _Creation:
             del self._incomplete[name]
 
     def _await_caches(self, owners: Sequence[Item]) -> None:
-        """Wait until controllers know the revisions and Pods that they are to adopt, or they would make new ones.
+        """Wait until controllers have seen the revisions and Pods to adopt. Otherwise they would create new ones.
 
-        The status of a ReplicaSet proves that. Nothing does for the others, which get a moment.
+        A ReplicaSet's status shows that. Pods and ControllerRevisions have no such sign, so they get a fixed pause.
         """
         work = self._work
         names = [name for owner in owners for name in owner.needs if name in work.uids]
@@ -119,8 +119,12 @@ class _Creation:
         urls = [name.url("apps/v1") for name in names if name.resource == "replicasets"]
         each(lambda url: work.wait(url, is_observed, end - time.monotonic()), urls)
 
-    def _may_return(self, item: Item) -> bool:
-        """Refuse a webhook or binding that would block the next run. Wait for the Pods that a webhook would block."""
+    def _check_admission_item(self, item: Item) -> bool:
+        """Return whether an item may be created now, after the checks for webhook configurations and policy bindings.
+
+        Such an item is marked as refused if it would block an object that a later run has to create. If a webhook would
+        block its own Pods, this waits for them first.
+        """
         work = self._work
         if item.id.resource not in {*WEBHOOKS, *BINDINGS} or item.is_begun:
             return True

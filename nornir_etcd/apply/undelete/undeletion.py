@@ -10,18 +10,18 @@ from nornir_etcd.plan.undelete.item import Item
 from nornir_etcd.plan.undelete.managers import restored_managers
 
 CONTROLLER_SECONDS = 30.0
-"""How long a controller gets to notice an object."""
+"""The time to wait for a controller to notice an object."""
 
 
 @dataclass
 class Undeletion:
-    """The objects of a run, which its step works through. So the report has each one, however the step ends.
+    """The working state of an `undelete` step. Items are updated in place, so a failed step still reports them all.
 
     Attributes:
-        api: the cluster's API server.
-        items: by name, in their order.
-        uids: of the owners that exist, and of the objects that were created.
-        check: raises an error if the run is interrupted.
+        api: the client for the cluster's API server.
+        items: the items by ID, in the order of creation.
+        uids: the UIDs of the owners that exist, and of the objects that were created.
+        check: a function that raises an error if the run is interrupted.
     """
 
     api: Api
@@ -43,7 +43,7 @@ class Undeletion:
         return restored_managers(item.managers, present, uids)
 
     def wait(self, url: str, is_ready: Callable[[Body], object], seconds: float = CONTROLLER_SECONDS) -> bool:
-        """Wait for a state of an object or a list, and return whether it was reached."""
+        """Poll an object or a list until `is_ready` accepts it; return False if the time runs out."""
         end = time.monotonic() + seconds
         while not is_ready(self.api.find(url) or {}):
             self.check()

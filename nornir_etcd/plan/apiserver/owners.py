@@ -93,7 +93,9 @@ def endpoint_owners(cluster: Cluster, lists: Iterable[MemberList], hosts: Mappin
     expected |= {endpoint: name for endpoint, (_, name) in sole_owners.items() if endpoint not in gone}
     # The members' files fill the gaps: the member list lacks the client URLs of a member under repair, and is not
     # available without a quorum.
-    expected = {endpoint: name for endpoint, name in _configured_endpoints(cluster, hosts) if endpoint not in advertised} | expected
+    expected = {
+        endpoint: name for endpoint, name in _configured_endpoints(cluster, hosts) if endpoint not in advertised
+    } | expected
     return Owners(cluster, expected, gone, frozenset(_initial_cluster_addresses(cluster, hosts)))
 
 
@@ -124,7 +126,9 @@ def place_of(url: str) -> Place | None:
 def by_owner(member: Member, servers: Iterable[str], ownership: Owners) -> EndpointsByOwner:
     """Group a client's endpoints by owner. The client runs on the host of `member`, which owns loopback URLs."""
     parsed = {url: place_of(url) for url in servers}
-    hosts_by_url = {url: name for url, endpoint in parsed.items() if endpoint and (name := _owner_name(member, endpoint, ownership))}
+    hosts_by_url = {
+        url: name for url, endpoint in parsed.items() if endpoint and (name := _owner_name(member, endpoint, ownership))
+    }
     leaving = tuple(url for url, endpoint in parsed.items() if endpoint in ownership.leaving)
     unowned = {url: endpoint for url, endpoint in parsed.items() if url not in hosts_by_url and url not in leaving}
     possible_members = {
@@ -142,7 +146,11 @@ def by_owner(member: Member, servers: Iterable[str], ownership: Owners) -> Endpo
 
 def _owner_name(member: Member, endpoint: Place, ownership: Owners) -> str:
     """Return the host in the inventory that an endpoint belongs to; empty if there is none."""
-    return member.name if is_loopback(endpoint.host) and ownership.is_etcd(endpoint) else ownership.expected.get(endpoint, "")
+    return (
+        member.name
+        if is_loopback(endpoint.host) and ownership.is_etcd(endpoint)
+        else ownership.expected.get(endpoint, "")
+    )
 
 
 def _initial_cluster_addresses(cluster: Cluster, hosts: Mapping[str, HostObservation]) -> Iterator[str]:

@@ -156,11 +156,17 @@ def stopping(state: ClusterState, sole_members: Mapping[str, str]) -> str:
         ((host, name),) = sole_members.items()
         sentence = f"the API server on {host} stops when {'its own member' if is_own else name} does"
     else:
-        sentence = f"the API servers on {', '.join(sole_members)} stop when their {'own' if is_own else 'only'} member does"
+        sentence = (
+            f"the API servers on {', '.join(sole_members)} stop when their {'own' if is_own else 'only'} member does"
+        )
     return sentence + pause(state, sole_members)
 
 
 def pause(state: ClusterState, sole_members: Mapping[str, str]) -> str:
     """Return a clause that says how long API servers stop with their only member; empty if no kubelet waits."""
     kubelet_waits = any(host == name and state.member(name).form.is_watched for host, name in sole_members.items())
-    return f", for about {ENDED_FIRST} s in each restart ({LEFT_RUNNING} s with `kubeadm upgrade`)" if kubelet_waits else ""
+    return (
+        f", for about {ENDED_FIRST} s in each restart ({LEFT_RUNNING} s with `kubeadm upgrade`)"
+        if kubelet_waits
+        else ""
+    )

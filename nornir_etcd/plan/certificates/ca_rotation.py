@@ -166,5 +166,5 @@ def _wait_reason(desired: Desired, content: StoreContent, clients: ApiServers) -
 
 
 def _signing_ca(content: StoreContent) -> CertificateInfo:
-    assert content.ca.certificate is not None  # noqa: S101 - `refusals` has checked that
+    assert content.ca.certificate is not None  # noqa: S101 - `rotation_refusals` has checked that
     return describe(content.ca.certificate)

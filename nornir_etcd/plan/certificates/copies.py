@@ -168,7 +168,7 @@ class ExistingCertificate(NamedTuple):
 def existing_certificates(state: ClusterState, store: StoreContent) -> list[ExistingCertificate]:
     """Return the certificates that etcd's CA has signed, and those that new hosts still need.
 
-    Those of former members are skipped, so they are neither renewed nor copied.
+    Those of previous members are skipped, so they are neither renewed nor copied.
 
     Args:
         state: state of the cluster and its hosts.
@@ -206,7 +206,9 @@ def _add_new_hosts(
             elif template is not None:
                 replacements = dict.fromkeys(sibling_addresses(template.member, state.members), member.address)
                 replacements |= sibling_names(template.member, member)
-                yield ExistingCertificate(name, (copy,), template, _signing_ca(template), store.leaves.get(name), replacements)
+                yield ExistingCertificate(
+                    name, (copy,), template, _signing_ca(template), store.leaves.get(name), replacements
+                )
 
 
 def _templates_by_path(member: MemberState, state: ClusterState) -> dict[str, Copy | None]:

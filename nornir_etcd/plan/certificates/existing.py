@@ -93,7 +93,9 @@ def plan_existing(
         for member in state.on(scope)
         if (lines := _differences(member, state, store, certificates, due))
     ]
-    return CertificatePlan(tuple(issue), tuple(place), tuple(_partial_selection_refusals(renewed, scope)), notes=tuple(notes))
+    return CertificatePlan(
+        tuple(issue), tuple(place), tuple(_partial_selection_refusals(renewed, scope)), notes=tuple(notes)
+    )
 
 
 def inventory_lines(state: ClusterState) -> Iterator[str]:
@@ -188,7 +190,9 @@ def _signing_refusal(due: Sequence[ExistingCertificate], state: ClusterState, st
     return None
 
 
-def _partial_selection_refusals(certificates: Iterable[ExistingCertificate], scope: frozenset[str]) -> Iterator[Refusal]:
+def _partial_selection_refusals(
+    certificates: Iterable[ExistingCertificate], scope: frozenset[str]
+) -> Iterator[Refusal]:
     """Yield a refusal for each certificate that also has a copy on a host outside the selection."""
     for certificate in certificates:
         if unselected := [host for host in certificate.hosts if host not in scope]:

@@ -145,7 +145,9 @@ class NextStart:
         host_path = on_host(self.mounts, path)
         proc_path = f"/proc/{self.last.pid}/root{path}"
         candidates = (host_path, proc_path) if self.last.is_contained else (proc_path, host_path)
-        return NamedFile(host_path or path, next((candidate for candidate in candidates if candidate in self.last.stamps), ""))
+        return NamedFile(
+            host_path or path, next((candidate for candidate in candidates if candidate in self.last.stamps), "")
+        )
 
     @property
     def program(self) -> str:

@@ -102,7 +102,7 @@ def mask_fault(member: MemberState) -> Fault | None:
     if mask is None:
         return None
     unit = member.form.unit
-    runtime = " --runtime" * mask.startswith("/run/")
+    runtime = " --runtime" if mask.startswith("/run/") else ""
     remedy = f"on {member.name}, run `systemctl unmask{runtime} {unit}`"
     if mask == member.paths.unit:  # The link to /dev/null has replaced the unit file.
         remedy += f", and put the unit back at {mask} if you have it"

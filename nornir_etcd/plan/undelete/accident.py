@@ -1,11 +1,27 @@
-"""Decides which of the deletions that the sources show belong to the accident.
+"""Decides which deletions belong to the accident, the mistake that the operator wants to undo.
 
 A search finds more than the operator wants back. An object may have been deleted twice, several backups may have it,
-and other objects were deleted on purpose long ago. Of each name, the newest state comes back, if it was deleted within
-an hour of the last deletion. Everything else is named in the report.
+and other objects were deleted on purpose long ago.
 
-For example, a Secret is deleted at 9:00, a pipeline makes a new one, and that is deleted at 9:20. The second one comes
-back, and its row has the time that selects the first. A RoleBinding that was deleted at 7:00 is only named.
+At most one state of each name is restored: the newest, and only if it was deleted within an hour of the last deletion.
+The report lists earlier states and deletions, and the operator can select them with a time (`at`).
+
+For example, a Secret is deleted at 9:00, a pipeline creates it again, and it is deleted again at 9:20. The second
+Secret is restored. A RoleBinding that was deleted at 7:00 is skipped:
+
+>>> from datetime import datetime
+>>> from nornir_etcd.model.objects import ObjectId, Stored
+>>> def deletion(name, create_revision, hour, minute):
+...     times = Times(deleted_at=datetime(2027, 1, 2, hour, minute))
+...     return Deleted(Stored(name, "history"), create_revision, times)
+>>> secret = ObjectId("secrets", "shop", "db")
+>>> binding = ObjectId("rolebindings", "shop", "intern")
+>>> deletions = [deletion(secret, 30, 9, 20), deletion(secret, 20, 9, 0), deletion(binding, 10, 7, 0)]
+>>> accident = accident_in(deletions, at=None)
+>>> print(accident[secret].times.deleted_at)
+2027-01-02 09:20:00
+>>> accident[binding].stored.skipped
+'it was deleted more than an hour before the others'
 """
 
 from collections.abc import Iterable, Sequence
@@ -17,13 +33,13 @@ from nornir_etcd.model.objects import ObjectId, Stored
 from nornir_etcd.plan.undelete.differences import differences
 
 ACCIDENT = timedelta(hours=1)
-"""What was deleted longer than this before the last deletion is only named."""
+"""An object that was deleted more than this long before the last deletion is reported, but not restored."""
 LOOK_BACK = timedelta(days=1)
-"""Backups are searched until they cover this time before the last deletion."""
+"""Backups are searched until they reach this far back before the last deletion."""
 SAME_MOMENT = timedelta(minutes=1)
-"""Other deletions that are this close to those of the accident are named."""
+"""The report also lists other deletions that are this close in time to the accident."""
 SAME_COMMAND = timedelta(seconds=10)
-"""Deletions that follow each other this quickly are taken for the work of one command, such as `kubectl delete -f`."""
+"""Deletions that follow each other this quickly are attributed to one command, such as `kubectl delete -f`."""
 GRANTS = ("rolebindings", "clusterrolebindings")
 _CLOCK_ERROR = timedelta(seconds=3)
 BEFORE_CONTAINER = "it was deleted before its namespace or definition"
@@ -31,12 +47,12 @@ LONG_BEFORE = "it was deleted more than an hour before the others"
 
 
 class Times(NamedTuple):
-    """When an object was deleted. A time that no source shows is None.
+    """The times of an object's deletion and of its recovered content. A time that no source shows is None.
 
     Attributes:
-        content_at: its content is from this time.
-        deleted_at: its deletion began at this time.
-        deleted_before: without `deleted_at`, its deletion began before this time.
+        content_at: the time at which the object had this content.
+        deleted_at: the time at which its deletion began.
+        deleted_before: an upper bound for `deleted_at`, if that is unknown.
     """
 
     content_at: datetime | None = None
@@ -54,25 +70,25 @@ class Times(NamedTuple):
         return self.deleted_at or self.deleted_before
 
     def overlaps(self, periods: Iterable[tuple[datetime, datetime]]) -> bool:
-        """Whether the deletion may have begun in one of some periods."""
+        """Whether the deletion may have begun within any of these (start, end) periods."""
         return any((self.earliest or start) <= end and start <= (self.latest or end) for start, end in periods)
 
 
 @dataclass(frozen=True)
 class Deleted:
-    """A deleted object, as one source has it.
+    """A deleted Kubernetes object, as found in etcd's history or in one backup.
 
     Attributes:
         stored: the object.
-        created: the revision that created it, which tells objects of the same name apart.
+        created: the etcd revision that created it, which tells objects of the same name apart.
         times: when it was deleted.
-        revision: that of its content.
+        revision: the etcd revision at which its content was read.
         created_at: its creationTimestamp.
         is_routine: whether controllers delete such objects by themselves.
         is_stale: whether the source is a backup from before the deletion, which lacks later changes.
         is_terminating: whether the source has it only from after its deletion began.
         is_late: whether the source has it only from after the time that the operator has chosen.
-        others: earlier objects of its name that had other content, the newest first.
+        earlier_states: earlier objects with the same name and different content, the newest first.
     """
 
     stored: Stored
@@ -88,22 +104,22 @@ class Deleted:
 
     @property
     def is_provisional(self) -> bool:
-        """Whether an older source may have a better state of it."""
+        """Whether an older backup may have a better state: one from before the deletion began, or the chosen time."""
         return self.is_terminating or self.is_late
 
     def skip(self, reason: str) -> "Deleted":
-        """Return a copy that does not come back."""
+        """Return a copy that is marked as not to be restored, for this reason."""
         return replace(self, stored=replace(self.stored, skipped=reason))
 
 
 def accident_in(deletions: Iterable[Deleted], at: datetime | None) -> dict[ObjectId, Deleted]:
-    """Return one state of each object that was found for a target.
+    """Return the newest state of each deleted object. Objects deleted long before the rest are marked as skipped.
 
     Args:
-        deletions: those of newer sources first, and within a source the newer object of a name first.
-        at: the time that the operator has chosen. What was created later is not among the deletions.
+        deletions: the deletions found for one target, the newest source first, and within it the newest object first.
+        at: the time that the operator has chosen. The search has already dropped objects that were created later.
     """
-    newest = [_newest(states) for states in _states_by_name(deletions)]
+    newest = [_newest_state(states) for states in _states_by_name(deletions)]
     last = last_deletion(newest)
     chosen = {}
     for deleted in newest:
@@ -120,7 +136,10 @@ def accident_in(deletions: Iterable[Deleted], at: datetime | None) -> dict[Objec
 
 
 def _states_by_name(deletions: Iterable[Deleted]) -> list[list[Deleted]]:
-    """Return the states of each name, each from the newest source that has it well."""
+    """Group the deletions by name, with one state for each time that the name was created.
+
+    The state from the newest source wins, unless it is provisional and an older source has one that is not terminating.
+    """
     by_name: dict[ObjectId, dict[int, Deleted]] = {}
     for deleted in deletions:
         states = by_name.setdefault(deleted.stored.id, {})
@@ -133,7 +152,7 @@ def _states_by_name(deletions: Iterable[Deleted]) -> list[list[Deleted]]:
     return [list(states.values()) for states in by_name.values()]
 
 
-def _newest(states: Sequence[Deleted]) -> Deleted:
+def _newest_state(states: Sequence[Deleted]) -> Deleted:
     distinct = [states[0]]
     for state in () if states[0].is_routine else states[1:]:
         earlier = state.stored
@@ -144,10 +163,10 @@ def _newest(states: Sequence[Deleted]) -> Deleted:
 
 
 def command_start(end: datetime, earlier: Iterable[datetime]) -> datetime:
-    """Return the earliest time at which the command may have begun that has deleted something at the time `end`.
+    """Return the earliest time at which a command may have started, given that it deleted an object at `end`.
 
-    A manifest may name its namespace after other objects, and these are then deleted first. `earlier` has the
-    deletions in the whole cluster: kube-prometheus deletes its definitions between its workloads and its namespace.
+    A manifest may list its namespace after other objects, which are then deleted first. `earlier` has the times of the
+    deletions in the whole cluster, because kube-prometheus deletes its CRDs between its workloads and its namespace.
     """
     start = end
     for time in sorted(earlier, reverse=True):
@@ -157,7 +176,7 @@ def command_start(end: datetime, earlier: Iterable[datetime]) -> datetime:
 
 
 def shared_times(states: Iterable[Deleted]) -> dict[ObjectId, datetime]:
-    """Return for some states of objects a time at which each existed. Those of one accident get the same time."""
+    """Return a value of `--at` that selects each of these states. States from the same moment share one value."""
     times = {}
     first_time = None
     first_revision = 0
@@ -173,7 +192,7 @@ def shared_times(states: Iterable[Deleted]) -> dict[ObjectId, datetime]:
 
 
 def significant_deletions(deletions: Iterable[Deleted]) -> list[Deleted]:
-    """Return the deletions that show that there was an accident, and when."""
+    """Return the deletions that indicate an accident: not skipped, and not routine unless the operator named them."""
     wanted = (deleted for deleted in deletions if not deleted.stored.skipped)
     return [deleted for deleted in wanted if deleted.stored.is_named or not deleted.is_routine]
 
@@ -184,7 +203,7 @@ def last_deletion(deletions: Iterable[Deleted]) -> datetime | None:
 
 
 def needs_older_source(target: ObjectId, accident: dict[ObjectId, Deleted], reach: datetime | None) -> bool:
-    """Whether a further backup is searched for a target, if the sources so far reach back to some time."""
+    """Whether an older backup must be searched for a target, if the sources so far reach back to the time `reach`."""
     last = last_deletion(accident.values())
     if (
         last is None
@@ -192,18 +211,18 @@ def needs_older_source(target: ObjectId, accident: dict[ObjectId, Deleted], reac
         or any(deleted.is_provisional for deleted in significant_deletions(accident.values()))
     ):
         return True
-    itself = accident.get(target)
-    if itself and itself.created_at and not itself.stored.exists:
+    target_state = accident.get(target)
+    if target_state and target_state.created_at and not target_state.stored.exists:
         # While the target existed, no other object of its name can have been deleted.
-        reach = min(reach, itself.created_at)
+        reach = min(reach, target_state.created_at)
     return reach > last - LOOK_BACK
 
 
 def periods_of(accident: Iterable[Deleted]) -> list[tuple[datetime, datetime]]:
-    """Return the periods in which other deletions may belong to an accident, in their order.
+    """Return the sorted periods in which other deletions may be part of the same accident.
 
-    The time between two sources can be a day, with many deletions that were intended. So it only counts if at least
-    half of the accident is in it.
+    Some deletions are only known to lie between two sources. That gap can be a day, with many intended deletions. So
+    gaps count only if at least half of the accident's deletions have no exact time.
     """
     times = [deleted.times for deleted in significant_deletions(accident)]
     exact = [time for time in times if time.deleted_at]

@@ -1,4 +1,4 @@
-"""Which webhooks keep objects from coming back, and the way around each.
+"""Finds the webhooks that would block the creation of deleted objects, and a remedy for each.
 
 https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/
 """
@@ -18,28 +18,28 @@ _Bodies = Mapping[ObjectId, Body]
 
 
 class Webhook(NamedTuple):
-    """An admission webhook, and the configuration that has it."""
+    """An admission webhook: the ID of its webhook configuration, and its entry in that configuration."""
 
     configuration: ObjectId
     fields: Body
 
     @property
     def service(self) -> ObjectId | None:
-        """The Service that it calls; None if it has a URL."""
+        """The Service that the API server calls for this webhook; None if it calls a URL."""
         return _service(self.fields)
 
     def bypass(self, then: str = AGAIN) -> str:
-        """Return how the operator lets objects pass while it does not answer."""
+        """Return advice on setting the webhook's failurePolicy to Ignore while the operator does `then`."""
         patch = {"webhooks": [{"name": self.fields["name"], "failurePolicy": "Ignore"}]}
         command = kubectl("patch", self.configuration, "-p", json.dumps(patch, separators=(",", ":")))
         return f"skip it with {command}, {then}, and set it back to Fail"
 
     def way_out(self) -> str:
-        """Return the remedy for an object that it blocks."""
+        """Return the remedy for an object that is rejected because this webhook does not answer."""
         return f"when it answers, {AGAIN}; if it cannot start, {self.bypass()}"
 
     def checks_pods_of(self, bodies: _Bodies) -> bool:
-        """Whether it would be asked about the Pods behind its own Service, which then never start."""
+        """Whether the webhook must admit the Pods behind its own Service, so that they can never start."""
         service = self.service
         selector = field_at(bodies.get(service), "spec", "selector") if service else None
         if not service or not selector:
@@ -64,12 +64,12 @@ def required_webhooks(configurations: _Bodies) -> Iterator[Webhook]:
 
 
 def conversion_service(definition: Body) -> ObjectId | None:
-    """Return the Service of a definition's conversion webhook."""
+    """Return the Service of a CRD's conversion webhook; None if there is none."""
     return _service(field_at(definition, "spec", "conversion", "webhook") or {})
 
 
 def conversion_remedy(definition: Body, *, has_service: bool) -> str:
-    """Return the remedy for a conversion webhook that fails. To skip it would store objects unconverted."""
+    """Return the remedy for a failing conversion webhook. Bypassing it would store objects unconverted."""
     service = conversion_service(definition)
     if service is None:
         return f"when that webhook answers, {AGAIN}"
@@ -82,20 +82,20 @@ def conversion_remedy(definition: Body, *, has_service: bool) -> str:
 def with_warnings(items: Sequence[Item], webhooks: Sequence[Webhook], existing: _Bodies) -> list[Item]:
     """Return the items, with a warning for each that needs a webhook whose Service does not exist.
 
-    They stay planned: that Service may come back and answer in time. matchConditions are not evaluated, so a webhook
-    with some causes no warning.
+    Such items stay planned, because the Service may be restored and answer in time. matchConditions are not evaluated,
+    so a webhook that has any causes no warning.
     """
     bodies = {item.id: item.body for item in items if item.state == "planned"} | dict(existing)
-    down = [hook for hook in webhooks if hook.service and hook.service not in existing]
-    down = [hook for hook in down if not hook.fields.get("matchConditions")]
+    unavailable = [hook for hook in webhooks if hook.service and hook.service not in existing]
+    unavailable = [hook for hook in unavailable if not hook.fields.get("matchConditions")]
 
-    def warned(item: Item) -> Item:
-        for hook in down:
+    def with_item_warnings(item: Item) -> Item:
+        for hook in unavailable:
             if hook.service == item.id and hook.checks_pods_of(bodies):
                 reason = f"the webhook {hook.fields['name']} calls it, and so blocks its Pods"
                 item = item.noting(reason, hook.bypass("wait for these Pods"))
         accepted = item
-        for hook in down:
+        for hook in unavailable:
             if is_asked(hook.fields, {"CREATE"}, item.id, item.body, bodies):
                 item = item.noting(f"it needs the webhook {hook.fields['name']}, whose Service is gone", hook.way_out())
         definition = bodies.get(definition_of(item.id), {})
@@ -105,11 +105,11 @@ def with_warnings(items: Sequence[Item], webhooks: Sequence[Webhook], existing: 
             item = item.noting("it needs a conversion webhook, whose Service is gone", remedy)
         return item if item is accepted else replace(item, if_accepted=accepted)
 
-    return [warned(item) if item.state == "planned" else item for item in items]
+    return [with_item_warnings(item) if item.state == "planned" else item for item in items]
 
 
 def would_block(guard: Item, missing: Item, bodies: _Bodies) -> bool:
-    """Whether a webhook configuration or a policy's binding would judge an object that a later run has to create."""
+    """Whether `guard`, a webhook configuration or policy binding, could reject `missing` in a later run."""
     matchers = []
     if guard.id.resource in WEBHOOKS:
         matchers = [hook.fields for hook in required_webhooks({guard.id: guard.body})]

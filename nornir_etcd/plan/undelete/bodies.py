@@ -1,4 +1,4 @@
-"""Turns a stored object into one that the API creates: without what the server has set."""
+"""Turns a stored object into the body of a create request, by removing the fields that the server has set."""
 
 from collections.abc import Callable, Iterable
 from copy import deepcopy
@@ -9,7 +9,7 @@ from nornir_etcd.plan.undelete.item import field_at
 from nornir_etcd.plan.undelete.managers import managers_at, managers_of
 
 PENDING_OWNERS = "nornir-etcd/owners"
-"""The annotation with the owners of an object that precedes them. With it, an interrupted run can be continued."""
+"""The annotation that lists the owners of an object created before them, so that an interrupted run can continue."""
 TOKEN = "kubernetes.io/service-account-token"  # noqa: S105 - the type of a Secret
 _SET_BY_SERVER = (
     "uid",
@@ -23,8 +23,8 @@ _SET_BY_SERVER = (
     "ownerReferences",
 )
 _JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
-_BINDING = ("pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
-_PROVISIONING = (
+_BINDING_ANNOTATIONS = ("pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
+_PROVISIONING_ANNOTATIONS = (
     "volume.kubernetes.io/selected-node",
     "volume.kubernetes.io/storage-provisioner",
     "volume.beta.kubernetes.io/storage-provisioner",
@@ -35,7 +35,8 @@ def as_new(stored: Stored) -> Body:
     """Return the body that creates an object again, without its owners."""
     body = deepcopy(stored.body)
     _remove(metadata(body), _SET_BY_SERVER)
-    if not stored.id.is_custom:  # without the subresource, its status is content
+    # A custom resource without the status subresource keeps ordinary content in its status.
+    if not stored.id.is_custom:
         body.pop("status", None)
     _remove(metadata(body).get("annotations"), (PENDING_OWNERS,))
     if edit := _EDITS.get(stored.id.resource):
@@ -44,7 +45,7 @@ def as_new(stored: Stored) -> Body:
 
 
 def side_effect(stored: Stored) -> tuple[str, str]:
-    """Return in what an object differs because it is created again, and what to do about that."""
+    """Return the side effect of creating an object again, such as a new token, and the remedy. Both may be empty."""
     resource = stored.id.resource
     body = stored.body
     if resource == "secrets" and body.get("type") == TOKEN:
@@ -69,20 +70,20 @@ def _effect_on_runs(stored: Stored) -> tuple[str, str]:
     has_status = any(entry.get("subresource") == "status" for entry in managers_of(body))
     if is_active and (resource == "jobs" or (stored.id.is_custom and has_status and is_run(stored))):
         return "it had not finished, and runs from its beginning", ""
-    # A former status would report as ready what does not run yet, and refer to a former generation and UIDs.
+    # The previous status would report as ready what does not run yet, and refer to an old generation and old UIDs.
     return "its status is left to its operator" if stored.id.is_custom and has_status else "", ""
 
 
 def without_volume(claim: Body) -> Body:
-    """Return a claim that asks for any volume."""
+    """Return a copy of a PersistentVolumeClaim without its volume name and its provisioning annotations."""
     claim = deepcopy(claim)
     claim["spec"].pop("volumeName", None)
-    _remove(metadata(claim).get("annotations"), _PROVISIONING)
+    _remove(metadata(claim).get("annotations"), _PROVISIONING_ANNOTATIONS)
     return claim
 
 
 def without_cluster_ip(service: Body) -> Body:
-    """Return a Service that asks for any address."""
+    """Return a copy of a Service without its cluster IPs, so that the API server allocates new ones."""
     service = deepcopy(service)
     _remove(service["spec"], ("clusterIP", "clusterIPs"))
     return service
@@ -94,42 +95,42 @@ def _remove(fields: Body | None, names: Iterable[str]) -> None:
             fields.pop(name, None)
 
 
-def _job(body: Body, _former: Body) -> None:
+def _clean_job(body: Body, _previous: Body) -> None:
     spec = body["spec"]
-    if not spec.get("manualSelector"):  # the server makes selector and labels from the UID
+    if not spec.get("manualSelector"):  # The server derives the selector and the labels from the UID.
         spec.pop("selector", None)
         _remove(metadata(body).get("labels"), _JOB_LABELS)
         _remove(metadata(spec["template"]).get("labels"), _JOB_LABELS)
 
 
-def _pod(body: Body, former: Body) -> None:
-    # The scheduler's binding is not in managedFields. Its node may be full by now.
-    is_pinned = managers_at(former, "spec", "nodeName")
+def _clean_pod(body: Body, previous: Body) -> None:
+    # nodeName is kept only if it has a field manager. Otherwise the scheduler chose the node, which may be full by now.
+    is_pinned = managers_at(previous, "spec", "nodeName")
     _remove(body["spec"], ("ephemeralContainers", *(() if is_pinned else ("nodeName",))))
 
 
-def _claim(body: Body, _former: Body) -> None:
-    # With these, the controller would take the claim for bound already, and mark it as Lost.
-    _remove(metadata(body).get("annotations"), _BINDING)
+def _clean_claim(body: Body, _previous: Body) -> None:
+    # With these annotations, the controller would consider the claim bound already, and mark it as Lost.
+    _remove(metadata(body).get("annotations"), _BINDING_ANNOTATIONS)
 
 
-def _volume(body: Body, _former: Body) -> None:
+def _clean_volume(body: Body, _previous: Body) -> None:
     spec = body["spec"]
     _remove(spec.get("claimRef"), ("uid", "resourceVersion"))
 
 
-def _secret(body: Body, _former: Body) -> None:
+def _clean_secret(body: Body, _previous: Body) -> None:
     if body.get("type") != TOKEN:
         return
-    # The token controller removes a Secret that names the former UID of its account.
+    # The token controller removes a Secret that names the previous UID of its account.
     _remove(metadata(body).get("annotations"), ("kubernetes.io/service-account.uid",))
     _remove(body.get("data"), ("token",))
 
 
 _EDITS: dict[str, Callable[[Body, Body], None]] = {
-    "jobs": _job,
-    "pods": _pod,
-    "persistentvolumeclaims": _claim,
-    "persistentvolumes": _volume,
-    "secrets": _secret,
+    "jobs": _clean_job,
+    "pods": _clean_pod,
+    "persistentvolumeclaims": _clean_claim,
+    "persistentvolumes": _clean_volume,
+    "secrets": _clean_secret,
 }

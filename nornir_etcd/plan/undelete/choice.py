@@ -1,4 +1,4 @@
-"""Decides for each stored object whether it comes back, in which form and when."""
+"""Decides for each stored object whether it is created again, with which content, and at which stage."""
 
 import re
 from collections import defaultdict
@@ -45,23 +45,23 @@ from nornir_etcd.plan.undelete.volumes import with_volume
 
 
 def choose(objects: Iterable[Stored], present: Present, *, creates: bool = True) -> list[Item]:
-    """Return what becomes of each object, in the order in which they are created.
+    """Return an item with the decision for each object, in the order in which the objects are created.
 
     Args:
-        objects: those that were found. The body of one that exists is its former state.
-        present: what the cluster has.
-        creates: whether they are created, and not written to files. A file cannot name an owner that is not there yet.
+        objects: the objects that the search has found. Even if an object exists, the body is its previous state.
+        present: the related objects that the cluster has now.
+        creates: whether the objects are created, not written to files. A file cannot name an owner that is missing.
     """
     by_id = {stored.id: stored for stored in objects}
     pods = pods_to_keep(by_id)
-    items = {name: _alone(stored, by_id, present, pods, creates=creates) for name, stored in by_id.items()}
+    items = {name: _initial_item(stored, by_id, present, pods, creates=creates) for name, stored in by_id.items()}
     bodies = {name: item.body for name, item in items.items() if item.state == "planned"} | dict(present.objects)
     for name, item in items.items():
         if item.is_begun and not by_id[name].body:
             by_id[name] = replace(by_id[name], body=present.objects[name])
         elif item.state == "planned" and not item.is_begun:
-            items[name] = _in_accepted_form(item, by_id[name], bodies, creates=creates)
-    items = _following_owners(items, by_id, present, creates=creates)
+            items[name] = _adapt_for_creation(item, by_id[name], bodies, creates=creates)
+    items = _resolve_owners(items, by_id, present, creates=creates)
     for name, item in items.items():
         if item.state == "exists" and item.differences:
             items[name] = with_remedy(item, by_id[name].body, items, present)
@@ -70,10 +70,10 @@ def choose(objects: Iterable[Stored], present: Present, *, creates: bool = True)
     return sorted(_with_needs(items, by_id, present), key=lambda item: (item.stage, item.id))
 
 
-def _alone(
-    stored: Stored, others: Mapping[ObjectId, Stored], present: Present, pods: set[ObjectId], *, creates: bool
+def _initial_item(
+    stored: Stored, objects: Mapping[ObjectId, Stored], present: Present, pods: set[ObjectId], *, creates: bool
 ) -> Item:
-    """Return what becomes of an object, whatever becomes of its owners. `pods` are those that a rollout needs."""
+    """Return the decision for an object before its owners are considered. `pods` are the Pods that rollouts need."""
     name = stored.id
     item = Item(name, stored.source, "planned", stage=(stage_of(name.resource), 0), managers=managers_of(stored.body))
     if stored.skipped:
@@ -82,21 +82,24 @@ def _alone(
         return replace(item, state="unreadable", reason=stored.problem)
     is_terminating = bool(field_at(present.objects.get(name), "metadata", "deletionTimestamp"))
     if stored.exists and not is_terminating:
-        return _existing(item, stored, others, present, creates=creates)
-    reason = why_left_out(stored, others)
+        return _item_for_existing(item, stored, objects, present, creates=creates)
+    reason = why_left_out(stored, objects)
     is_in_rollout = reason == CONTROLLED and (name.resource in REVISIONS or name in pods)
     if reason and not is_in_rollout and (creates or not stored.is_named):
-        return item.left_out(reason, _to_get_anyway(stored, reason))
+        return item.left_out(reason, _skip_remedy(stored, reason))
     if is_terminating and (creates or not stored.body):
         return item.refused(*still_deleted(name, present))
     item = replace(item, body=as_new(stored), is_early=name.resource in DATA or is_controlled(stored))
-    if is_superseded(stored, others):
+    if is_superseded(stored, objects):
         item.body["spec"]["replicas"] = 0
     return item.noting("it keeps its revision") if name in pods else item.noting(*side_effect(stored))
 
 
-def _to_get_anyway(stored: Stored, reason: str) -> str:
-    """Return the remedy for a run that is left out. A name does not start a finished one: it may stand for hundreds."""
+def _skip_remedy(stored: Stored, reason: str) -> str:
+    """Return how the operator can get a skipped volume snapshot or one-off workload; empty for other objects.
+
+    Naming a finished workload does not start it again, because one target may match hundreds of them.
+    """
     if content := snapshot_content(stored):
         return (
             f"if the VolumeSnapshotContent {content} was retained, import its snapshotHandle as a pre-provisioned one"
@@ -113,20 +116,20 @@ def file_remedy(name: ObjectId) -> str:
     return f"to get it anyway, run {undelete_command([name], '--to-folder', FOLDER)} and create it with kubectl"
 
 
-def _existing(
-    item: Item, stored: Stored, others: Mapping[ObjectId, Stored], present: Present, *, creates: bool
+def _item_for_existing(
+    item: Item, stored: Stored, objects: Mapping[ObjectId, Stored], present: Present, *, creates: bool
 ) -> Item:
     body = present.objects.get(item.id, {})
     if creates and is_incomplete(body):
         reason = "an earlier run has created it, and this one completes it"
         return replace(item, reason=reason, body=as_new(replace(stored, body=body)), is_begun=True, is_early=True)
-    paths = changed_fields(stored, others, present) if body else ()
-    is_named = stored.is_named and item.id.resource != NAMESPACES  # The name of a namespace stands for its content.
+    paths = changed_fields(stored, objects, present) if body else ()
+    is_named = stored.is_named and item.id.resource != NAMESPACES  # Naming a namespace selects its content.
     if not creates and stored.body and (paths or is_named):
-        former = as_new(stored)
+        previous = as_new(stored)
         if body and item.id.resource == "services" and "spec.clusterIP" not in paths:
-            former = former if former["spec"].get("clusterIP") == "None" else without_cluster_ip(former)
-        return replace(item, reason="it exists, and its file has the former state", body=former, differences=paths)
+            previous = previous if previous["spec"].get("clusterIP") == "None" else without_cluster_ip(previous)
+        return replace(item, reason="it exists, and its file has the former state", body=previous, differences=paths)
     namespace = present.objects.get(ObjectId(NAMESPACES, "", item.id.namespace), {})
     if paths and is_blank_account(item.id, body) and is_incomplete(namespace):
         return replace(item, reason="it gets its former settings", body=as_new(stored))
@@ -135,7 +138,7 @@ def _existing(
     return replace(item, state="exists", differences=paths)
 
 
-def _in_accepted_form(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *, creates: bool) -> Item:
+def _adapt_for_creation(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *, creates: bool) -> Item:
     name = definition_of(item.id)
     if not creates and is_default_account(item.id) and not (stored.exists or is_blank_account(item.id, item.body)):
         return item.noting("Kubernetes creates it first, without its settings", "pass its file to kubectl replace")
@@ -146,7 +149,7 @@ def _in_accepted_form(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body
     return in_served_version(item, bodies[name], creates=creates)
 
 
-def _following_owners(
+def _resolve_owners(
     items: Mapping[ObjectId, Item], objects: Mapping[ObjectId, Stored], present: Present, *, creates: bool
 ) -> dict[ObjectId, Item]:
     decided: dict[ObjectId, Item] = {}
@@ -154,9 +157,9 @@ def _following_owners(
     def decide(name: ObjectId, dependents: tuple[ObjectId, ...]) -> Item:
         if name not in decided:
             stored = objects[name]
-            line = (*dependents, name)
+            chain = (*dependents, name)
             names = (owner for owner, _ in owners_of(stored.body, name.namespace, present.catalogue) if owner)
-            owners = {owner: decide(owner, line) for owner in names if owner in items and owner not in line}
+            owners = {owner: decide(owner, chain) for owner in names if owner in items and owner not in chain}
             item = with_controller(items[name], stored, owners, present)
             decided[name] = with_owners(item, stored, owners, present, creates=creates)
         return decided[name]
@@ -165,7 +168,7 @@ def _following_owners(
 
 
 def _with_needs(items: Mapping[ObjectId, Item], objects: Mapping[ObjectId, Stored], present: Present) -> list[Item]:
-    """Return the items, each with the objects that it would replace by other ones if they were missing."""
+    """Return the items with `needs` set: the objects that must exist first, or a controller would create new ones."""
     claimants = {
         (item.id.namespace, f"{metadata(template).get('name')}-{item.id.name}"): item.id
         for item in items.values()

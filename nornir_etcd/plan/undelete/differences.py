@@ -7,7 +7,7 @@ from nornir_etcd.plan.undelete.bodies import TOKEN, as_new
 from nornir_etcd.plan.undelete.item import API_SERVICES, WEBHOOKS, field_at
 from nornir_etcd.plan.undelete.managers import managers_at
 
-_BOOKKEEPING = (
+_BOOKKEEPING_PREFIXES = (
     "deployment.kubernetes.io/",
     "deprecated.daemonset.template.generation",
     "endpoints.kubernetes.io/",
@@ -20,7 +20,7 @@ _BOOKKEEPING = (
     "cni.projectcalico.org/",
     "k8s.v1.cni.cncf.io/network-status",
 )
-"""How the labels and annotations begin that Kubernetes and its network plugins keep for themselves."""
+"""The prefixes of the labels and annotations that Kubernetes and its network plugins use for bookkeeping."""
 _COMPUTED = {
     "controllerrevisions": ("revision",),
     "serviceaccounts": ("secrets",),
@@ -30,13 +30,13 @@ _COMPUTED = {
 _TOKEN_VOLUME = "kube-api-access-"  # noqa: S105 - the name of a volume, before its random end
 
 
-def differences(name: ObjectId, former: Body, present: Body) -> tuple[str, ...]:
-    """Return the paths of those fields, without their values. What servers and controllers set does not count."""
-    computed = _computed(name, former) | _computed(name, present)
-    addresses = {field_at(body, "spec", "clusterIP") for body in (former, present) if name.resource == "services"}
-    if addresses and "None" not in addresses and not managers_at(former, "spec", "clusterIP"):
+def differences(name: ObjectId, previous: Body, present: Body) -> tuple[str, ...]:
+    """Return the paths of the fields in which two objects differ, except fields that servers and controllers set."""
+    computed = _computed_paths(name, previous) | _computed_paths(name, present)
+    addresses = {field_at(body, "spec", "clusterIP") for body in (previous, present) if name.resource == "services"}
+    if addresses and "None" not in addresses and not managers_at(previous, "spec", "clusterIP"):
         computed.add("spec.clusterIP")
-    paths = _paths("", _content(name, former), _content(name, present))
+    paths = _differing_paths("", _comparable_body(name, previous), _comparable_body(name, present))
     has_injected_ca = name.resource in {*WEBHOOKS, API_SERVICES, DEFINITIONS}
     return tuple(
         path
@@ -45,7 +45,7 @@ def differences(name: ObjectId, former: Body, present: Body) -> tuple[str, ...]:
     )
 
 
-def _computed(name: ObjectId, body: Body) -> set[str]:
+def _computed_paths(name: ObjectId, body: Body) -> set[str]:
     paths = set(_COMPUTED.get(name.resource, ()))
     if name.resource == "clusterroles" and body.get("aggregationRule"):
         paths.add("rules")
@@ -56,25 +56,27 @@ def _computed(name: ObjectId, body: Body) -> set[str]:
     return paths
 
 
-def _content(name: ObjectId, body: Body) -> Body:
+def _comparable_body(name: ObjectId, body: Body) -> Body:
     body = as_new(Stored(name, "", body))
     marks = {
         kind: {
-            key: value for key, value in (metadata(body).get(kind) or {}).items() if not key.startswith(_BOOKKEEPING)
+            key: value
+            for key, value in (metadata(body).get(kind) or {}).items()
+            if not key.startswith(_BOOKKEEPING_PREFIXES)
         }
         for kind in ("labels", "annotations")
     }
     return {**body, "metadata": marks, "apiVersion": None, "kind": None, "status": None}
 
 
-def _paths(path: str, first: object, second: object) -> Iterator[str]:
+def _differing_paths(path: str, first: object, second: object) -> Iterator[str]:
     if first == second:
         return
     if isinstance(first, dict) and isinstance(second, dict):
         for key in sorted({*first, *second}):
-            yield from _paths(f"{path}.{key}" if path else key, first.get(key), second.get(key))
+            yield from _differing_paths(f"{path}.{key}" if path else key, first.get(key), second.get(key))
     elif isinstance(first, list) and isinstance(second, list) and len(first) == len(second):
         for index, pair in enumerate(zip(first, second, strict=True)):
-            yield from _paths(f"{path}[{index}]", *pair)
+            yield from _differing_paths(f"{path}[{index}]", *pair)
     elif not all(str(value).startswith(_TOKEN_VOLUME) for value in (first, second)):
         yield path

@@ -13,10 +13,10 @@ EXCLUDED = "it is excluded"
 def apply_exclusions(
     objects: Mapping[ObjectId, Deleted], exclusions: Sequence[Target], catalogue: Catalogue
 ) -> dict[ObjectId, Deleted]:
-    """Return all objects, with the excluded ones skipped. A namespace or a definition stands for its content too.
+    """Return all objects, with the excluded ones marked as skipped. A namespace or a CRD excludes its objects too.
 
     Raises:
-        StepFailed: an exclusion matches nothing. After a typing error, what it was to keep away would come back.
+        StepFailed: an exclusion matches nothing. Otherwise a typo would restore the object that it was to exclude.
     """
     definitions = (deleted.stored.body for name, deleted in objects.items() if name.resource == DEFINITIONS)
     catalogue = catalogue.with_definitions(filter(None, definitions))

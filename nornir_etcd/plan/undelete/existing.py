@@ -1,4 +1,4 @@
-"""What to report about an object whose name is taken: it was made again, or is still being deleted."""
+"""Explains objects whose name is taken, because they were recreated or are still being deleted."""
 
 from collections.abc import Mapping, Sequence
 
@@ -41,13 +41,13 @@ _IMMUTABLE = {
     "ingressclasses": ("spec.controller",),
     "runtimeclasses": ("handler",),
 }
-"""How the paths begin that the API server refuses to update."""
-_OWN_FINALIZERS = ("foregroundDeletion", "orphan", "kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
+"""The prefixes of the field paths that the API server refuses to update, by resource."""
+_BUILT_IN_FINALIZERS = ("foregroundDeletion", "orphan", "kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
 _MAX_NAMES = 3
 
 
 def is_incomplete(body: Body) -> bool:
-    """Whether a run has created an object, and has not yet given it its owners, its rollout or its field managers."""
+    """Whether `undelete` has created an object, but has not yet restored its owners, rollout or field managers."""
     annotations = metadata(body).get("annotations") or {}
     return has_own_manager(body) or PENDING_OWNERS in annotations or PENDING_ROLLOUT in annotations
 
@@ -58,41 +58,44 @@ def is_default_account(name: ObjectId) -> bool:
 
 
 def is_blank_account(name: ObjectId, body: Body) -> bool:
-    """Whether an object is that ServiceAccount, and has no settings."""
+    """Whether an object is a namespace's default ServiceAccount, and has no settings."""
     return is_default_account(name) and not differences(name, {"metadata": {}}, body)
 
 
-def changed_fields(stored: Stored, others: Mapping[ObjectId, Stored], present: Present) -> tuple[str, ...]:
-    """Return the paths in which the present object differs because of a deletion. Later edits are no accident."""
-    former = stored.body
+def changed_fields(stored: Stored, objects: Mapping[ObjectId, Stored], present: Present) -> tuple[str, ...]:
+    """Return the paths of the fields in which an existing object differs as the result of a deletion.
+
+    The object was then recreated, or has lost an owner. Ordinary edits of the same object do not count.
+    """
+    previous = stored.body
     body = present.objects[stored.id]
-    if not former or why_left_out(stored, others):
+    if not previous or why_left_out(stored, objects):
         return ()
     paths: tuple[str, ...] = ()
-    if metadata(former).get("uid") != metadata(body).get("uid"):
-        paths = differences(stored.id, former, body)
+    if metadata(previous).get("uid") != metadata(body).get("uid"):
+        paths = differences(stored.id, previous, body)
     definition = present.objects.get(definition_of(stored.id), {})
-    if former.get("apiVersion") != body.get("apiVersion") and has_conversion(definition):
+    if previous.get("apiVersion") != body.get("apiVersion") and has_conversion(definition):
         paths = tuple(path for path in paths if path.startswith("metadata."))
-    if stored.id.resource == CLAIMS and not volume_of(stored.id, former):
+    if stored.id.resource == CLAIMS and not volume_of(stored.id, previous):
         paths = tuple(path for path in paths if path != "spec.volumeName")
-    if stored.id.resource == "statefulsets" and not paths and has_lost_revision(former, body):
+    if stored.id.resource == "statefulsets" and not paths and has_lost_revision(previous, body):
         paths = (_REVISION,)
     before, now = (
         {present.catalogue.owner(reference, stored.id.namespace) for reference in owner_references(state)}
-        for state in (former, body)
+        for state in (previous, body)
     )
     for owner in filter(None, before - now):
-        other = others.get(owner)
-        if owner in present.uids or (other and other.body and not other.skipped and not why_left_out(other, others)):
+        other = objects.get(owner)
+        if owner in present.uids or (other and other.body and not other.skipped and not why_left_out(other, objects)):
             return (*paths, _OWNERS)
     return paths
 
 
-def with_remedy(item: Item, former: Body, items: Mapping[ObjectId, Item], present: Present) -> Item:
-    """Return an item that exists with differences, with the way to its former state."""
+def with_remedy(item: Item, previous: Body, items: Mapping[ObjectId, Item], present: Present) -> Item:
+    """Return the item of an existing object that differs, with advice on how to get its previous state back."""
     paths = item.differences
-    volume = volume_of(item.id, former)
+    volume = volume_of(item.id, previous)
     if volume and "spec.volumeName" in paths:
         return item.noting(*where_data_is(item.id, volume, items, present))
     if _REVISION in paths:
@@ -100,14 +103,14 @@ def with_remedy(item: Item, former: Body, items: Mapping[ObjectId, Item], presen
         return item.noting("it was made again, and the Pods below its partition have another revision", remedy)
     reason = "it has lost its owner" if paths == (_OWNERS,) else "it was made again, and differs"
     return item.noting(
-        reason, f"to get the former one, {TO_FOLDER}, then {_replacement(item, present.objects[item.id])}"
+        reason, f"to get the former one, {TO_FOLDER}, then {_replace_advice(item, present.objects[item.id])}"
     )
 
 
-def _replacement(item: Item, body: Body) -> str:
+def _replace_advice(item: Item, body: Body) -> str:
     file = f"{FOLDER}/{file_name(item.id)}"
     content = [path for path in item.differences if not path.startswith("metadata.")]
-    # To replace these would unbind a volume, drop a stored version, or change a generated selector.
+    # Replacing these objects would unbind a volume, drop a stored version, or change a generated selector.
     if item.id.resource in {CLAIMS, VOLUMES, DEFINITIONS} or (item.id.resource in {"jobs", "pods"} and not content):
         return f"copy the fields from {file} with {kubectl('edit', item.id)}"
     if any(body.get("immutable") is True or path.startswith(_IMMUTABLE.get(item.id.resource, ())) for path in content):
@@ -117,23 +120,23 @@ def _replacement(item: Item, body: Body) -> str:
 
 
 def still_deleted(name: ObjectId, present: Present) -> tuple[str, str]:
-    """Return what holds an object whose deletion has begun, and the remedy. A deletion cannot be taken back."""
+    """Return why an object is still terminating, and the remedy. A deletion that has begun cannot be cancelled."""
     body = present.objects[name]
-    hold, remedy = _hold(name, body, present.users.get(name, ()))
+    blocker, remedy = _deletion_blocker(name, body, present.users.get(name, ()))
     volume = name if name.resource == VOLUMES else volume_of(name, body)
     if volume and volume in present.objects and not is_retained(present.objects[volume]):
         remedy = f"first keep its data with {retain_command(volume)}; {remedy}"
-    return ": ".join(filter(None, ("it is still being deleted", hold))), f"{remedy}, then {AGAIN}"
+    return ": ".join(filter(None, ("it is still being deleted", blocker))), f"{remedy}, then {AGAIN}"
 
 
-def _hold(name: ObjectId, body: Body, users: Sequence[str]) -> tuple[str, str]:
-    finalizers = [entry for entry in metadata(body).get("finalizers") or () if entry not in _OWN_FINALIZERS]
+def _deletion_blocker(name: ObjectId, body: Body, users: Sequence[str]) -> tuple[str, str]:
+    finalizers = [entry for entry in metadata(body).get("finalizers") or () if entry not in _BUILT_IN_FINALIZERS]
     if users:
         return f"it is used by Pod {', '.join(users[:_MAX_NAMES])}", "stop the Pods that use it"
     if name.resource == VOLUMES and field_at(body, "status", "phase") == "Bound":
         claim = body["spec"]["claimRef"]
-        hold = f"the claim {claim.get('namespace')}/{claim.get('name')} holds it, and keeps working"
-        return hold, "when its Pods may stop, delete that claim and name it too"
+        blocker = f"the claim {claim.get('namespace')}/{claim.get('name')} holds it, and keeps working"
+        return blocker, "when its Pods may stop, delete that claim and name it too"
     if name.resource == DEFINITIONS and "customresourcecleanup.apiextensions.k8s.io" in finalizers:
         return "it waits for its objects", f"clear the finalizers of what `kubectl get {name.name} -A` lists"
     if finalizers and name.resource != NAMESPACES:

@@ -1,4 +1,4 @@
-"""Finds the releases that Helm takes for uninstalled although their objects are back.
+"""Finds the releases that Helm still lists as uninstalled after their objects are restored.
 
 Helm keeps each revision of a release in a Secret, whose labels repeat its name, number and status.
 """
@@ -14,7 +14,7 @@ _Release = tuple[str, str]
 
 
 def releases_of(bodies: Iterable[Body]) -> set[_Release]:
-    """Return namespace and name of the releases to which some objects belong."""
+    """Return the namespace and name of each Helm release to which the objects belong."""
     releases = set()
     for fields in map(metadata, bodies):
         annotations = fields.get("annotations") or {}
@@ -26,7 +26,10 @@ def releases_of(bodies: Iterable[Body]) -> set[_Release]:
 
 
 def with_releases(items: Sequence[Item], releases: set[_Release], secrets: Mapping[ObjectId, Body]) -> list[Item]:
-    """Return the items with a remedy for each such release. `secrets` are those of Helm that exist."""
+    """Return the items with `helm rollback` as the remedy for each of the releases that Helm lists as uninstalled.
+
+    `secrets` are Helm's release Secrets that exist in the cluster.
+    """
     by_id = {item.id: item for item in items}
     planned = {item.id: item.body for item in items if item.id.resource == "secrets" and item.state == "planned"}
     revisions = []

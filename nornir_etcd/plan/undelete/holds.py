@@ -1,7 +1,7 @@
-"""What holds a namespace that is being deleted, and how to release it.
+"""Finds out why a namespace is stuck in Terminating, and how the operator can let its deletion finish.
 
-The namespace controller reports its errors in the namespace's conditions. A webhook may quote an object there, so they
-are searched and never shown.
+The namespace controller reports its errors in the namespace's conditions. A webhook may quote an object there, so the
+messages are searched but never shown.
 """
 
 import json
@@ -19,12 +19,12 @@ from nornir_etcd.plan.undelete.webhook_rules import is_asked
 
 API_SERVICES = "apiservices.apiregistration.k8s.io"
 OVERDUE_SECONDS = 300
-"""After this, a deletion is no longer merely in progress. The namespace controller tries at least once a minute."""
-_MOST_NAMED = 3
+"""A deletion that takes longer than this counts as stuck. The namespace controller retries at least once a minute."""
+_MAX_NAMES = 3
 _BUILT_IN_FINALIZERS = frozenset(
     {"kubernetes", "kubernetes.io/pvc-protection", "batch.kubernetes.io/job-tracking", "foregroundDeletion", "orphan"}
 )
-"""kube-controller-manager removes these when other objects are gone."""
+"""The finalizers that kube-controller-manager removes by itself once other objects are gone."""
 _CONTENT_FAILURE = "NamespaceDeletionContentFailure"
 _DISCOVERY_FAILURE = "NamespaceDeletionDiscoveryFailure"
 _IF_GONE = "if its controller is gone, skip its cleanup (what it manages elsewhere stays)"
@@ -35,10 +35,10 @@ class Terminating:
     """A namespace that is being deleted.
 
     Attributes:
-        body: the namespace.
-        now: when it was read.
+        body: the Namespace object.
+        now: the time at which it was read.
         catalogue: the resources of the cluster.
-        objects: what is left in it, with its nodes, volumes and definitions, and all APIServices and webhooks.
+        objects: its remaining objects, their nodes, volumes and CRDs, and all APIServices and webhook configurations.
     """
 
     body: Body = field(repr=False)
@@ -48,71 +48,71 @@ class Terminating:
 
     @property
     def name(self) -> str:
-        """Its name."""
+        """The name of the namespace."""
         return str(metadata(self.body)["name"])
 
     @property
     def remaining(self) -> dict[ObjectId, Body]:
-        """What is left in it, and the namespace itself."""
+        """The objects that are left in the namespace, and the namespace itself."""
         content = {name: body for name, body in self.objects.items() if name.namespace}
         return content | {ObjectId(NAMESPACES, "", self.name): self.body}
 
     def of(self, *resources: str) -> list[tuple[ObjectId, Body]]:
-        """Return the objects of some resources."""
+        """Return the ID and body of each object that belongs to one of these resources."""
         return [(name, body) for name, body in self.objects.items() if name.resource in resources]
 
     def error(self, kind: str) -> str:
-        """Return the message of one of its conditions; empty if that does not apply."""
+        """Return the message of the namespace's condition of this type; empty unless its status is True."""
         condition = _condition(self.body, kind)
         return condition.get("message", "") if condition.get("status") == "True" else ""
 
     def had_service(self, client: Body) -> bool:
-        """Whether a webhook or an APIService calls a Service in it that is gone, or whose Pods are."""
+        """Whether a webhook or an APIService calls a Service in this namespace that is gone or has no Pods left."""
         service = client.get("service") or {}
         name = ObjectId("services", service.get("namespace", ""), service.get("name", ""))
         has_pods = any(not metadata(pod).get("deletionTimestamp") for _, pod in self.of("pods"))
         return name.namespace == self.name and not (has_pods and name in self.objects)
 
     def is_overdue(self, body: Body) -> bool:
-        """Whether an object should be gone by now. The time of a Pod includes its grace period."""
+        """Whether an object should be gone by now. A Pod's deletionTimestamp already includes its grace period."""
         due = metadata(body).get("deletionTimestamp") or metadata(self.body)["deletionTimestamp"]
         return (self.now - datetime.fromisoformat(due.replace("Z", "+00:00"))).total_seconds() > OVERDUE_SECONDS
 
 
 class Hold(NamedTuple):
-    """One line of the refusal."""
+    """A problem with a terminating namespace, and its remedy. Each one becomes a refusal."""
 
     problem: str
     remedy: str
 
 
 def holds(namespace: Terminating) -> list[Hold]:
-    """Return what the operator must do until a namespace is gone, in that order."""
+    """Return the problems that the operator must solve until a namespace is gone, in the order to solve them."""
     causes = [
-        *_api_services(namespace),
-        *_conversions(namespace),
-        *_webhooks(namespace),
-        *_pods(namespace),
-        *_finalizers(namespace),
-        *_spec_finalizers(namespace),
-    ] or [*_unexplained(namespace)]
+        *_api_service_blockers(namespace),
+        *_conversion_blockers(namespace),
+        *_webhook_blockers(namespace),
+        *_pod_blockers(namespace),
+        *_finalizer_blockers(namespace),
+        *_spec_finalizer_blockers(namespace),
+    ] or [*_unexplained_blockers(namespace)]
     problem = f"namespace {namespace.name} is still being deleted"
     backup = "first run `nornir-etcd backup create`, which keeps etcd's history"
     then = "release it as follows" if causes else "wait until it is gone"
     remedy = f"{backup}; then {then}, and run this command again ({argument('to_folder')} saves the objects now)"
-    return [Hold(problem, remedy), *_volumes(namespace), *causes]
+    return [Hold(problem, remedy), *_volume_warnings(namespace), *causes]
 
 
-def _volumes(namespace: Terminating) -> Iterator[Hold]:
-    """Yield the data that is lost when the deletion continues."""
+def _volume_warnings(namespace: Terminating) -> Iterator[Hold]:
+    """Yield a warning about the volumes whose data is erased when the deletion continues."""
     volumes = namespace.of(VOLUMES)
     if names := [name for name, body in volumes if body["spec"].get("persistentVolumeReclaimPolicy") == "Delete"]:
-        retain = _patch(names, {"spec": {"persistentVolumeReclaimPolicy": "Retain"}})
-        problem = f"the data of {_named(names)} will be erased with the claims in {namespace.name}"
+        retain = _patch_command(names, {"spec": {"persistentVolumeReclaimPolicy": "Retain"}})
+        problem = f"the data of {_format_names(names)} will be erased with the claims in {namespace.name}"
         yield Hold(problem, f"to keep it, run {retain} now")
 
 
-def _api_services(namespace: Terminating) -> Iterator[Hold]:
+def _api_service_blockers(namespace: Terminating) -> Iterator[Hold]:
     for name, body in namespace.of(API_SERVICES):
         spec = body["spec"]
         is_reported = f" {spec.get('group')}/{spec['version']}:" in namespace.error(_DISCOVERY_FAILURE)
@@ -124,11 +124,11 @@ def _api_services(namespace: Terminating) -> Iterator[Hold]:
             yield Hold(f"{problem}, which is not available", f"repair its server, or {removal}")
 
 
-def _conversions(namespace: Terminating) -> Iterator[Hold]:
+def _conversion_blockers(namespace: Terminating) -> Iterator[Hold]:
     for name, body in namespace.of(DEFINITIONS):
         webhook = (body["spec"].get("conversion") or {}).get("webhook") or {}
         if namespace.error(_CONTENT_FAILURE) and namespace.had_service(webhook.get("clientConfig") or {}):
-            off = _patch([name], {"spec": {"conversion": {"strategy": "None", "webhook": None}}})
+            off = _patch_command([name], {"spec": {"conversion": {"strategy": "None", "webhook": None}}})
             yield Hold(
                 f"the conversion webhook of {name.name} was in {namespace.name}, whose objects cannot be deleted",
                 f"keep the output of {_kubectl('get', [name], '-o', 'yaml')}, and run {off}; until you put "
@@ -136,18 +136,18 @@ def _conversions(namespace: Terminating) -> Iterator[Hold]:
             )
 
 
-def _webhooks(namespace: Terminating) -> Iterator[Hold]:
+def _webhook_blockers(namespace: Terminating) -> Iterator[Hold]:
     error = namespace.error(_CONTENT_FAILURE)
     for name, body in namespace.of(*WEBHOOKS):
         for webhook in body.get("webhooks") or ():
             subject = f"the webhook {webhook['name']}"
             if f'admission webhook "{webhook["name"]}" denied' in error:
-                yield Hold(f"{subject} of {name} denies a deletion in {namespace.name}", _describe(namespace))
+                yield Hold(f"{subject} of {name} denies a deletion in {namespace.name}", _describe_remedy(namespace))
             if webhook.get("failurePolicy") == "Ignore":
                 continue
             has_failed = f'failed calling webhook "{webhook["name"]}"' in error
             ignore, fail = (
-                _patch([name], {"webhooks": [{"name": webhook["name"], "failurePolicy": policy}]}, "strategic")
+                _patch_command([name], {"webhooks": [{"name": webhook["name"], "failurePolicy": policy}]}, "strategic")
                 for policy in ("Ignore", "Fail")
             )
             remedy = f"run {ignore}, which lets requests pass unchecked in all namespaces; when it is back, run {fail}"
@@ -158,22 +158,22 @@ def _webhooks(namespace: Terminating) -> Iterator[Hold]:
 
 
 def _blocks_patch(namespace: Terminating, webhook: Body) -> bool:
-    """Whether a webhook is asked when a finalizer is removed."""
-    itself = {ObjectId(NAMESPACES, "", namespace.name): namespace.body}
+    """Whether the API server would call a webhook for the patch that removes a remaining object's finalizer."""
+    namespaces = {ObjectId(NAMESPACES, "", namespace.name): namespace.body}
     return any(
-        is_asked(webhook, {"UPDATE"}, name, {**body, "apiVersion": resource.api_version}, itself)
+        is_asked(webhook, {"UPDATE"}, name, {**body, "apiVersion": resource.api_version}, namespaces)
         for name, body in namespace.remaining.items()
         if metadata(body).get("finalizers") and (resource := namespace.catalogue.named(name.resource))
     )
 
 
-def _pods(namespace: Terminating) -> Iterator[Hold]:
+def _pod_blockers(namespace: Terminating) -> Iterator[Hold]:
     by_node: dict[str, list[ObjectId]] = {}
     for name, body in namespace.of("pods"):
         if metadata(body).get("deletionGracePeriodSeconds"):  # The kubelet sets it to 0 when the Pod has stopped.
             by_node.setdefault(body["spec"].get("nodeName", ""), []).append(name)
     for node, pods in by_node.items():
-        problem = f"{namespace.name} waits for {_named(pods)} on node {node}"
+        problem = f"{namespace.name} waits for {_format_names(pods)} on node {node}"
         ready = _condition(namespace.objects.get(ObjectId("nodes", "", node), {}), "Ready")
         if ready.get("status") == "Unknown":
             force = _kubectl("delete", pods, "--force", "--wait=false")
@@ -183,8 +183,8 @@ def _pods(namespace: Terminating) -> Iterator[Hold]:
             yield Hold(f"{problem}, long after the grace period", "see the log of the kubelet there")
 
 
-def _finalizers(namespace: Terminating) -> Iterator[Hold]:
-    """Yield the finalizers of other controllers. Nothing in a cluster shows which program removes one."""
+def _finalizer_blockers(namespace: Terminating) -> Iterator[Hold]:
+    """Yield a blocker for third-party finalizers. The cluster does not show which controller should remove them."""
     groups: dict[tuple[str, tuple[str, ...]], list[ObjectId]] = {}
     remaining = namespace.remaining
     for name, body in remaining.items():
@@ -194,18 +194,20 @@ def _finalizers(namespace: Terminating) -> Iterator[Hold]:
     for (resource, finalizers), names in groups.items():
         kept = [finalizer for finalizer in finalizers if finalizer in _BUILT_IN_FINALIZERS]
         changes = {"metadata": {"finalizers": kept}}
-        command = _patch(names, changes)
-        if _MOST_NAMED < len(names) == len(namespace.of(resource)):
+        command = _patch_command(names, changes)
+        if _MAX_NAMES < len(names) == len(namespace.of(resource)):
             kubectl = f"kubectl -n {quoted(namespace.name)}"
             patch = f"patch -f - --type=merge -p {quoted(_json(changes))}"
             command = f"`{kubectl} get {quoted(resource)} -o json | {kubectl} {patch}`"
         since = min(metadata(remaining[name])["deletionTimestamp"] for name in names)
-        problem = f"{namespace.name} has waited since {since} for {_foreign(finalizers)} of {_named(names)}"
+        problem = (
+            f"{namespace.name} has waited since {since} for {_format_finalizers(finalizers)} of {_format_names(names)}"
+        )
         yield Hold(problem, f"{_IF_GONE}: {command}")
 
 
-def _spec_finalizers(namespace: Terminating) -> Iterator[Hold]:
-    """Yield the finalizers that only the subresource `finalize` changes.
+def _spec_finalizer_blockers(namespace: Terminating) -> Iterator[Hold]:
+    """Yield a blocker for third-party finalizers in the namespace's spec, which only `/finalize` can change.
 
     The finalizer `kubernetes` stays: without it, the remaining objects would be left in etcd.
     """
@@ -215,24 +217,26 @@ def _spec_finalizers(namespace: Terminating) -> Iterator[Hold]:
         patch = quoted(_json({"spec": {"finalizers": ["kubernetes"]}}))
         changed = f"kubectl patch {quoted(str(name))} --type=merge -p {patch} --dry-run=client -o json"
         command = f"`{changed} | kubectl replace --raw {name.url('v1')}/finalize -f -`"
-        yield Hold(f"{namespace.name} waits for {_foreign(finalizers)} in its spec", f"{_IF_GONE}: {command}")
+        yield Hold(f"{namespace.name} waits for {_format_finalizers(finalizers)} in its spec", f"{_IF_GONE}: {command}")
 
 
-def _unexplained(namespace: Terminating) -> Iterator[Hold]:
+def _unexplained_blockers(namespace: Terminating) -> Iterator[Hold]:
     if namespace.error(_DISCOVERY_FAILURE) or _has_failed(namespace):
-        yield Hold(f"the last attempt to empty {namespace.name} has failed", _describe(namespace))
+        yield Hold(f"the last attempt to empty {namespace.name} has failed", _describe_remedy(namespace))
     elif all(map(namespace.is_overdue, namespace.remaining.values())):
-        problem = f"the deletion of {_named(list(namespace.remaining))} began over {OVERDUE_SECONDS // 60} minutes ago"
+        problem = (
+            f"the deletion of {_format_names(list(namespace.remaining))} began over {OVERDUE_SECONDS // 60} minutes ago"
+        )
         yield Hold(problem, "check that kube-controller-manager runs, and see its log")
 
 
 def _has_failed(namespace: Terminating) -> bool:
-    """Whether the controller reports an error. It also reports Pods that only need longer than it has estimated."""
+    """Whether the namespace controller reports an error, other than that Pods take longer than it had estimated."""
     error = namespace.error(_CONTENT_FAILURE)
     return bool(error) and "1 remaining: unexpected items still remain" not in error
 
 
-def _describe(namespace: Terminating) -> str:
+def _describe_remedy(namespace: Terminating) -> str:
     return f"`kubectl describe namespace {quoted(namespace.name)}` shows the reason"
 
 
@@ -241,16 +245,16 @@ def _condition(body: Body, kind: str) -> Body:
     return next((condition for condition in conditions if condition.get("type") == kind), {})
 
 
-def _foreign(finalizers: Sequence[str]) -> str:
+def _format_finalizers(finalizers: Sequence[str]) -> str:
     return " and ".join(f"the finalizer {name}" for name in finalizers if name not in _BUILT_IN_FINALIZERS)
 
 
-def _named(names: Sequence[ObjectId]) -> str:
-    first = ", ".join(map(str, names[:_MOST_NAMED])).replace("`", "'")  # A backtick would begin a command.
-    return first if len(names) <= _MOST_NAMED else f"{first} and {len(names) - _MOST_NAMED} more"
+def _format_names(names: Sequence[ObjectId]) -> str:
+    first = ", ".join(map(str, names[:_MAX_NAMES])).replace("`", "'")  # A backtick would begin a command.
+    return first if len(names) <= _MAX_NAMES else f"{first} and {len(names) - _MAX_NAMES} more"
 
 
-def _patch(names: Sequence[ObjectId], changes: Body, kind: str = "merge") -> str:
+def _patch_command(names: Sequence[ObjectId], changes: Body, kind: str = "merge") -> str:
     return _kubectl("patch", names, f"--type={kind}", "-p", _json(changes))
 
 

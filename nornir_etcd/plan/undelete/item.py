@@ -1,4 +1,4 @@
-"""What becomes of one object, and the facts about the cluster that decide it."""
+"""The decision of `undelete` for one object, the order of creation, and the cluster's objects that it depends on."""
 
 import hashlib
 import re
@@ -12,9 +12,9 @@ from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, 
 CLAIMS = "persistentvolumeclaims"
 VOLUMES = "persistentvolumes"
 DATA = ("secrets", "configmaps", CLAIMS)
-"""These are created before their owners, which would otherwise make new ones: with another password, or empty."""
+"""Resources that are created before their owners, which would otherwise generate a new password or an empty volume."""
 REVISIONS = ("replicasets", "controllerrevisions")
-"""These are created before their owners, which would otherwise know only their newest template."""
+"""Resources that are created before their owners, which would otherwise know only their newest template."""
 API_SERVICES = "apiservices.apiregistration.k8s.io"
 BINDINGS = ("validatingadmissionpolicybindings", "mutatingadmissionpolicybindings")
 WEBHOOKS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
@@ -22,9 +22,9 @@ _STAGES = (
     (DEFINITIONS, NAMESPACES, "storageclasses", "priorityclasses", "runtimeclasses", "ingressclasses"),
     ("serviceaccounts", "roles", "clusterroles", VOLUMES),
     (*DATA, "rolebindings", "clusterrolebindings", "networkpolicies", "services"),
-    ("limitranges",),  # Its limits would refuse claims that are older, but Pods need its defaults.
+    ("limitranges",),  # A LimitRange could reject older claims, but Pods need its defaults.
     (*REVISIONS, "pods"),
-    (),  # All others are created here.
+    (),  # All other resources are created at this stage.
     # A quota refuses all that it counts until its status is computed. An autoscaler would disturb a rollout.
     ("resourcequotas", "horizontalpodautoscalers"),
     # These call Services whose Pods do not run yet, or refuse objects that are older than they are.
@@ -35,17 +35,17 @@ _STAGES = (
 AGAIN = "run this command again"
 FOLDER = "former"
 TO_FOLDER = f"run this command with `--to-folder {FOLDER}` (not as a dry run)"
-"""Only the same command is sure to find the same state: it may name a backup or a time."""
+"""The advice to write files. Only the same command is sure to find the same state, as it may name a backup or time."""
 
 
 class Present(NamedTuple):
-    """What the cluster has of the deleted objects, and of those that they refer to.
+    """The objects that the cluster has now under the deleted objects' names, and the objects that these refer to.
 
     Attributes:
-        catalogue: its resources, and those whose definitions come back.
-        uids: of the owners that exist.
-        objects: by name, even if they are being deleted.
-        users: the names of the Pods that use each claim that is being deleted.
+        catalogue: the cluster's resources, including those whose CRDs will be restored.
+        uids: the UIDs of the owners that exist.
+        objects: the bodies by ID, including terminating objects.
+        users: the names of the Pods that use each terminating claim.
         unread: the objects that the API server fails to return.
     """
 
@@ -58,23 +58,23 @@ class Present(NamedTuple):
 
 @dataclass(frozen=True)
 class Item:
-    """An object, and what becomes of it.
+    """A Kubernetes object, with what `undelete` plans for it or has done with it.
 
     Attributes:
-        id: its name.
-        source: the history or the backup that has it.
-        state: as in the report.
-        reason: as in the report.
-        body: what creates it, without its owners and field managers.
-        owners: the references to those that exist or come back. They get their present UIDs later.
+        id: the object's resource, namespace and name.
+        source: the name of the history or backup that has the object.
+        state: the decision or outcome, such as "planned" or "created".
+        reason: the report's explanation of that state.
+        body: the body of the create request, without owners and field managers.
+        owners: the references to the owners that exist or will be restored. They get their current UIDs later.
         volume: the released volume whose claimRef is changed first, as it was read.
-        stage: objects of a lower one are created before it.
-        remedy: as in the report.
-        differences: as in the report.
-        managers: its former managedFields.
-        is_early: whether it is created before its owners.
-        is_begun: whether an earlier run has created it, so that it is only completed.
-        needs: the objects without which it would do harm.
+        stage: the position in the order of creation; lower stages come first.
+        remedy: the report's advice to the operator.
+        differences: the paths of the fields that differ from the previous state.
+        managers: the previous managedFields.
+        is_early: whether the object is created before its owners.
+        is_begun: whether an earlier run has created the object, so that it is only completed.
+        needs: the objects that must exist first, or this object's controller would create new ones in their place.
         if_accepted: the item without the plan's warning that the API server will refuse it.
     """
 
@@ -95,35 +95,36 @@ class Item:
     if_accepted: "Item | None" = field(default=None, repr=False)
 
     def noting(self, reason: str, remedy: str = "") -> "Item":
-        """Return a copy with a further reason and remedy."""
+        """Return a copy with this reason and remedy appended to the existing ones."""
         reasons = filter(None, (self.reason, reason))
         remedies = filter(None, (self.remedy, remedy))
         return replace(self, reason="; ".join(reasons), remedy="; ".join(remedies))
 
     def refused(self, reason: str, remedy: str = "") -> "Item":
-        """Return a copy that is missing although it was asked for."""
+        """Return a copy in the state "refused": the object was requested, but cannot be restored."""
         return replace(self, state="refused", reason=reason, remedy=remedy)
 
     def left_out(self, reason: str, remedy: str = "") -> "Item":
-        """Return a copy that is not created."""
+        """Return a copy in the state "left-out": the object is skipped on purpose."""
         return replace(self, state="left-out", reason=reason, remedy=remedy, body={})
 
 
 def stage_of(resource: str) -> int:
-    """Return when the objects of a resource are created, unless they wait for an owner."""
+    """Return the number of the stage at which a resource's objects are created, unless they wait for an owner."""
     return next((number for number, stage in enumerate(_STAGES) if resource in stage), _STAGES.index(()))
 
 
 def file_name(object_id: ObjectId) -> str:
     """Return the name of an object's file. It is the same in each run, and begins with its stage."""
     name = "_".join(filter(None, object_id))
-    if not re.fullmatch(r"[a-z0-9._-]{1,200}", name):  # also for file systems that ignore case
+    # Capitals are replaced too, because some file systems ignore case.
+    if not re.fullmatch(r"[a-z0-9._-]{1,200}", name):
         name = f"{re.sub(r'[^a-z0-9._-]', '-', name.lower())[:180]}_{hashlib.sha256(name.encode()).hexdigest()[:12]}"
     return f"{stage_of(object_id.resource)}_{name}.yaml"
 
 
 def kubectl(verb: str, name: ObjectId, *options: str) -> str:
-    """Return a command for an object, between backticks. Names are data, so they are quoted."""
+    """Return a shell-quoted kubectl command for an object, between backticks."""
     resource = {DEFINITIONS: "crd", VOLUMES: "pv", CLAIMS: "pvc"}.get(name.resource, name.resource)
     namespace = ["-n", name.namespace] if name.namespace else []
     return f"`{shlex.join(['kubectl', *verb.split(), f'{resource}/{name.name}', *namespace, *options])}`"

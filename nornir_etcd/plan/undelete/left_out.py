@@ -1,4 +1,4 @@
-"""Which objects must not be created again."""
+"""Decides which deleted objects are skipped, such as finished Jobs and objects that a controller recreates."""
 
 from collections.abc import Mapping
 
@@ -20,16 +20,16 @@ _SNAPSHOTS = "volumesnapshots.snapshot.storage.k8s.io"
 _SLICE_CONTROLLERS = ("endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io")
 
 
-def why_left_out(stored: Stored, others: Mapping[ObjectId, Stored]) -> str:
-    """Return why a readable object does not come back by itself; empty if it does. Its owner's rollout may need it."""
+def why_left_out(stored: Stored, objects: Mapping[ObjectId, Stored]) -> str:
+    """Return why a readable object is normally skipped; empty if it is not. A rollout may still need the object."""
     if has_finished(stored):
         return FINISHED
     if stored.id.resource == "jobs" and controller_of(stored.body).get("kind") == "CronJob" and not stored.is_named:
         return UNFINISHED
     if snapshot_content(stored):
         return TAKEN
-    if _is_remade(stored, others):
-        # These follow a Service or a definition, which may not come back.
+    if _is_recreated_by_controller(stored, objects):
+        # Endpoints and APIServices are only recreated if their Service or CRD is restored.
         return CONTROLLED if stored.id.resource in {"endpoints", API_SERVICES} else REMADE
     return CONTROLLED if is_controlled(stored) else ""
 
@@ -47,15 +47,15 @@ def controller_of(body: Body) -> Body:
 
 
 def is_controlled(stored: Stored) -> bool:
-    """Whether an object is a Pod or a revision that belongs to a controller."""
+    """Whether an object is a Pod, ReplicaSet or ControllerRevision that belongs to a controller."""
     return stored.id.resource in {"pods", *REVISIONS} and bool(controller_of(stored.body))
 
 
-def _is_remade(stored: Stored, others: Mapping[ObjectId, Stored]) -> bool:
+def _is_recreated_by_controller(stored: Stored, objects: Mapping[ObjectId, Stored]) -> bool:
     resource = stored.id.resource
     labels = metadata(stored.body).get("labels") or {}
     if resource == "endpoints":
-        return _follows_selector(stored, others.get(stored.id._replace(resource="services")))
+        return _follows_selector(stored, objects.get(stored.id._replace(resource="services")))
     if resource == "endpointslices":
         return labels.get("endpointslice.kubernetes.io/managed-by") in _SLICE_CONTROLLERS
     if resource == API_SERVICES:
@@ -64,7 +64,7 @@ def _is_remade(stored: Stored, others: Mapping[ObjectId, Stored]) -> bool:
 
 
 def _follows_selector(endpoints: Stored, service: Stored | None) -> bool:
-    """Whether the controller manager fills an Endpoints object. It labels its own from Kubernetes 1.33 on."""
+    """Whether the controller manager maintains an Endpoints object. It labels such objects from Kubernetes 1.33 on."""
     if service and service.body:
         return bool(service.body.get("spec", {}).get("selector"))
     managers = {entry.get("manager") for entry in metadata(endpoints.body).get("managedFields") or ()}

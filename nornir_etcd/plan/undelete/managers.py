@@ -1,4 +1,4 @@
-"""Gives the fields of an object back to their former managers.
+"""Restores the previous field managers (managedFields) of a recreated object.
 
 The creator of an object manages all its fields, whatever managedFields it sends. The next server-side apply of another
 manager then fails with a conflict. Only a later request that changes nothing else can set managedFields:
@@ -20,27 +20,27 @@ def managers_of(body: Body) -> list[Body]:
 
 
 def has_own_manager(body: Body) -> bool:
-    """Whether this program still manages fields of an object."""
+    """Whether nornir-etcd is still among the field managers of an object."""
     return any(entry.get("manager") == MANAGER for entry in managers_of(body))
 
 
 def managers_at(body: Body, *path: str) -> list[Body]:
-    """Return the entries of those who have set a field."""
+    """Return the entries of managedFields that own the field at `path`."""
     keys = [f"f:{name}" for name in path]
     return [entry for entry in managers_of(body) if field_at(entry, "fieldsV1", *keys) is not None]
 
 
-def restored_managers(former: Iterable[Body], present: Body, uids: Mapping[str, str]) -> list[Body]:
-    """Return the managedFields to send: the former ones, and what others have set since the creation.
+def restored_managers(previous: Iterable[Body], present: Body, uids: Mapping[str, str]) -> list[Body]:
+    """Return the managedFields to send: the previous entries, merged with those of other managers since the creation.
 
     Args:
-        former: the former managedFields.
+        previous: the managedFields before the deletion.
         present: the object as it is now.
-        uids: the present UID of each owner, by its former one.
+        uids: the current UID of each owner, by its previous UID.
     """
     entries: dict[tuple[object, ...], Body] = {}
-    for entry in (*(_with_owners(entry, uids) for entry in former), *managers_of(present)):
-        # An applier has one entry. Any other manager has one for each version of the API.
+    for entry in (*(_with_owners(entry, uids) for entry in previous), *managers_of(present)):
+        # A manager that uses server-side apply has one entry. Any other has one for each version of the API.
         version = entry.get("apiVersion") if entry.get("operation") == "Update" else ""
         key = (entry.get("manager"), entry.get("operation"), entry.get("subresource"), version)
         if entry.get("manager") != MANAGER:
@@ -53,14 +53,14 @@ def restored_managers(former: Iterable[Body], present: Body, uids: Mapping[str, 
 def _with_owners(entry: Body, uids: Mapping[str, str]) -> Body:
     entry = deepcopy(entry)
     references = field_at(entry, "fieldsV1", "f:metadata", "f:ownerReferences") or {}
-    for former, present in uids.items():
-        if (key := f'k:{{"uid":"{former}"}}') in references:
-            references[key.replace(former, present)] = references.pop(key)
+    for previous, present in uids.items():
+        if (key := f'k:{{"uid":"{previous}"}}') in references:
+            references[key.replace(previous, present)] = references.pop(key)
     return entry
 
 
 def _union(first: Body, second: Body) -> Body:
-    """Return the fields of two sets. An empty set stands for the field itself, as "." does beside others."""
+    """Return the union of two fieldsV1 sets. An empty set means the field itself, as "." does among other keys."""
     if first == second:
         return first
     shared = {key: _union(first[key], second[key]) for key in first.keys() & second.keys()}

@@ -18,7 +18,10 @@ def node_ports(service: Body) -> dict[int, str]:
 
 
 def with_free_ports(item: Item, services: Iterable[Body]) -> Item:
-    """Return a Service as refused if one of its ports is taken. Clients outside depend on it, so it gets no other."""
+    """Return a Service's item, refused if another Service has taken one of its node ports.
+
+    The Service does not get another port, because clients outside the cluster depend on the number.
+    """
     ports = node_ports(item.body)
     reasons = []
     edits = {}

@@ -1,4 +1,4 @@
-"""Decides how an object follows its owners."""
+"""Adjusts the decision for an object to whether its owners exist, are restored, or stay deleted."""
 
 import json
 from collections.abc import Mapping
@@ -15,7 +15,7 @@ _BY_HAND = "delete it yourself when you no longer need it"
 
 
 def owners_of(body: Body, namespace: str, catalogue: Catalogue) -> list[tuple[ObjectId | None, Body]]:
-    """Return each owner of an object with its reference, also those that an interrupted run has only noted."""
+    """Return the ID and reference of each owner, including owners that an interrupted run left in an annotation."""
     try:
         noted = json.loads((metadata(body).get("annotations") or {}).get(PENDING_OWNERS, "[]"))
     except ValueError:
@@ -25,27 +25,30 @@ def owners_of(body: Body, namespace: str, catalogue: Catalogue) -> list[tuple[Ob
 
 
 def with_controller(item: Item, stored: Stored, owners: Mapping[ObjectId, Item], present: Present) -> Item:
-    """Return what becomes of a Pod, a revision or an EndpointSlice. `owners` has the items of its owners."""
+    """Return the item of a Pod, revision or EndpointSlice, adjusted to whether its controller exists or is restored.
+
+    `owners` has the items of the object's owners.
+    """
     reference = controller_of(stored.body)
-    is_left = item.state == "left-out" and item.reason in {CONTROLLED, REMADE}
+    is_skipped = item.state == "left-out" and item.reason in {CONTROLLED, REMADE}
     is_planned = item.state == "planned" and is_controlled(stored) and not stored.exists
-    if not reference or not (is_left or is_planned):
+    if not reference or not (is_skipped or is_planned):
         return item
     name = present.catalogue.owner(reference, item.id.namespace)
     if name and name in present.uids:
-        return _for_existing_owner(item, stored, present.objects[name]) if item.id.resource in REVISIONS else item
+        return _item_with_existing_owner(item, stored, present.objects[name]) if item.id.resource in REVISIONS else item
     owner = owners.get(name) if name else None
     if owner and (owner.state == "planned" or owner.reason == REMADE):
-        is_remade = is_left and not owner.id.is_custom
+        is_remade = is_skipped and not owner.id.is_custom
         return replace(item, reason=REMADE, owners={owner.id: reference}) if is_remade else item
     if is_planned and stored.is_named:
         return item
-    # An owner with a row of its own has the remedy there. Any other was removed in an ordinary rollout.
+    # An owner that is in the report has the remedy in its own row. Any other owner was removed in an ordinary rollout.
     remedy = f"to get that, run {undelete_command([name])}" if name and not owner and stored.is_named else ""
-    return item.left_out(f"its owner, {_title(reference)}, does not come back", remedy)
+    return item.left_out(f"its owner, {_kind_and_name(reference)}, does not come back", remedy)
 
 
-def _for_existing_owner(item: Item, revision: Stored, owner: Body) -> Item:
+def _item_with_existing_owner(item: Item, revision: Stored, owner: Body) -> Item:
     item = replace(item, is_early=False)
     if is_needed_by(revision, owner):
         return item
@@ -64,13 +67,16 @@ def _for_existing_owner(item: Item, revision: Stored, owner: Body) -> Item:
 def with_owners(
     item: Item, stored: Stored, owners: Mapping[ObjectId, Item], present: Present, *, creates: bool
 ) -> Item:
-    """Return an item with the owners that it will have. With one that does not exist, it would be deleted at once."""
+    """Return an item with references to only those owners that exist or are restored, and with its stage adjusted.
+
+    The garbage collector would at once delete an object whose owner does not exist.
+    """
     references = owners_of(stored.body, item.id.namespace, present.catalogue)
     for name, reference in references:
         if item.state != "planned":
             break
         owner = owners.get(name) if name else None
-        title = _title(reference)
+        title = _kind_and_name(reference)
         if name and name in present.uids:
             item = replace(item, owners={**item.owners, name: reference})
         elif owner and owner.state == "planned" and creates:
@@ -85,14 +91,17 @@ def with_owners(
             item = item.refused(f"its owner, {title}, is {owner.state}")
             item = replace(item, state=owner.state, owners={owner.id: reference})
         elif owner and owner.state == "left-out" and len(references) == 1 and not (stored.is_named or item.is_begun):
-            item = _after_skipped_owner(item, owner, title)
+            item = _item_with_skipped_owner(item, owner, title)
         else:
             item = item.noting(f"without its owner, {title}, which does not exist", _BY_HAND)
     return item
 
 
-def _after_skipped_owner(item: Item, owner: Item, title: str) -> Item:
-    """Return an object whose only owner is left out. What a Pod owns is meant to end with that Pod."""
+def _item_with_skipped_owner(item: Item, owner: Item, title: str) -> Item:
+    """Return the item of an object whose only owner is skipped.
+
+    The object is skipped too, unless it holds data of a finished workload. A Pod's objects are meant to end with it.
+    """
     is_data = item.id.resource == CLAIMS if owner.id.resource == "pods" else item.id.resource in DATA
     if is_data and owner.reason == FINISHED and owner.id.resource != "pods":
         return item.noting(f"without its owner, {title}, which had finished", _BY_HAND)
@@ -100,5 +109,5 @@ def _after_skipped_owner(item: Item, owner: Item, title: str) -> Item:
     return item.left_out(f"its owner, {title}, is left out", remedy)
 
 
-def _title(reference: Body) -> str:
+def _kind_and_name(reference: Body) -> str:
     return f"{reference.get('kind')} {reference.get('name')}"

@@ -16,11 +16,11 @@ from nornir_etcd.plan.undelete.request import Request
 
 @dataclass(frozen=True)
 class Choice:
-    """What was found for `undelete`.
+    """The input of the `undelete` planner: the objects that were found, with the decision for each.
 
     Attributes:
-        items: each object, in the order in which they are created.
-        host: the one whose API server is used.
+        items: the objects, in the order in which they are created.
+        host: the host whose API server is used.
         terminating: the namespaces of these objects that are still being deleted.
     """
 
@@ -36,48 +36,52 @@ def plan_undelete(desired: Desired, state: ClusterState, _store: StoreContent) -
     planned = [item for item in choice.items if item.state == "planned"]
     failed = [item for item in choice.items if item.state in {"refused", "unreadable"}]
     if choice.terminating and folder is None:
-        lines = [hold for namespace in choice.terminating for hold in holds(namespace)]
-        refusals = (Refusal("undelete.terminating", state.name, hold.problem, remedy=hold.remedy) for hold in lines)
+        blockers = [blocker for namespace in choice.terminating for blocker in holds(namespace)]
+        refusals = (
+            Refusal("undelete.terminating", state.name, blocker.problem, remedy=blocker.remedy) for blocker in blockers
+        )
         return Plan(refusals=tuple(refusals))
     if failed and not planned:
-        return Plan(refusals=(_nothing_possible(state.name, failed),))
+        return Plan(refusals=(_all_failed_refusal(state.name, failed),))
     if not planned:
         return Plan()
-    work = f"{_counted(len(planned), 'object')} from {' and '.join(dict.fromkeys(item.source for item in planned))}"
+    work = (
+        f"{_format_count(len(planned), 'object')} from {' and '.join(dict.fromkeys(item.source for item in planned))}"
+    )
     if folder is not None:
         return Plan(((Step("", Action.WRITE_OBJECTS, f"{work}, to {folder}"),),))
     changes = [f"create {work}"]
     if volumes := sum(bool(item.volume) for item in planned):
-        changes.append(f"change the claimRef of {_counted(volumes, 'released volume')}")
+        changes.append(f"change the claimRef of {_format_count(volumes, 'released volume')}")
     text = f"this would {' and '.join(changes)}, and change nothing else"
     if failed:
-        text += f"; {_counted(len(failed), 'other object')} cannot come back"
+        text += f"; {_format_count(len(failed), 'other object')} cannot come back"
     consent = Consent("restore", state.name, text)
     return Plan(((Step(choice.host, Action.CREATE_OBJECTS, work),),), consents=(consent,))
 
 
 def failure(items: Sequence[Item]) -> str:
-    """Return the first of the objects that did not come back, with its reason. Its row has the remedy."""
-    return f"{_subject(items)} did not come back: {_first(items).reason}"
+    """Return the error message for objects that were not restored. It names one; the report has the remedies."""
+    return f"{_subject(items)} did not come back: {_main_failure(items).reason}"
 
 
-def _nothing_possible(cluster: str, items: Sequence[Item]) -> Refusal:
-    first = _first(items)
+def _all_failed_refusal(cluster: str, items: Sequence[Item]) -> Refusal:
+    first = _main_failure(items)
     problem = f"{_subject(items)} cannot come back: {first.reason}"
     if first.state == "unreadable":
         return Refusal("undelete.unreadable", cluster, problem, remedy=first.remedy)
     return Refusal("undelete.refused", cluster, problem, remedy=first.remedy)
 
 
-def _first(items: Sequence[Item]) -> Item:
-    """Return the object that explains most: an owner before its dependents, and then one with a remedy."""
+def _main_failure(items: Sequence[Item]) -> Item:
+    """Return the failed item to name in a message: owners before dependents, then items with a remedy."""
     return min(items, key=lambda item: (bool(item.owners), not item.remedy))
 
 
 def _subject(items: Sequence[Item]) -> str:
-    others = f" (and {_counted(len(items) - 1, 'other object')})" if len(items) > 1 else ""
-    return f"{_first(items).id}{others}"
+    others = f" (and {_format_count(len(items) - 1, 'other object')})" if len(items) > 1 else ""
+    return f"{_main_failure(items).id}{others}"
 
 
-def _counted(count: int, noun: str) -> str:
+def _format_count(count: int, noun: str) -> str:
     return f"{count} {noun}{'' if count == 1 else 's'}"

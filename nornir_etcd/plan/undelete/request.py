@@ -1,4 +1,4 @@
-"""What the operator wants back."""
+"""Parses the arguments of `undelete`: the objects to restore, the exclusions and the time."""
 
 import re
 from collections.abc import Iterable
@@ -15,12 +15,12 @@ from nornir_etcd.util.times import time_in
 _NAMESPACE = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 _RESOURCE = "[A-Za-z0-9][A-Za-z0-9.-]{0,316}"
 _NAME = r"(?!\.\.?\Z)[^/%\x00-\x1f\x7f\ud800-\udfff]{1,253}"
-"""The widest rule, that of roles (IsValidPathSegmentName in Kubernetes)."""
+"""The pattern of an object's name. It is Kubernetes' most permissive one, for roles (IsValidPathSegmentName)."""
 _CLOCK_SKEW = timedelta(minutes=10)
 
 
 class Target(NamedTuple):
-    """An object, as the operator has typed its resource; without a name, all of that resource in the namespace."""
+    """An argument such as `secret/db`, as typed. Without a name, it means all such objects in the namespace."""
 
     resource: str
     name: str = ""
@@ -33,13 +33,13 @@ class Request(NamedTuple):
     """The options of `undelete`.
 
     Attributes:
-        targets: what to bring back; without any, what was deleted is only listed.
-        namespace: of the targets that need one.
-        source: the ID of a backup, `newest`, or a file; None: the history, then the backups.
-        folder: where to write the objects; None: they are created.
-        via: the host with the API server; empty: that of a member.
-        at: what existed at this time comes back; None: the newest state.
-        exclusions: what does not come back.
+        targets: the objects to restore; without any, the deleted objects are only listed.
+        namespace: the namespace of the namespaced targets.
+        source: the ID of a backup, `newest`, or a file; None to search the history, then the backups.
+        folder: the folder to write the objects to; None to create them in the cluster.
+        via: the host with the API server; empty to use a member's host.
+        at: the time whose state is restored; None for the newest state.
+        exclusions: the objects and resources to skip.
     """
 
     targets: tuple[Target, ...] = ()
@@ -52,11 +52,11 @@ class Request(NamedTuple):
 
 
 class Selection(NamedTuple):
-    """A target whose resource is resolved.
+    """A target of `undelete` whose resource has been resolved to its full name.
 
     Attributes:
-        name: an object. A namespace or a definition stands for its content too.
-        resource: of a namespace, only this resource is wanted; empty: all.
+        name: the selected object. A namespace or a CRD also selects its objects.
+        resource: the only resource that is selected within a namespace; empty for all resources.
     """
 
     name: ObjectId
@@ -71,19 +71,19 @@ class Selection(NamedTuple):
 
     @property
     def is_container(self) -> bool:
-        """Whether it is a namespace or a definition."""
+        """Whether the target is a namespace or a CRD, and so includes other objects."""
         return self.name.resource in {NAMESPACES, DEFINITIONS}
 
     def names(self, name: ObjectId) -> bool:
-        """Whether the operator has named an object itself, or its resource."""
+        """Whether this target names the object or its resource explicitly, and not just its namespace or owner."""
         return name.resource == self.resource if self.resource else name == self.name
 
 
 def targets_in(objects: str | Iterable[str] | None, namespace: str) -> tuple[Target, ...]:
-    """Return the targets that some words name. A single word is a namespace, or a resource if a namespace is given.
+    """Parse the objects to restore. A word without a slash is a namespace, or a resource if `namespace` is given.
 
     Raises:
-        InventoryError: with every word that is none.
+        InventoryError: some words are not valid targets; the error lists them all.
     """
     targets = []
     problems = []
@@ -105,10 +105,10 @@ def targets_in(objects: str | Iterable[str] | None, namespace: str) -> tuple[Tar
 
 
 def exclusions_in(objects: str | Iterable[str] | None) -> tuple[Target, ...]:
-    """Return the objects and resources that some words name.
+    """Parse the values of `--exclude`, such as `rolebindings` or `secret/db`.
 
     Raises:
-        InventoryError: a word is neither.
+        InventoryError: a word is neither a resource nor an object.
     """
     targets = []
     for word in _words(objects or None):
@@ -120,10 +120,10 @@ def exclusions_in(objects: str | Iterable[str] | None) -> tuple[Target, ...]:
 
 
 def chosen_time(at: str | datetime | None, now: datetime) -> datetime | None:
-    """Return the time that the operator has chosen.
+    """Parse the value of `--at`; return None if it was not given.
 
     Raises:
-        InventoryError: it is no time, or is in the future, as a local time without its zone often is.
+        InventoryError: the value is not a time, or is in the future, as a local time without its zone often is.
     """
     if at is None:
         return None
@@ -139,7 +139,7 @@ def chosen_time(at: str | datetime | None, now: datetime) -> datetime | None:
 
 
 def selection_for(target: Target, namespace: str, catalogue: Catalogue) -> Selection:
-    """Return what a target stands for. The resource of a deleted definition needs its full name.
+    """Resolve a target's resource as kubectl does. The resource of a deleted CRD must be given by its full name.
 
     Raises:
         StepFailed: its resource is unknown, or it lacks a namespace.
@@ -166,7 +166,7 @@ def _words(objects: object) -> list[str]:
 
 
 def _split(text: str) -> list[str]:
-    """Return the items of a list. The name of a role or a binding may itself contain spaces and commas."""
+    """Split an argument into targets, but keep a role's or binding's name whole: it may contain spaces and commas."""
     resource, _, name = text.strip().partition("/")
     is_one_object = re.fullmatch(_RESOURCE, resource) and re.fullmatch(_NAME, name)
     if is_one_object and ("," not in name or "role" in resource.lower()):

@@ -1,12 +1,12 @@
-"""Brings a rollout back where it stood, so that no Pod starts with another revision.
+"""Restores a workload at the point that its rollout had reached, so that no Pod starts with another revision.
 
-A Deployment needs only its ReplicaSets. A DaemonSet or StatefulSet makes every missing Pod from its newest template, so
-Pods that were not updated yet come back themselves, before it, and it adopts them.
+A Deployment needs only its ReplicaSets. A DaemonSet or StatefulSet creates every missing Pod from its newest template.
+So Pods that were not yet updated are restored first, and the workload adopts them.
 
-Below its partition, a StatefulSet makes Pods from status.currentRevision instead. A status cannot be created, and the
-controller is quicker than a second request. So the rollout is replayed: the set is created with the template of that
-revision and without any missing Pod, the controller records the revision, and then the set gets its real spec.
-See getStatefulSetRevisions and newVersionedStatefulSetPod in pkg/controller/statefulset of Kubernetes.
+Below its partition, a StatefulSet creates Pods from status.currentRevision instead. A create request cannot set the
+status, and the controller is quicker than a second request. So the rollout is replayed: the set is created with the
+template of that revision and without any missing Pod, the controller records the revision, and then the set gets its
+real spec. See getStatefulSetRevisions and newVersionedStatefulSetPod in pkg/controller/statefulset of Kubernetes.
 """
 
 import json
@@ -22,12 +22,12 @@ from nornir_etcd.plan.undelete.left_out import controller_of, is_controlled
 
 PENDING_ROLLOUT = "nornir-etcd/rollout"
 """The annotation with the spec and status that a workload still has to get, even if the run is interrupted."""
-_NUMBER = "deployment.kubernetes.io/revision"
-_HELD = ("replicas", "template", "updateStrategy")
+_REVISION_ANNOTATION = "deployment.kubernetes.io/revision"
+_DEFERRED_FIELDS = ("replicas", "template", "updateStrategy")
 
 
 def pending_rollout(body: Body) -> Body:
-    """Return the content of that annotation; empty if there is none."""
+    """Return the spec, status and revision numbers in the `PENDING_ROLLOUT` annotation; empty if there are none."""
     try:
         pending = json.loads(field_at(body, "metadata", "annotations", PENDING_ROLLOUT) or "{}")
     except ValueError:
@@ -43,7 +43,7 @@ def rollout_parts(stored: Stored) -> list[ObjectId]:
 
 
 def pods_to_keep(objects: Mapping[ObjectId, Stored]) -> set[ObjectId]:
-    """Return the Pods that come back themselves, because their controller would give one of them another revision."""
+    """Return the Pods that `undelete` creates itself, because their controller would change a Pod's revision."""
     owned: dict[object, list[Stored]] = defaultdict(list)
     for stored in objects.values():
         if is_controlled(stored) and not has_finished(stored):
@@ -57,7 +57,10 @@ def pods_to_keep(objects: Mapping[ObjectId, Stored]) -> set[ObjectId]:
 
 
 def is_needed_by(revision: Stored, owner: Body) -> bool:
-    """Whether an owner that exists misses a revision. After a complete rollout, older Pods must not start again."""
+    """Whether an existing workload still needs a deleted ReplicaSet or ControllerRevision.
+
+    After a complete rollout it does not, and the older Pods must not start again.
+    """
     if revision.id.resource == "controllerrevisions":
         return bool(revision.id.name == field_at(owner, "status", "currentRevision"))
     replicas = field_at(owner, "spec", "replicas") or 0
@@ -65,34 +68,39 @@ def is_needed_by(revision: Stored, owner: Body) -> bool:
     return bool(field_at(revision.body, "spec", "replicas")) and counts != [replicas, replicas]
 
 
-def is_superseded(stored: Stored, others: Mapping[ObjectId, Stored]) -> bool:
+def is_superseded(stored: Stored, objects: Mapping[ObjectId, Stored]) -> bool:
     """Whether a ReplicaSet is from an older source than its Deployment, which has completed a rollout since."""
     reference = controller_of(stored.body)
     if (stored.id.resource, reference.get("kind")) != ("replicasets", "Deployment"):
         return False
-    owner = others.get(ObjectId("deployments", stored.id.namespace, reference["name"]))
+    owner = objects.get(ObjectId("deployments", stored.id.namespace, reference["name"]))
     if not owner or not owner.body or owner.source == stored.source:
         return False
-    own, newest = (field_at(state.body, "metadata", "annotations", _NUMBER) for state in (stored, owner))
+    revision, newest = (
+        field_at(state.body, "metadata", "annotations", _REVISION_ANNOTATION) for state in (stored, owner)
+    )
     status = owner.body.get("status") or {}
-    return bool(own != newest and status.get("replicas") == status.get("updatedReplicas"))
+    return bool(revision != newest and status.get("replicas") == status.get("updatedReplicas"))
 
 
-def has_lost_revision(former: Body, present: Body) -> bool:
-    """Whether a StatefulSet was made again without the revision at which its partition had held Pods."""
-    before, now = (field_at(body, "status", "currentRevision") for body in (former, present))
-    was_held = _partition(former) and before != field_at(former, "status", "updateRevision")
-    return bool(was_held and now and before != now and metadata(former).get("uid") != metadata(present).get("uid"))
+def has_lost_revision(previous: Body, present: Body) -> bool:
+    """Whether a StatefulSet was recreated without the revision at which its partition had held Pods."""
+    before, now = (field_at(body, "status", "currentRevision") for body in (previous, present))
+    was_held = _partition(previous) and before != field_at(previous, "status", "updateRevision")
+    return bool(was_held and now and before != now and metadata(previous).get("uid") != metadata(present).get("uid"))
 
 
 def with_rollout(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *, creates: bool) -> Item:
-    """Return a planned workload in the form in which it is created. `bodies` has what exists or comes back."""
+    """Return a workload's item with a body that resumes its rollout, or refused if Pods would change revision.
+
+    `bodies` has the objects that exist or will be restored.
+    """
     if item.id.resource not in {"deployments", "daemonsets", "statefulsets"} or pending_rollout(item.body):
         return item
     collisions = field_at(stored.body, "status", "collisionCount")
     status = {"collisionCount": collisions} if collisions else {}
     if not _is_rolling(stored):
-        return _with_pending(item, {}, status, {}) if status and creates else item
+        return _with_pending_rollout(item, {}, status, {}) if status and creates else item
     pods = _pods(stored)
     partition = _partition(stored.body)
     current = _revisions(stored)[0]
@@ -107,17 +115,19 @@ def with_rollout(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *,
         return item.refused(danger, f"bring back its revisions and Pods with it, or {TO_FOLDER} and set the template")
     status["currentRevision"] = current.name
     if not can_replay:
-        return _with_pending(item, {}, status, {})
+        return _with_pending_rollout(item, {}, status, {})
     numbers = {name.name: bodies[name].get("revision") for name in _revisions(stored) if name in bodies}
-    item = _with_pending(item, {name: item.body["spec"].get(name) for name in _HELD}, status, numbers)
+    item = _with_pending_rollout(
+        item, {name: item.body["spec"].get(name) for name in _DEFERRED_FIELDS}, status, numbers
+    )
     template = {name: part for name, part in template.items() if name != "$patch"}
     item.body["spec"] |= {"replicas": replicas, "template": template, "updateStrategy": {"type": "OnDelete"}}
-    # It also precedes its own owner, whose operator would create it with the newest template.
+    # The StatefulSet is also created before its owner, whose operator would create it with the newest template.
     item = replace(item, is_early=True, stage=(stage_of("pods"), 1))
     return item.noting(f"its rollout stays where it was, with revision {current.name} as the current one")
 
 
-def _with_pending(item: Item, spec: Body, status: Body, numbers: Body) -> Item:
+def _with_pending_rollout(item: Item, spec: Body, status: Body, numbers: Body) -> Item:
     body = deepcopy(item.body)
     pending = {"spec": spec, "status": status, "numbers": numbers}
     metadata(body).setdefault("annotations", {})[PENDING_ROLLOUT] = json.dumps(pending)
@@ -147,30 +157,33 @@ def _pods(owner: Stored) -> list[ObjectId]:
     return [ObjectId("pods", owner.id.namespace, f"{owner.id.name}-{ordinal}") for ordinal in ordinals]
 
 
-def _hash(stored: Stored) -> object:
+def _revision_hash(stored: Stored) -> object:
     return field_at(stored.body, "metadata", "labels", "controller-revision-hash")
 
 
 def _stateful_pods(owner: Stored, owned: Sequence[Stored]) -> set[ObjectId]:
-    """Return all Pods if one would change. During the replay, a gap would be filled from the former template."""
+    """Return all Pods of a StatefulSet if its controller would recreate any with another revision; otherwise none.
+
+    All are needed because, during the replay, a missing Pod would be created from the previous template.
+    """
     partition = _partition(owner.body)
     expected = {
         pod: field_at(owner.body, "status", "currentRevision" if index < partition else "updateRevision")
         for index, pod in enumerate(_pods(owner))
     }
     pods = [pod for pod in owned if pod.id in expected]
-    return {pod.id for pod in pods} if any(_hash(pod) != expected[pod.id] for pod in pods) else set()
+    return {pod.id for pod in pods} if any(_revision_hash(pod) != expected[pod.id] for pod in pods) else set()
 
 
 def _daemon_pods(owner: Stored, owned: Sequence[Stored]) -> set[ObjectId]:
-    """Return the last Pod of each node, if it was not updated yet."""
+    """Return a DaemonSet's most recent Pod on each node, if the rollout had not updated that Pod yet."""
     status = owner.body.get("status") or {}
     revisions = [stored for stored in owned if stored.id.resource == "controllerrevisions"]
     if not revisions or status.get("updatedNumberScheduled", 0) >= status.get("currentNumberScheduled", 0):
         return set()
-    newest = _hash(max(revisions, key=lambda revision: revision.body.get("revision", 0)))
+    newest = _revision_hash(max(revisions, key=lambda revision: revision.body.get("revision", 0)))
     pods = [stored for stored in owned if stored.id.resource == "pods"]
     pods.sort(key=lambda pod: metadata(pod.body).get("creationTimestamp", ""))
     # The affinity names the node, even before the Pod is scheduled.
     by_node = {json.dumps(field_at(pod.body, "spec", "affinity", "nodeAffinity")): pod for pod in pods}
-    return {pod.id for pod in by_node.values() if _hash(pod) != newest}
+    return {pod.id for pod in by_node.values() if _revision_hash(pod) != newest}

@@ -1,4 +1,4 @@
-"""Why an API server cannot read a stored value.
+"""Explains why an API server cannot read a stored value.
 
 It answers HTTP 500 for each cause, and its message may quote the decrypted value. So the message is only compared with
 the errors of k8s.io/apiserver (pkg/storage/value), and never shown.
@@ -10,15 +10,17 @@ from nornir_etcd.etcd.encryption import IDENTITY, KMS, Encryption
 from nornir_etcd.model.encryption_config import key_label
 
 _NO_KEY = "no matching prefix found|no matching key was found|identity transformer tried to read encrypted data"
-_NOT_OPENED = "message authentication failed|invalid padding|invalid PKCS7 data|output array was not large enough"
-"""What aesgcm, aescbc and secretbox answer. No cipher can tell a wrong key from a changed ciphertext."""
+_DECRYPTION_FAILED = (
+    "message authentication failed|invalid padding|invalid PKCS7 data|output array was not large enough"
+)
+"""The decryption errors of aesgcm, aescbc and secretbox. No cipher can tell a wrong key from a changed ciphertext."""
 _TRUNCATED = "shorter than the required size|not a multiple of the block size"
 _NOT_AN_OBJECT = (
     "proto:|unexpected EOF|json parse error|couldn't get version/kind|yaml:|invalid character|unexpected end of JSON"
     "|cannot unmarshal|Object '(?:Kind|apiVersion)' is missing|does not appear to be a protobuf message|illegal base64"
 )
 _NO_ANSWER = "rpc error: code = (?:Unavailable|DeadlineExceeded)|got unexpected nil transformer"
-"""The last one is about a plugin of KMS v2 that has not passed a health check since the server started."""
+"""The errors for an unavailable KMS plugin. "nil transformer" means that a v2 plugin has passed no health check yet."""
 _OLD_VERSION = r'no kind "\w+" is registered for version "(?:[a-z0-9.]+/)?(v\d+(?:(?:alpha|beta)\d+)?)"'
 _CONFIG = "the --encryption-provider-config"
 _OTHER_SOURCE = "use another backup"
@@ -31,7 +33,7 @@ def stored_version(message: str, group: str) -> str:
 
 
 def why_unreadable(status: int, message: str, encryption: Encryption, host: str) -> str:
-    """Return the cause and its remedy, from the answer of the API server on a host."""
+    """Return why a stored value is unreadable, with the remedy, from the error of the API server on `host`."""
     server = f"the API server on {host}"
     key = key_label(encryption)
     damaged = f"its stored value is damaged; {_OTHER_SOURCE}"
@@ -47,9 +49,9 @@ def why_unreadable(status: int, message: str, encryption: Encryption, host: str)
         remedy = "check that it runs, reaches its KMS, and has the same socket on the host as in the container"
         causes[_NO_ANSWER] = f"{key} on {host} does not answer, or is not healthy; {remedy}"
         causes["rpc error"] = f"{key} on {host} refuses to decrypt it; see the plugin's log"
-        causes[_NOT_OPENED] = damaged
+        causes[_DECRYPTION_FAILED] = damaged
     elif encryption.provider != IDENTITY:
-        causes[_NOT_OPENED] = not_opened
+        causes[_DECRYPTION_FAILED] = not_opened
     causes[_TRUNCATED] = damaged
     # aescbc has no checksum, so about one wrong key in 256 returns random bytes instead of an error.
     causes[_NOT_AN_OBJECT] = not_opened if encryption.provider == "aescbc" else damaged

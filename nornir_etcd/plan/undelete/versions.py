@@ -11,12 +11,15 @@ from nornir_etcd.plan.undelete.item import AGAIN, TO_FOLDER, Item, field_at, kub
 
 
 def definition_of(name: ObjectId) -> ObjectId:
-    """Return the name of the definition of a custom resource."""
+    """Return the ID of the CRD that defines a custom object."""
     return ObjectId(DEFINITIONS, "", name.resource)
 
 
 def served_version(definition: Body, api_version: str) -> str:
-    """Return this apiVersion if it is served, or else the one that needs the least conversion; empty if none is."""
+    """Return `api_version` if the CRD serves it, or else a served version, preferably the storage version.
+
+    The result is empty if the CRD serves no version.
+    """
     spec = definition["spec"]
     versions = sorted(spec["versions"], key=lambda version: not version.get("storage"))
     served = [f"{spec['group']}/{version['name']}" for version in versions if version.get("served")]
@@ -24,7 +27,7 @@ def served_version(definition: Body, api_version: str) -> str:
 
 
 def has_conversion(definition: Body) -> bool:
-    """Whether a webhook converts the objects. Without one, their versions differ in nothing but apiVersion."""
+    """Whether a CRD has a conversion webhook. Without one, its versions differ in nothing but apiVersion."""
     return bool(field_at(definition, "spec", "conversion", "strategy") == "Webhook")
 
 

@@ -1,4 +1,4 @@
-"""Decides whether a claim gets its data again."""
+"""Decides whether a restored PersistentVolumeClaim can be bound to its previous volume."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -23,7 +23,7 @@ _FROM_BACKUP = "restore its data from a backup of the volume"
 
 
 def volume_of(name: ObjectId, body: Body) -> ObjectId | None:
-    """Return the volume of an object, if that is a claim with one."""
+    """Return the ID of a claim's PersistentVolume; None for an unbound claim or any other object."""
     volume = field_at(body, "spec", "volumeName") if name.resource == CLAIMS else None
     return ObjectId(VOLUMES, "", volume) if volume else None
 
@@ -34,20 +34,20 @@ def is_retained(volume: Body) -> bool:
 
 
 def retain_command(volume: ObjectId) -> str:
-    """Return the command that keeps the storage of a volume."""
+    """Return the kubectl command that sets a volume's reclaim policy to Retain."""
     return kubectl("patch", volume, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}')
 
 
 def with_volume(item: Item, items: Mapping[ObjectId, Item], present: Present, *, creates: bool) -> Item:
-    """Return a planned claim with what becomes of its volume. Other items stay as they are."""
+    """Return a claim's item, set up to get its previous volume if possible, or a new one. Other items are unchanged."""
     name = volume_of(item.id, item.body)
-    if name is None or (name not in present.objects and _returns(name, items)):
+    if name is None or (name not in present.objects and _is_planned(name, items)):
         return item
     volume = present.objects.get(name, {})
     claim_uid = field_at(volume, "spec", "claimRef", "uid")
     if claim_uid and claim_uid == field_at(present.objects.get(item.id), "metadata", "uid"):
         return item
-    if obstacle := _obstacle(item.id, name, volume):
+    if obstacle := _binding_obstacle(item.id, name, volume):
         return replace(item, body=without_volume(item.body)).noting(f"{obstacle[0]}: {_NO_DATA}", obstacle[1])
     if not claim_uid:
         return item.noting(f"it gets its volume {name.name} again")
@@ -57,8 +57,8 @@ def with_volume(item: Item, items: Mapping[ObjectId, Item], present: Present, *,
 
 
 def where_data_is(claim: ObjectId, name: ObjectId, items: Mapping[ObjectId, Item], present: Present) -> tuple[str, str]:
-    """Return reason and remedy for a claim that was made again without its former volume, which has this name."""
-    if not _returns(name, items) and (obstacle := _obstacle(claim, name, present.objects.get(name, {}))):
+    """Return the reason and remedy for a claim that was recreated without its previous volume, `name`."""
+    if not _is_planned(name, items) and (obstacle := _binding_obstacle(claim, name, present.objects.get(name, {}))):
         return f"it was made again without its data: {obstacle[0]}", obstacle[1]
     steps = [TO_FOLDER, "stop its Pods"]
     new = volume_of(claim, present.objects[claim])
@@ -68,7 +68,7 @@ def where_data_is(claim: ObjectId, name: ObjectId, items: Mapping[ObjectId, Item
     return f"it was made again: its former data is on the volume {name.name}", ", ".join(steps)
 
 
-def _returns(volume: ObjectId, items: Mapping[ObjectId, Item]) -> bool:
+def _is_planned(volume: ObjectId, items: Mapping[ObjectId, Item]) -> bool:
     return volume in items and items[volume].state == "planned"
 
 
@@ -76,8 +76,8 @@ def _release_command(volume: ObjectId) -> str:
     return kubectl("patch", volume, "-p", '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}')
 
 
-def _obstacle(claim: ObjectId, name: ObjectId, volume: Body) -> tuple[str, str] | None:
-    """Return why a claim cannot have its former volume, and the remedy."""
+def _binding_obstacle(claim: ObjectId, name: ObjectId, volume: Body) -> tuple[str, str] | None:
+    """Return why a claim cannot have its previous volume, and the remedy."""
     subject = f"its volume {name.name}"
     if not volume:
         return f"{subject} is gone", _FROM_BACKUP

@@ -1,4 +1,4 @@
-"""Which requests an admission webhook gets.
+"""Evaluates the rules and selectors that decide which requests an admission webhook gets.
 
 https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/
 """

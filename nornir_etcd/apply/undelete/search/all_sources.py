@@ -1,4 +1,18 @@
-"""Searches etcd's history and the backups for the targets of `undelete`, as far back as each needs."""
+"""Searches etcd's history and then the backups for the targets of `undelete`.
+
+The history reaches back only to the last compaction, so an accident may be spread over several sources. But each backup
+must be downloaded and unpacked, so as few as possible are opened.
+
+Sources are searched from the newest to the oldest, and only one backup is open at a time. An older source replaces a
+state from a newer one only if that state is provisional, for example already terminating. The search ends when no
+target needs an older source (`plan.undelete.accident.needs_older_source`) and no required namespace or CRD is missing.
+
+For example, the namespace `shop` is a month old. Its deletion begins at 9:00, and etcd compacts at 9:01:
+
+1. The history has `shop` only as terminating, and most of its objects are gone. So the target stays pending.
+2. The backup of 3:00 has `shop` intact, with its objects. That state replaces the terminating one.
+3. No other namespace of that name can have been deleted in the last day, so older backups are not opened.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
@@ -26,19 +40,19 @@ from nornir_etcd.plan.undelete.item import CLAIMS, VOLUMES
 from nornir_etcd.plan.undelete.request import Request, Selection, selection_for
 
 MOST_BACKUPS = 10
-"""Backups that are searched unless one is named. Each is fetched and unpacked, also for a mistyped name."""
+"""The number of backups that are searched at most. Each is fetched and unpacked, even for a mistyped name."""
 MOST_NEARBY = 500
-"""So many other deletions of the same time are named, cluster-scoped objects first."""
+"""The maximum number of other deletions from the same time that a report lists, cluster-scoped objects first."""
 
 
 class Findings(NamedTuple):
-    """The result of a search.
+    """The result of a search for deleted objects.
 
     Attributes:
-        objects: what the targets stand for, and what that needs.
-        nearby: all that the cluster lacks and that was deleted at about the same time.
-        replaced: what else was deleted then and made again, each with the fields that differ.
-        notes: for the operator.
+        objects: the objects that the targets select, and the namespaces, CRDs and volumes that they need.
+        nearby: all objects that were deleted at about the same time, and are still missing.
+        replaced: other objects that were deleted then and recreated, each with the fields that differ.
+        notes: remarks about the search for the operator.
     """
 
     objects: dict[ObjectId, Deleted]
@@ -66,8 +80,8 @@ def find_objects(
     if request.source is None:
         finder.search(cluster)
     try:
-        for opened in () if finder.is_complete else openers():
-            with opened() as source:
+        for open_source in () if finder.is_complete else openers():
+            with open_source() as source:
                 finder.search(source)
             if finder.is_complete:
                 break
@@ -81,7 +95,7 @@ def find_objects(
 
 
 class _Finder:
-    """Collects what the sources have, from the newest to the oldest."""
+    """A search in progress, which collects the targets' deletions from one source after another, the newest first."""
 
     def __init__(self, cluster: Source, reader: Reader, request: Request) -> None:
         self.notes: list[str] = []
@@ -103,31 +117,38 @@ class _Finder:
         return not self._pending and not self._lacking_containers()
 
     def search(self, source: Source) -> None:
-        """Add what the next older source has."""
+        """Search the next older source for the pending targets, the objects that they need, and nearby deletions."""
         timeline = self._coverage.extend(source, Clock(source, partial(self._reader.outline, source)))
         search = Search(timeline, self._reader, self._request.at)
         for selection in list(self._pending):
             deletions = self._deletions[selection]
-            itself = (deleted for deleted in deletions if deleted.stored.id == selection.name)
-            deletions += search.deletions(selection, {state.created for state in itself if not state.is_provisional})
+            target_states = (deleted for deleted in deletions if deleted.stored.id == selection.name)
+            deletions += search.deletions(
+                selection, {state.created for state in target_states if not state.is_provisional}
+            )
             accident = self._accidents[selection] = accident_in(deletions, self._request.at)
-            if edited := self._before_edit(search, selection):
+            if edited := self._state_before_edit(search, selection):
                 self._accidents[selection] = {selection.name: edited}
             if edited or not needs_older_source(selection.name, accident, self._coverage.reach):
                 self._pending.remove(selection)
         needed = search.last_states(self._lacking_containers())
-        needed += filter(_is_retained, search.last_states(self._lacking(_volumes_of(self._returning()))))
+        needed += filter(_is_retained, search.last_states(self._still_missing(_volumes_of(self._objects_to_restore()))))
         self._needed |= {deleted.stored.id: deleted for deleted in needed}
         self._missing.add(missing_objects(timeline))
-        made_again = search.last_states(self._made_again(source))
-        self._replaced += [(deleted, paths) for deleted in made_again if (paths := self._differences(deleted))]
+        recreated = search.last_states(self._recreated_nearby(source))
+        self._replaced += [(deleted, paths) for deleted in recreated if (paths := self._differences(deleted))]
 
     def failure(self) -> StepFailed | None:
-        """Return why the sources so far are not enough for some target."""
+        """Return the error for the first target that the searched sources cannot restore; None if there is none."""
         older = f"name an older backup with {argument('source')}"
         for selection, accident in self._accidents.items():
-            itself = accident.get(selection.name)
-            if selection.is_container and itself and itself.is_terminating and not itself.stored.skipped:
+            target_state = accident.get(selection.name)
+            if (
+                selection.is_container
+                and target_state
+                and target_state.is_terminating
+                and not target_state.stored.skipped
+            ):
                 problem = f"{selection.name} is in no source from before its deletion (searched {self._coverage})"
                 return StepFailed(problem, remedy=f"{older}, or name the objects that `nornir-etcd undelete` lists")
             if not self._is_found(selection):
@@ -138,7 +159,7 @@ class _Finder:
         return None
 
     def findings(self) -> Findings:
-        """Return all that was found."""
+        """Return the combined result of all sources that were searched."""
         objects = self._objects()
         for selection in self._accidents:
             if not selection.is_container:
@@ -152,8 +173,11 @@ class _Finder:
         return Findings(objects, nearby, replaced, notes)
 
     def _is_found(self, selection: Selection) -> bool:
-        """Whether the sources show what has happened to a target. To find no deletion does not prove that."""
-        accident = self._accident(selection)
+        """Whether the sources show a target's deletion, or show that there is nothing to restore.
+
+        Finding no deletion is not enough: an existing namespace may have lost objects before the oldest source begins.
+        """
+        accident = self._target_objects(selection)
         if selection.name in accident or (selection.is_container and _shows_deletion(accident.values())):
             return True
         if self._cluster.version(selection.name) is None or self._request.folder is not None:
@@ -161,8 +185,11 @@ class _Finder:
         is_history_whole = self._cluster.oldest == 1 and self._request.source is None
         return is_history_whole or not selection.is_container
 
-    def _before_edit(self, search: Search, selection: Selection) -> Deleted | None:
-        """Return the earlier content of an object that was not deleted, for a file from a chosen time or backup."""
+    def _state_before_edit(self, search: Search, selection: Selection) -> Deleted | None:
+        """Return the earlier content of a target that was edited rather than deleted; otherwise None.
+
+        This only applies if the operator writes files, and has chosen a time or a backup.
+        """
         request = self._request
         present = self._cluster.version(selection.name)
         is_chosen = request.at or (request.source and selection.name not in self._accidents[selection])
@@ -174,8 +201,8 @@ class _Finder:
                 return Deleted(replace(state.stored, is_named=True), times=Times(state.times.content_at))
         return None
 
-    def _made_again(self, source: Source) -> list[ObjectId]:
-        """Return the other objects of a source that were deleted at about the same time, and made again since."""
+    def _recreated_nearby(self, source: Source) -> list[ObjectId]:
+        """Return the unrequested objects of a source that were deleted at about the same time, and recreated since."""
         objects = self._objects()
         periods = periods_of(objects.values())
         existing = (missing for missing in self._missing.objects.values() if missing.exists)
@@ -183,41 +210,43 @@ class _Finder:
             missing.name for missing in existing if missing.source == source.name and missing.times.overlaps(periods)
         )
         start = min((deleted.revision for deleted in significant_deletions(objects.values())), default=0)
-        others = ((name, self._cluster.version(name)) for name in nearby if name not in objects)
-        return [name for name, present in others if present and present.created > start][:MOST_NEARBY]
+        unrequested = ((name, self._cluster.version(name)) for name in nearby if name not in objects)
+        return [name for name, present in unrequested if present and present.created > start][:MOST_NEARBY]
 
     def _differences(self, deleted: Deleted) -> tuple[str, ...]:
-        """Return the fields in which the present object of that name differs; none if one of them is unreadable."""
+        """Return the fields in which a deleted object differs from its replacement; none if either is unreadable."""
         former = deleted.stored
         (present,) = self._reader.objects(self._cluster, [(former.id, self._cluster.revision)])
         return differences(former.id, former.body, present.body) if former.body and present.body else ()
 
-    def _accident(self, selection: Selection) -> dict[ObjectId, Deleted]:
-        """Return the objects of a target. A target that is one resource does not stand for its namespace."""
+    def _target_objects(self, selection: Selection) -> dict[ObjectId, Deleted]:
+        """Return the deleted objects of a target. A target such as `secrets` does not include the namespace itself."""
         accident = dict(self._accidents[selection])
         if selection.resource:
             accident.pop(selection.name, None)
         return accident
 
     def _objects(self) -> dict[ObjectId, Deleted]:
-        """Return the objects of all targets. If two have found a name, the one that wants it, or names it, counts."""
-        deletions = [deleted for selection in self._accidents for deleted in self._accident(selection).values()]
+        """Return the objects of all targets. Among duplicates, an unskipped one wins, then an explicitly named one."""
+        deletions = [deleted for selection in self._accidents for deleted in self._target_objects(selection).values()]
         deletions = [*self._needed.values(), *deletions]
         deletions.sort(key=lambda deleted: (not deleted.stored.skipped, deleted.stored.is_named))
         return {deleted.stored.id: deleted for deleted in deletions}
 
-    def _returning(self) -> list[Stored]:
+    def _objects_to_restore(self) -> list[Stored]:
         objects = (deleted.stored for deleted in self._objects().values())
         return [stored for stored in objects if stored.body and not stored.skipped and not stored.exists]
 
     def _lacking_containers(self) -> list[ObjectId]:
-        """Return the namespaces and definitions without which the API would refuse objects."""
+        """Return the namespaces and CRDs that the objects to restore need, and that have not been found yet."""
         if self._request.folder is not None:
             return []
-        return self._lacking({container for stored in self._returning() for container in stored.id.containers})
+        return self._still_missing(
+            {container for stored in self._objects_to_restore() for container in stored.id.containers}
+        )
 
-    def _lacking(self, names: set[ObjectId]) -> list[ObjectId]:
-        """Return those of some objects that neither exist nor come back."""
+    def _still_missing(self, names: set[ObjectId]) -> list[ObjectId]:
+        """Return the IDs among `names` of the objects that neither exist nor will be restored."""
         wanted = {name for name, deleted in self._objects().items() if not deleted.stored.skipped}
         return sorted(name for name in names - wanted if self._cluster.version(name) is None)
 

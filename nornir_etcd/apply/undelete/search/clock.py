@@ -15,11 +15,11 @@ from nornir_etcd.util.times import YEARS
 
 _HOLDERS = ("kube-controller-manager", "kube-scheduler", "apiserver-")
 _MAX_MICROSECONDS = 500_000
-"""The most that is added to the time of a Lease: a restore skips a billion revisions."""
+"""The limit on the offset that is added to a Lease's time. It is needed because a restore skips a billion revisions."""
 
 
 class Clock:
-    """The times of the revisions in a source.
+    """A converter between the etcd revisions of a source and times, based on the renewals of Leases.
 
     Each revision after a renewal counts as one more microsecond. So a time from a report names exactly one revision.
 
@@ -41,7 +41,7 @@ class Clock:
             newest_first = sorted(
                 ((lease, version) for lease, version in versions if version), key=lambda pair: -pair[1].modified
             )
-            times = [self._time_by(lease, version, revision) for lease, version in newest_first]
+            times = [self._time_from_lease(lease, version, revision) for lease, version in newest_first]
             # If the last renewal is unreadable, the other Leases may have been abandoned long ago.
             self._times[revision] = max(filter(None, times)) if times and times[0] else None
         return self._times[revision]
@@ -52,7 +52,7 @@ class Clock:
         count = bisect_right(revisions, time, key=lambda revision: self.time_of(revision) or time)
         return revisions[count - 1] if count else 0
 
-    def _time_by(self, lease: ObjectId, version: Version, revision: int) -> datetime | None:
+    def _time_from_lease(self, lease: ObjectId, version: Version, revision: int) -> datetime | None:
         renewed_at = self._read_outline(lease, version.value).renewed_at
         if renewed_at is None or renewed_at.year not in YEARS:
             return None

@@ -26,10 +26,10 @@ class ControlPlane:
     """A host on which an API server runs.
 
     Attributes:
-        host: the host.
-        flags: those of its flags that decide how objects are read, each as --name=value.
-        kubeconfig: the access of its administrator, as JSON; empty if the host has none.
-        path: where that was expected.
+        host: the Nornir host.
+        flags: the API server's flags that decide how objects are read, each as --name=value.
+        kubeconfig: the administrator's kubeconfig, as JSON; empty if the host has none.
+        path: the path at which the kubeconfig was expected.
     """
 
     host: Host
@@ -39,15 +39,15 @@ class ControlPlane:
 
     @property
     def prefix(self) -> bytes:
-        """Its --etcd-prefix, between slashes."""
+        """The API server's --etcd-prefix, with a leading and a trailing slash."""
         values = [flag.partition("=")[2] for flag in self.flags if flag.startswith("--etcd-prefix=")]
         return f"/{values[-1].strip('/')}/".replace("//", "/").encode() if values else DEFAULT_PREFIX
 
     def server(self) -> Server:
-        """Return the API server that its administrator uses. The client's key is in no file that has a name.
+        """Return the server and credentials from the kubeconfig. The client's key is never written to a named file.
 
         Raises:
-            StepFailed: the host has no such access.
+            StepFailed: the kubeconfig is missing or incomplete.
         """
         remedy = "set kube_base_dir to the folder with admin.conf, or give root a kubeconfig"
         if not self.kubeconfig:
@@ -71,13 +71,13 @@ def find_control_plane(hosts: Sequence[Host], config: Config, kubeconfig: str, t
     """Return the first host on which an API server runs.
 
     Args:
-        hosts: where to look.
+        hosts: the hosts to try, in order.
         config: Nornir's configuration.
-        kubeconfig: the file with the access of the administrator; empty if that is not needed.
+        kubeconfig: the path of the administrator's kubeconfig; empty if it is not needed.
         timeout: seconds to read a host.
 
     Raises:
-        StepFailed: there is none.
+        StepFailed: no API server runs on these hosts.
     """
     script = load_scripts(*IDENTITY, "apply/undelete/search/control_plane.sh", kubeconfig=kubeconfig)
     errors = []

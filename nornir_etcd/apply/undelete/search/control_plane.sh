@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Prints the flags of the API server on this host, then a line `=`, and the access of its administrator. Prints nothing
+# Prints the flags of the API server on this host, then a line `=`, and the administrator's kubeconfig. Prints nothing
 # if no API server runs. It needs identity.sh.
 : "${kubeconfig?}"
 

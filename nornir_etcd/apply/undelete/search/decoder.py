@@ -1,8 +1,8 @@
-"""Reads stored values as objects, with a temporary API server beside the real one.
+"""Starts a temporary API server and etcd beside the real ones, to decode stored values.
 
-It is the same program with the same configuration for encryption. So it knows every built-in kind of that release,
-and the keys stay on the host. Its temporary etcd only gets the values that are read. Both only accept the certificate
-of this run, and the hosts remove them when the session ends.
+The temporary API server has the same binary and encryption configuration as the real one. So it knows every built-in
+kind of that release, and the keys stay on the host. The temporary etcd gets only the values to decode. Both accept only
+the certificate of this run, and the hosts remove them when the SSH session ends.
 """
 
 from __future__ import annotations
@@ -39,28 +39,29 @@ if TYPE_CHECKING:
 
 START_SECONDS = 120.0
 LIFE_SECONDS = 4 * 3600
-"""After this, a host ends them even if the session hangs. Searching several large backups takes minutes."""
+"""The time after which a host stops the temporary servers even if SSH hangs. Searching large backups takes minutes."""
 MEMORY = {"etcd": 128 * 1024, "kube-apiserver": 512 * 1024}
-"""KiB that must be available on the host."""
+"""The memory that must be available on the host for each temporary server."""
 _WORK = "undelete"
-_STDERR = 4096
+_MAX_STDERR_BYTES = 4096
 _LOOPBACK = "127.0.0.1"
 _WITHOUT_KMS = "&".join(f"exclude=kms-provider{suffix}" for suffix in ("s", *(f"-{number}" for number in range(10))))
-"""A KMS plugin that is down only concerns the values that need it."""
+"""The query that excludes KMS plugins from /readyz. A plugin that is down affects only the values that need it."""
 _ETCD_FLAGS = (
     *on_controller.MEMBER_FLAGS,
     *on_controller.client_tls_flags("."),
-    "--data-dir=/proc/self/cwd/data",  # etcd makes a path absolute, and its user may not enter the folders above
+    # etcd would make a relative path absolute, and its user may not enter the parent folders.
+    "--data-dir=/proc/self/cwd/data",
     f"--listen-peer-urls={TEMPORARY_PEER_URL}",
     "--max-request-bytes=33554432",
-    "--unsafe-no-fsync",  # it shares the disk with a member
+    "--unsafe-no-fsync",  # The temporary etcd shares the disk with a member.
     "--heartbeat-interval=20",
     "--election-timeout=100",
 )
 _APISERVER_FLAGS = (
     f"--bind-address={_LOOPBACK}",
     "--secure-port=@PORT@",
-    "--advertise-address=192.0.2.1",  # it must not be loopback, and is not used (RFC 5737)
+    "--advertise-address=192.0.2.1",  # This address (RFC 5737) is not used, but must not be loopback.
     "--endpoint-reconciler-type=none",
     "--cert-dir=.",
     "--tls-cert-file=cert.pem",
@@ -83,15 +84,15 @@ _ENCRYPTION = "--encryption-provider-config="
 
 
 class _Program(NamedTuple):
-    """A program that is started a second time."""
+    """A running server (etcd or kube-apiserver) of which a temporary second process is started."""
 
     name: str
-    find: str  # the command that prints the process which runs it already
+    find: str  # the shell command that prints the PID of the running process
     flags: list[str]
 
 
 def plain_object(name: ObjectId, value: bytes) -> Body | None:
-    """Return an object that needs no API server: a custom one in plain text."""
+    """Parse a custom object that is stored as plain JSON; return None if the value needs an API server to decode it."""
     with suppress(ValueError):
         body = json.loads(value) if value.startswith(b"{") else None
         if body and name.is_custom:
@@ -101,35 +102,35 @@ def plain_object(name: ObjectId, value: bytes) -> Body | None:
 
 @contextmanager
 def started_decoder(plane: ControlPlane, host: Host, member: MemberState, config: Config) -> Iterator[Decoder]:
-    """Start the temporary programs, and yield them once they answer.
+    """Start the temporary etcd and API server, and yield a `Decoder` once they answer.
 
     Args:
-        plane: the host of the API server.
-        host: a host on which etcd runs; if possible, the same.
-        member: its member.
+        plane: the host of the real API server.
+        host: a host on which etcd runs; if possible, the API server's host.
+        member: the member on `host`.
         config: Nornir's configuration.
 
     Raises:
-        NornirEtcdError: they do not start.
+        NornirEtcdError: a temporary server does not start.
     """
     address = _LOOPBACK if host is plane.host else member.address
-    with ExitStack() as opened:
-        place = opened.enter_context(Workplace(0))
-        files = on_controller.one_day_certificates(place.folder, address)
+    with ExitStack() as stack:
+        scratch = stack.enter_context(Workplace(0))
+        files = on_controller.one_day_certificates(scratch.folder, address)
         urls = [f"--{kind}-client-urls=https://{url_host(address)}:@PORT@" for kind in ("listen", "advertise")]
         program = _Program("etcd", member.paths.find_member, [*_ETCD_FLAGS, *urls])
-        etcd_port = opened.enter_context(_serving(host, config, files, program))
+        etcd_port = stack.enter_context(_serving(host, config, files, program))
         flags = [*_APISERVER_FLAGS, f"--etcd-servers=https://{url_host(address)}:{etcd_port}"]
         flags += [flag.replace(_ENCRYPTION, f"{_ENCRYPTION}{LAUNCHED_ROOT}/") for flag in plane.flags]
         program = _Program("kube-apiserver", FIND_APISERVER, flags)
-        port = opened.enter_context(_serving(plane.host, config, files, program))
-        target = opened.enter_context(closing(Tunnel(host, config))).listen(address, etcd_port)
-        etcd = opened.enter_context(on_controller.connected(files, target, timeout=START_SECONDS))
+        port = stack.enter_context(_serving(plane.host, config, files, program))
+        target = stack.enter_context(closing(Tunnel(host, config))).listen(address, etcd_port)
+        etcd = stack.enter_context(on_controller.connected(files, target, timeout=START_SECONDS))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(files["cacert"])
         context.load_cert_chain(files["cert"], files["key"])
-        tunnel = opened.enter_context(closing(Tunnel(plane.host, config)))
-        api = opened.enter_context(closing(Api(Server(plane.host.name, _LOOPBACK, port, context), tunnel)))
+        tunnel = stack.enter_context(closing(Tunnel(plane.host, config)))
+        api = stack.enter_context(closing(Api(Server(plane.host.name, _LOOPBACK, port, context), tunnel)))
         _await_ready(api)
         yield Decoder(api, etcd, plane.prefix)
 
@@ -152,17 +153,17 @@ def _serving(host: Host, config: Config, files: dict[str, str], program: _Progra
     try:
         yield int(port)
     finally:
-        with suppress(OSError, EOFError):  # the session has ended, and so has the script
+        with suppress(OSError, EOFError):  # If the session has ended, so has the script.
             channel.shutdown_write()
-        channel.status_event.wait(START_SECONDS)  # until everything is removed
-        reason = last_lines(channel.recv_stderr(_STDERR)) if channel.exit_status > 0 else ""
+        channel.status_event.wait(START_SECONDS)  # The script exits once it has removed its files.
+        reason = last_lines(channel.recv_stderr(_MAX_STDERR_BYTES)) if channel.exit_status > 0 else ""
         channel.close()
-        if reason:  # it explains why the program has not answered
+        if reason:  # The script's error explains why the server has not answered.
             raise StepFailed(reason.rpartition(f"{_WORK}: ")[2], host=host.name, remedy="run the same command again")
 
 
 def _await_ready(api: Api) -> None:
-    """Wait until it has created its own objects, which it would otherwise do over those that are read."""
+    """Wait until the temporary API server has created its default objects, which could overwrite values to decode."""
     end = time.monotonic() + START_SECONDS
     while not api.get(READY_PATH).is_ok and not api.get(f"{READY_PATH}?{_WITHOUT_KMS}").is_ok:
         if time.monotonic() > end:

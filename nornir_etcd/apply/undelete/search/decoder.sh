@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Runs a second process of a program that runs on this host, until stdin is closed or the time is over. The command
-# `find` prints the first process. It needs launch.sh.
+# Runs a second process of a program that runs on this host, until stdin is closed or $seconds have passed. The command
+# in $find prints the PID of the first process. This script needs launch.sh.
 : "${folder?}" "${seconds?}" "${kibibytes?}" "${find?}"
 
 clean() {
@@ -18,7 +18,7 @@ serve() {
     free=$(awk '/^MemAvailable:/ { print $2 }' /proc/meminfo)
     [ "${free:-$kibibytes}" -ge "$kibibytes" ] || fail "$wanted" "it needs $((kibibytes / 1024)) MiB of free memory"
     [ ! -L "${folder%/*}" ] || fail "${folder%/*}" 'is a link, but must be a directory that root owns'
-    # What a host that lost its power has left.
+    # Remove folders older than a day, which a power failure has left behind.
     find "${folder%/*}" -maxdepth 1 -name 'decoder-*' -mmin +1440 -exec rm -rf {} + 2>/dev/null
     attempt "$folder" mkdir -p "$folder/run"
     trap clean EXIT
@@ -45,7 +45,7 @@ serve() {
     check_alive
 }
 check_alive() { kill -0 "$child" 2>/dev/null || fail "the temporary $wanted has exited" "$(reason)"; }
-# An error in the configuration for encryption may quote a key.
+# reason: prints the last line of the log, unless the error is about encryption and so may quote a key.
 reason() {
     if tail -n 3 "$folder/log" | grep -qi 'encryption'; then echo 'it rejects the configuration for encryption'
     else tail -n 1 "$folder/log" | cut -c 1-400; fi

@@ -20,21 +20,21 @@ if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
 _SERVED_SECONDS = 30.0
-"""Until a new definition is served."""
+"""The time to wait until the temporary API server serves a new CRD."""
 
 
 class Unreadable(Exception):
-    """Why a value cannot be read. It never quotes the value."""
+    """A stored value cannot be decoded. The message gives the reason, and never quotes the value."""
 
 
-class _Definition(NamedTuple):
-    """What the temporary server gets instead of a real definition, so that it returns objects as they are stored.
+class _SubstituteCrd(NamedTuple):
+    """A substitute CRD for the temporary API server, with which it returns custom objects as they are stored.
 
     It serves each version, and prunes no field. Its conversion webhook is a Service that does not exist. So nothing is
     sent anywhere, and a request for another version than the stored one fails with the name of that version.
     """
 
-    kind: str  # It is random, so a list shows which definition has served it. Objects keep their own kind.
+    kind: str  # The kind is random, so that a list response shows which CRD has served it. Objects keep their own kind.
     is_namespaced: bool
     versions: tuple[str, ...]
 
@@ -61,21 +61,24 @@ class _Definition(NamedTuple):
 
 
 class Decoder:
-    """The temporary API server and its etcd. Thread-safe, and no result depends on what was read before."""
+    """A decoder that writes a value to the temporary etcd, and reads it back through the temporary API server.
+
+    It is thread-safe, and no result depends on what was read before.
+    """
 
     def __init__(self, api: Api, etcd: MultiEndpointEtcd3Client, prefix: bytes) -> None:
         self.api = api
         self.etcd = etcd
         self.prefix = prefix
-        self._definitions: dict[str, _Definition] = {}
+        self._definitions: dict[str, _SubstituteCrd] = {}
         self._lock = threading.Lock()
 
     def read(self, name: ObjectId, value: bytes, api_version: str) -> Body:
-        """Return a value as an object. A custom one has the version in which it is stored, even if that is another.
+        """Decode a stored value. A custom object keeps its stored version, even if `api_version` differs.
 
         Raises:
-            Unreadable: no key opens it, or it is damaged.
-            NornirEtcdError: the temporary programs do not answer.
+            UnreadableValue: no key decrypts the value, or it is damaged.
+            NornirEtcdError: the temporary servers do not answer.
         """
         revision = self._store(name, value)
         request = self._list_custom if name.is_custom else self._list
@@ -88,7 +91,7 @@ class Decoder:
         return {"apiVersion": api_version, "kind": kind, **answer.body["items"][0]}
 
     def _store(self, name: ObjectId, value: bytes) -> int:
-        """Return a revision at which the temporary etcd has a value."""
+        """Write a value to the temporary etcd, and return the revision at which it can be read."""
         if name.is_custom or "." not in name.resource:
             return self._put(name, value)
         # A definition or an APIService must not stay, because it changes what the server serves.
@@ -126,33 +129,33 @@ class Decoder:
             if definition.has_served(answer) or (stored == version and not is_replaced):
                 return answer
             version = stored
-        raise self._not_served(name)
+        raise self._not_served_error(name)
 
-    def _serve(self, name: ObjectId, version: str) -> _Definition:
-        """Return a definition with which the server serves a custom object in a version."""
+    def _serve(self, name: ObjectId, version: str) -> _SubstituteCrd:
+        """Make the temporary server serve a custom object's resource in this version, and return the substitute CRD."""
         with self._lock:
             present = self._definitions.get(name.resource)
             versions = present.versions if present and present.is_namespaced == bool(name.namespace) else ()
             if present and version in versions:
                 return present
-            definition = _Definition(f"Stored{secrets.token_hex(8)}", bool(name.namespace), (version, *versions))
+            definition = _SubstituteCrd(f"Stored{secrets.token_hex(8)}", bool(name.namespace), (version, *versions))
             self._definitions.pop(name.resource, None)
             self._create(name, definition)
             self._definitions[name.resource] = definition
             return definition
 
-    def _create(self, name: ObjectId, definition: _Definition) -> None:
+    def _create(self, name: ObjectId, definition: _SubstituteCrd) -> None:
         self._delete(ObjectId(DEFINITIONS, "", name.resource))
         collection = ObjectId(DEFINITIONS, "", "").url("apiextensions.k8s.io/v1")
         answer = self.api.create(collection, definition.body(name.resource))
         if not answer.is_ok and answer.status != HTTPStatus.CONFLICT:  # A request may arrive twice.
-            raise self._not_served(name)
+            raise self._not_served_error(name)
         api_version = f"{name.resource.partition('.')[2]}/{definition.versions[0]}"
         end = time.monotonic() + _SERVED_SECONDS
         while not definition.has_served(self._list(name, api_version, 1)):  # The first revision has no values.
             if time.monotonic() > end:
-                raise self._not_served(name)
+                raise self._not_served_error(name)
             time.sleep(0.05)
 
-    def _not_served(self, name: ObjectId) -> Unreadable:
+    def _not_served_error(self, name: ObjectId) -> Unreadable:
         return Unreadable(f"the temporary API server on {self.api.host} does not serve {name.resource}")

@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 NAME = "etcd's history"
 
 
-class _Download:
-    """Lets the messages of a snapshot be read like a file."""
+class _SnapshotStream:
+    """A file-like reader for the gRPC messages of a snapshot."""
 
     def __init__(self, messages: Iterator[Any]) -> None:
         first = next(messages)
@@ -44,23 +44,23 @@ class _Download:
 
 @contextmanager
 def opened_history(client: MultiEndpointEtcd3Client, timeout: float, prefix: bytes, begin: Teller) -> Iterator[Source]:
-    """Yield a member's database, from a temporary file without a name.
+    """Download a member's snapshot into an unnamed temporary file, and yield it as a source to search.
 
     Args:
         client: the member's client; if authentication is on, its user needs the role root.
         timeout: seconds for the whole snapshot.
         prefix: --etcd-prefix, between slashes.
-        begin: reports the progress.
+        begin: the function that starts a progress report.
 
     Raises:
-        EtcdError: the member does not send it.
-        BackupError: it is damaged, or TMPDIR has no room.
+        EtcdError: the member does not send the snapshot.
+        BackupError: the snapshot is damaged, or TMPDIR is full.
     """
     name = f"the database of etcd at {client.endpoint_in_use.netloc}"
-    with ExitStack() as opened:
+    with ExitStack() as stack:
         with closing(rpc.snapshot(client, timeout=timeout)) as messages:
-            download = _Download(messages)
-            snapshot = opened.enter_context(unpack_snapshot(download, name, list, begin(download.size)))
+            download = _SnapshotStream(messages)
+            snapshot = stack.enter_context(unpack_snapshot(download, name, list, begin(download.size)))
         with file_errors(snapshot.path):
-            values = opened.enter_context(StoredValues(snapshot, begin(snapshot.size)))
+            values = stack.enter_context(StoredValues(snapshot, begin(snapshot.size)))
         yield Source(NAME, values, prefix)

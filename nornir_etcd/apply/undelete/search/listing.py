@@ -1,4 +1,4 @@
-"""Lists what sources have, and the cluster no longer has. This needs no API server."""
+"""Lists the objects that etcd's history or a backup has, and the cluster no longer has. This needs no API server."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -18,7 +18,7 @@ MOST_LISTED = 20_000
 
 
 class Missing(NamedTuple):
-    """A deleted object, with the name of a source that has it. It `exists` if it was made again."""
+    """The metadata of a deleted object, and the name of a source that has it. `exists` is true if it was recreated."""
 
     name: ObjectId
     source: str
@@ -29,12 +29,12 @@ class Missing(NamedTuple):
 
 @dataclass
 class Listing:
-    """The last deletion of each name, up to a limit.
+    """A collection of the last deletion of each object, limited to `MAX_LISTED_OBJECTS`.
 
     Attributes:
-        check: raises an error if the run is interrupted.
-        objects: by name.
-        is_cut: whether there are more.
+        check: a function that raises an error if the run is interrupted.
+        objects: the deletions by object ID.
+        is_truncated: whether deletions were dropped because of the limit.
     """
 
     check: Callable[[], None]
@@ -43,11 +43,11 @@ class Listing:
 
     @property
     def lacking(self) -> list[Missing]:
-        """The objects that were not made again, sorted."""
+        """The deleted objects that were not recreated, sorted by ID."""
         return [missing for _, missing in sorted(self.objects.items()) if not missing.exists]
 
     def add(self, objects: Iterable[Missing]) -> None:
-        """Take the objects of one source, unless a newer source has had them."""
+        """Add the deletions from the next older source, except for objects that a newer source has already supplied."""
         newer = set(self.objects)
         for missing in objects:
             self.check()
@@ -72,11 +72,11 @@ def list_deleted(
     if request.source is None:
         listing.add(missing_objects(coverage.extend(cluster, Clock(cluster)), request.namespace))
     try:
-        for opened in openers():
-            with opened() as source:
+        for open_source in openers():
+            with open_source() as source:
                 listing.add(missing_objects(coverage.extend(source, Clock(source)), request.namespace))
-            has_day = coverage.reach and coverage.reach < cluster.opened_at - LOOK_BACK
-            if listing.is_cut or (listing.lacking and has_day):
+            covers_last_day = coverage.reach and coverage.reach < cluster.opened_at - LOOK_BACK
+            if listing.is_cut or (listing.lacking and covers_last_day):
                 break
     except BackupError as error:
         if request.source is not None:
@@ -94,8 +94,8 @@ def missing_objects(timeline: Timeline, namespace: str = "") -> Iterator[Missing
     """
     source = timeline.source
     namespaces = (lifetime for lifetime in source.lifetimes(NAMESPACES) if namespace in {"", lifetime.name.name})
-    others = (lifetime for lifetime in source.lifetimes("", namespace) if lifetime.name.resource != NAMESPACES)
-    for lifetime in filter(timeline.has_ended, chain(namespaces, others)):
+    other_objects = (lifetime for lifetime in source.lifetimes("", namespace) if lifetime.name.resource != NAMESPACES)
+    for lifetime in filter(timeline.has_ended, chain(namespaces, other_objects)):
         intact, outline = source.before_deletion(lifetime, outline_of_value)
         if not is_routine(lifetime.name, outline):
             exists = timeline.cluster.version(lifetime.name) is not None

@@ -1,4 +1,4 @@
-"""Finds what was deleted with a namespace or an object, in one source."""
+"""Searches one source for a deleted target, and for the objects that it contained or owned."""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
@@ -20,19 +20,19 @@ from nornir_etcd.plan.undelete.accident import BEFORE_CONTAINER, GRANTS, Deleted
 from nornir_etcd.plan.undelete.request import Selection
 
 MOST_OBJECTS = 50_000
-"""In a namespace, or of a resource."""
-_BATCH = 256
-"""So many objects are decrypted together."""
+"""The maximum number of objects that a search accepts in one namespace or of one CRD."""
+_BATCH_OBJECTS = 256
+"""The number of objects that are decrypted together."""
 
 
-class _State(NamedTuple):
-    """An object at the revision from which it comes back.
+class _RestorePoint(NamedTuple):
+    """An object at the revision from which it would be restored.
 
     Attributes:
-        lifetime: the object.
-        intact: the last revision before its deletion began, or that of its namespace, definition or owner.
-        revision: that of its content, which is earlier if the operator has chosen a time.
-        outline: its metadata then.
+        lifetime: the object's ID and range of revisions.
+        intact: the last revision before the deletion of the object, or of its namespace, CRD or owner, began.
+        revision: the revision of its content; earlier than `intact` if the operator has chosen an earlier time.
+        outline: its metadata at that revision.
     """
 
     lifetime: Lifetime
@@ -46,7 +46,7 @@ class _State(NamedTuple):
 
 
 class Search:
-    """Looks into one source.
+    """A search for deleted objects in one source: etcd's history, a backup or a file.
 
     Args:
         timeline: the source.
@@ -72,48 +72,54 @@ class Search:
         self._until = until or self._source.oldest
 
     def deletions(self, selection: Selection, complete: Collection[int]) -> list[Deleted]:
-        """Return each former state of a target with what it had and owned, and what was deleted within it.
+        """Return each deleted state of a target, with the objects that it contained or owned.
+
+        Objects that were deleted within a target that still exists are included.
 
         Args:
             selection: the target.
-            complete: the revisions that created those of its states which a newer source has whole.
+            complete: the create revisions of the target's states that a newer source has already supplied intact.
         """
         lifetimes = self._source.lifetimes_of(selection.name)
-        gone = self._gone(lifetimes)
-        states = self._before_deletion(lifetime for lifetime in gone if lifetime.created not in complete)
+        gone = self._deleted_lifetimes(lifetimes)
+        states = self._states_before_deletion(lifetime for lifetime in gone if lifetime.created not in complete)
         content = self._content(selection)
         for lifetime in set(lifetimes) - set(gone):
             within = [inner for inner in content if inner.last >= lifetime.created]
             if not selection.is_container:
-                within = [owned for state in self._states({lifetime: lifetime.last}) for owned in self._owned_by(state)]
-            states += self._before_deletion(self._gone(within))
-        family = self._with_family(states, selection)
-        earlier = self._before_deletion(self._gone([inner for inner in content if inner not in family]))
+                within = [
+                    owned for state in self._states({lifetime: lifetime.last}) for owned in self._dependents(state)
+                ]
+            states += self._states_before_deletion(self._deleted_lifetimes(within))
+        family = self._with_descendants(states, selection)
+        earlier = self._states_before_deletion(
+            self._deleted_lifetimes([inner for inner in content if inner not in family])
+        )
         for container in (state for state in states if state.lifetime.name == selection.name):
-            family |= self._with_family(self._deleted_with(container, earlier), selection)
+            family |= self._with_descendants(self._deleted_by_same_command(container, earlier), selection)
         earlier = [state for state in earlier if state.lifetime not in family and not state.is_routine]
         deletions = self._read(list(family.values()), selection)
         deletions += [deleted.skip(BEFORE_CONTAINER) for deleted in self._read(earlier, selection)]
         return sorted(deletions, key=lambda deleted: -deleted.created)
 
     def last_states(self, names: Iterable[ObjectId], *, also_living: bool = False) -> list[Deleted]:
-        """Return the last deleted state of each object that the source has, without what it had or owned."""
+        """Return the last deleted state of each named object, without the objects that it contained or owned."""
         lifetimes = (lifetime for name in names for lifetime in self._source.lifetimes_of(name))
-        states = self._before_deletion(lifetimes if also_living else filter(self._timeline.has_ended, lifetimes))
+        states = self._states_before_deletion(lifetimes if also_living else filter(self._timeline.has_ended, lifetimes))
         return self._read(list({state.lifetime.name: state for state in states}.values()), None)
 
     def _content(self, selection: Selection) -> list[Lifetime]:
-        """Return everything that a namespace or a definition has had in this source."""
+        """Return the lifetimes of all objects in the selected namespace or of the selected CRD."""
         if selection.name.resource == NAMESPACES:
-            return _limited(self._source.lifetimes(selection.resource, selection.name.name))
+            return _list_within_limit(self._source.lifetimes(selection.resource, selection.name.name))
         if selection.name.resource == DEFINITIONS:
-            return _limited(self._source.lifetimes(selection.name.name))
+            return _list_within_limit(self._source.lifetimes(selection.name.name))
         return []
 
-    def _deleted_with(self, container: _State, earlier: list[_State]) -> list[_State]:
-        """Return what the command that deleted a namespace or a definition seems to have deleted in it first.
+    def _deleted_by_same_command(self, container: _RestorePoint, earlier: list[_RestorePoint]) -> list[_RestorePoint]:
+        """Return the objects of a namespace or CRD that the same command seems to have deleted just before it.
 
-        Without it, a StatefulSet could come back and make an empty claim. A RoleBinding may have been revoked on
+        Without them, a restored StatefulSet could create an empty claim. A RoleBinding may have been revoked on
         purpose, so it only counts if other objects were deleted both before and after it.
         """
         time_of = self._timeline.clock.time_of
@@ -129,11 +135,11 @@ class Search:
         start = command_start(end, filter(None, (other.times.deleted_at for other in missing_objects(self._timeline))))
         states = [state for state in within if (time := time_of(state.intact)) and time >= start]
         grants = [state for state in states if state.lifetime.name.resource in GRANTS]
-        others = [state for state in states if state.lifetime.name.resource not in GRANTS]
-        revisions = sorted(state.intact for state in others if not state.is_routine)
-        return others + [grant for grant in grants if revisions and revisions[0] < grant.intact < revisions[-1]]
+        non_grants = [state for state in states if state.lifetime.name.resource not in GRANTS]
+        revisions = sorted(state.intact for state in non_grants if not state.is_routine)
+        return non_grants + [grant for grant in grants if revisions and revisions[0] < grant.intact < revisions[-1]]
 
-    def _gone(self, lifetimes: list[Lifetime]) -> list[Lifetime]:
+    def _deleted_lifetimes(self, lifetimes: list[Lifetime]) -> list[Lifetime]:
         """Return the lifetimes that have ended, or whose object only waits for its finalizers."""
         ended = set(filter(self._timeline.has_ended, lifetimes))
         living = [lifetime.name for lifetime in lifetimes if lifetime not in ended]
@@ -144,51 +150,54 @@ class Search:
         terminating = {name for name, outline in zip(changed, outlines, strict=True) if outline.is_terminating}
         return [lifetime for lifetime in lifetimes if lifetime in ended or lifetime.name in terminating]
 
-    def _before_deletion(self, lifetimes: Iterable[Lifetime]) -> list[_State]:
+    def _states_before_deletion(self, lifetimes: Iterable[Lifetime]) -> list[_RestorePoint]:
         lifetimes = list(lifetimes)
         # This decrypts the last versions in parallel. Few objects need an earlier one.
         self._reader.outlines(self._source, [(lifetime.name, lifetime.last) for lifetime in lifetimes])
         read = partial(self._reader.outline, self._source)
         return self._states({lifetime: self._source.before_deletion(lifetime, read)[0] for lifetime in lifetimes})
 
-    def _states(self, intact: dict[Lifetime, int]) -> list[_State]:
-        """Return objects at some revisions, or at the operator's time if that is earlier. Later ones are skipped."""
+    def _states(self, intact: dict[Lifetime, int]) -> list[_RestorePoint]:
+        """Return each object's state at its given revision, or at the operator's time if that is earlier.
+
+        Objects that were created after that time are skipped.
+        """
         revisions = {lifetime: min(last, self._until) for lifetime, last in intact.items()}
         revisions = {lifetime: revision for lifetime, revision in revisions.items() if lifetime.created <= revision}
         outlines = self._reader.outlines(self._source, [(lifetime.name, at) for lifetime, at in revisions.items()])
         return [
-            _State(lifetime, intact[lifetime], revision, outline)
+            _RestorePoint(lifetime, intact[lifetime], revision, outline)
             for (lifetime, revision), outline in zip(revisions.items(), outlines, strict=True)
             if not (self._is_late and self._at and outline.created_at and outline.created_at > self._at)
         ]
 
-    def _with_family(self, states: list[_State], selection: Selection) -> dict[Lifetime, _State]:
-        """Return objects with all that Kubernetes has deleted because of them, also through other objects."""
-        family: dict[Lifetime, _State] = {}
+    def _with_descendants(self, states: list[_RestorePoint], selection: Selection) -> dict[Lifetime, _RestorePoint]:
+        """Return these states and, recursively, those of all objects that Kubernetes has deleted because of them."""
+        family: dict[Lifetime, _RestorePoint] = {}
         while states:
             family |= {state.lifetime: state for state in states}
             children = (child for state in states for child in self._children(state, selection))
             states = list({child.lifetime: child for child in children if child.lifetime not in family}.values())
         return family
 
-    def _children(self, parent: _State, selection: Selection) -> list[_State]:
+    def _children(self, parent: _RestorePoint, selection: Selection) -> list[_RestorePoint]:
         """Return what an object contained or owned when its deletion began."""
         name = parent.lifetime.name
         scope = selection if name == selection.name else Selection(name)
-        children = self._at_same_revision(parent, self._content(scope))
+        children = self._states_at_parent_revision(parent, self._content(scope))
         if not scope.resource:
-            owned = self._at_same_revision(parent, self._owned_by(parent))
-            children += [child for child in owned if self._has_lost(child, parent.outline.uid)]
+            owned = self._states_at_parent_revision(parent, self._dependents(parent))
+            children += [child for child in owned if self._has_lost_owner(child, parent.outline.uid)]
         if parent.outline.has_deletion_begun:
             return children
         return [child for child in children if not child.outline.is_terminating]
 
-    def _at_same_revision(self, parent: _State, lifetimes: list[Lifetime]) -> list[_State]:
+    def _states_at_parent_revision(self, parent: _RestorePoint, lifetimes: list[Lifetime]) -> list[_RestorePoint]:
         existing = (lifetime for lifetime in lifetimes if lifetime.last >= parent.revision)
         return self._states({lifetime: min(parent.intact, lifetime.last) for lifetime in existing})
 
-    def _has_lost(self, child: _State, owner: str) -> bool:
-        """Whether an object had an owner, and has been deleted or orphaned since."""
+    def _has_lost_owner(self, child: _RestorePoint, owner: str) -> bool:
+        """Whether an object had the owner with this UID, and has been deleted or orphaned since."""
         if owner not in child.outline.owners:
             return False
         if self._timeline.has_ended(child.lifetime):
@@ -198,11 +207,13 @@ class Search:
         is_orphan = owner not in present.owners and not child.is_routine
         return present.is_terminating or is_orphan
 
-    def _owned_by(self, owner: _State) -> list[Lifetime]:
-        """Return the objects of an owner that were changed or deleted. A cluster-scoped owner can own any object."""
+    def _dependents(self, owner: _RestorePoint) -> list[Lifetime]:
+        """Return an owner's dependents that were changed or deleted. A cluster-scoped owner can own any object."""
         namespace = owner.lifetime.name.namespace
         if namespace not in self._owned:
-            self._owned[namespace] = self._by_owner(filter(self._is_touched, self._source.lifetimes("", namespace)))
+            self._owned[namespace] = self._index_by_owner(
+                filter(self._is_touched, self._source.lifetimes("", namespace))
+            )
         return self._owned[namespace].get(owner.outline.uid, [])
 
     def _is_touched(self, lifetime: Lifetime) -> bool:
@@ -215,11 +226,11 @@ class Search:
         # A new key for encryption changes all Secrets of the cluster, and to decrypt them all would take minutes.
         return present.modified > self._source.oldest and not present.value.startswith(ENCRYPTED)
 
-    def _by_owner(self, lifetimes: Iterator[Lifetime]) -> dict[str, list[Lifetime]]:
-        """Return objects by the UIDs of their owners, in their first and their last version."""
+    def _index_by_owner(self, lifetimes: Iterator[Lifetime]) -> dict[str, list[Lifetime]]:
+        """Index objects by the UIDs of the owners that their first or last version names."""
         oldest = self._source.oldest
         owned: dict[str, list[Lifetime]] = defaultdict(list)
-        while batch := list(islice(lifetimes, _BATCH)):
+        while batch := list(islice(lifetimes, _BATCH_OBJECTS)):
             versions = [
                 (lifetime, revision)
                 for lifetime in batch
@@ -232,7 +243,7 @@ class Search:
                         owned[owner].append(lifetime)
         return owned
 
-    def _read(self, states: list[_State], selection: Selection | None) -> list[Deleted]:
+    def _read(self, states: list[_RestorePoint], selection: Selection | None) -> list[Deleted]:
         objects = self._reader.objects(self._source, [(state.lifetime.name, state.revision) for state in states])
         return [
             Deleted(
@@ -254,7 +265,7 @@ class Search:
         ]
 
 
-def _limited(lifetimes: Iterator[Lifetime]) -> list[Lifetime]:
+def _list_within_limit(lifetimes: Iterator[Lifetime]) -> list[Lifetime]:
     first = list(islice(lifetimes, MOST_OBJECTS + 1))
     if len(first) > MOST_OBJECTS:
         raise StepFailed(f"there are more than {MOST_OBJECTS:,} objects", remedy="name one resource at a time")

@@ -1,4 +1,4 @@
-"""Reads what a search needs of a stored object, without an API server.
+"""Parses the outline of a stored object, the few metadata fields that a search needs, without an API server.
 
 Every built-in kind has its metadata in the same field, so one schema is enough for all of them.
 """
@@ -28,7 +28,7 @@ _AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
 _LABELS = {*_UNINSTALLING, _AUTOMANAGED}
 _MALFORMED = (DecodeError, ValueError, TypeError, AttributeError, OverflowError, OSError, RecursionError)
 _MADE_BY_CONTROLLERS = ("pods", "replicasets", "controllerrevisions", "endpointslices")
-_RUNS = {"jobs": "Job", "pods": "Pod"}
+_ONE_OFF_KINDS = {"jobs": "Job", "pods": "Pod"}
 _IN_EACH_NAMESPACE = (("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt"))
 
 
@@ -79,7 +79,7 @@ def is_routine(name: ObjectId, outline: Outline) -> bool:
 
 
 def outline_of_value(name: ObjectId, value: bytes) -> Outline:
-    """Return the outline of a value in etcd. That of an encrypted value is empty."""
+    """Parse the metadata of a raw etcd value. The outline is empty if the value is encrypted or malformed."""
     with suppress(*_MALFORMED):
         if value.startswith(_PROTOBUF_MAGIC):
             return _outline_of_protobuf(name, _parse("Unknown", value.removeprefix(_PROTOBUF_MAGIC)).raw)
@@ -89,7 +89,7 @@ def outline_of_value(name: ObjectId, value: bytes) -> Outline:
 
 
 def outline_of_body(name: ObjectId, body: Body) -> Outline:
-    """Return the outline of an object as JSON has it."""
+    """Return the metadata of an object that is already decoded from JSON; empty if the object is malformed."""
     with suppress(*_MALFORMED):
         fields = metadata(body)
         owners = owner_references(body)
@@ -110,7 +110,7 @@ def outline_of_body(name: ObjectId, body: Body) -> Outline:
 
 def _outline_of_protobuf(name: ObjectId, raw: bytes) -> Outline:
     fields = _parse("Object", raw).metadata
-    run = MessageToDict(_parse(_RUNS[name.resource], raw)) if name.resource in _RUNS else {}
+    run = MessageToDict(_parse(_ONE_OFF_KINDS[name.resource], raw)) if name.resource in _ONE_OFF_KINDS else {}
     return Outline(
         uid=fields.uid,
         created_at=_time(fields.creationTimestamp),
@@ -119,7 +119,7 @@ def _outline_of_protobuf(name: ObjectId, raw: bytes) -> Outline:
         owners=tuple(owner.uid for owner in fields.ownerReferences),
         controller=next((owner.kind for owner in fields.ownerReferences if owner.controller), ""),
         managers=tuple(entry.manager for entry in fields.managedFields),
-        is_run=name.resource in _RUNS,
+        is_run=name.resource in _ONE_OFF_KINDS,
         has_finished=has_finished(Stored(name, "", run)),
         renewed_at=_time(_parse("Lease", raw).spec.renewTime) if name.resource == LEASES else None,
     )

@@ -1,4 +1,4 @@
-"""Asks the API server what the cluster has of the deleted objects, and of those that they refer to."""
+"""Reads from the API server which of the deleted objects, and of the objects that they refer to, exist now."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -18,33 +18,33 @@ from nornir_etcd.plan.undelete.rollouts import rollout_parts
 from nornir_etcd.plan.undelete.versions import definition_of, served_version
 from nornir_etcd.plan.undelete.volumes import volume_of
 
-_EARLY = dict.fromkeys((*DATA, "pods"), "v1") | dict.fromkeys((*REVISIONS, "statefulsets"), "apps/v1")
+_EARLY_RESOURCES = dict.fromkeys((*DATA, "pods"), "v1") | dict.fromkeys((*REVISIONS, "statefulsets"), "apps/v1")
 """The resources whose objects may be created before their owners, each with its apiVersion."""
 
 
 def read_items(
     api: Api, catalogue: Catalogue, objects: Sequence[Stored], *, creates: bool
 ) -> tuple[list[Item], Present]:
-    """Return what becomes of each object, and what the cluster has of those that they refer to."""
+    """Read the related objects from the cluster, and return the decision for each object along with what was read."""
     by_id = {stored.id: stored for stored in objects}
     if creates:
-        by_id = _incomplete(api, catalogue, {stored.id for stored in objects if not stored.skipped}) | by_id
+        by_id = _find_incomplete(api, catalogue, {stored.id for stored in objects if not stored.skipped}) | by_id
     present = _read_present(api, catalogue, [stored for stored in by_id.values() if not stored.skipped])
     for name, stored in by_id.items():
         if stored.exists and stored.body and name not in present.objects and name not in present.unread:
             by_id[name] = replace(stored, exists=False)  # Its deletion has ended since the search.
     items = choose(by_id.values(), present, creates=creates)
     if creates:
-        items = _with_obstacles(api, items, present)
+        items = _check_obstacles(api, items, present)
     releases = releases_of(by_id[item.id].body for item in items if item.state in {"planned", "exists"})
     secrets: dict[ObjectId, Body] = {}
     for namespace in {namespace for namespace, _ in releases}:
-        secrets |= _metadata(api, ObjectId("secrets", namespace, ""), "?labelSelector=owner%3Dhelm")
+        secrets |= _list_metadata(api, ObjectId("secrets", namespace, ""), "?labelSelector=owner%3Dhelm")
     return with_releases(items, releases, secrets), present
 
 
 def living(api: Api, catalogue: Catalogue, names: Iterable[ObjectId]) -> dict[ObjectId, Body]:
-    """Return those of some objects that exist, also if they are being deleted."""
+    """Read the named objects from the API server, and return those that exist, even if they are terminating."""
     urls = {name: name.url(resource.api_version) for name in names if (resource := catalogue.named(name.resource))}
     return {name: body for name, body in zip(urls, each(api.find, urls.values()), strict=True) if body}
 
@@ -55,7 +55,7 @@ def read_services(api: Api) -> list[Body]:
 
 
 def read_webhooks(api: Api) -> list[Webhook]:
-    """Return the admission webhooks that have to answer."""
+    """Read the admission webhooks that block requests if they do not answer (failurePolicy is not Ignore)."""
     configurations = {
         ObjectId(resource, "", metadata(body)["name"]): body
         for resource in WEBHOOKS
@@ -64,31 +64,33 @@ def read_webhooks(api: Api) -> list[Webhook]:
     return list(required_webhooks(configurations))
 
 
-def _metadata(api: Api, collection: ObjectId, query: str = "") -> dict[ObjectId, Body]:
-    """Return the objects of a collection without their content; none if one of them is unreadable."""
-    answer = api.get(collection.url(_EARLY[collection.resource]) + query, METADATA)
+def _list_metadata(api: Api, collection: ObjectId, query: str = "") -> dict[ObjectId, Body]:
+    """List the metadata of a collection's objects; empty if the request fails, as it does for one unreadable object."""
+    answer = api.get(collection.url(_EARLY_RESOURCES[collection.resource]) + query, METADATA)
     return {collection._replace(name=metadata(body)["name"]): body for body in answer.body.get("items") or ()}
 
 
-def _incomplete(api: Api, catalogue: Catalogue, wanted: Collection[ObjectId]) -> dict[ObjectId, Stored]:
-    """Return the objects that an interrupted run has created before their owners, if these are wanted."""
+def _find_incomplete(api: Api, catalogue: Catalogue, wanted: Collection[ObjectId]) -> dict[ObjectId, Stored]:
+    """Find the incomplete objects that an interrupted run has created before an owner that is in `wanted`."""
     namespaces = {name.namespace for name in wanted} - {""}
-    collections = [ObjectId(resource, namespace, "") for namespace in namespaces for resource in _EARLY]
+    collections = [ObjectId(resource, namespace, "") for namespace in namespaces for resource in _EARLY_RESOURCES]
     return {
         name: Stored(name, "an earlier run", exists=True)
-        for bodies in each(lambda collection: _metadata(api, collection), collections)
+        for bodies in each(lambda collection: _list_metadata(api, collection), collections)
         for name, body in bodies.items()
         if is_incomplete(body) and any(owner in wanted for owner, _ in owners_of(body, name.namespace, catalogue))
     }
 
 
 def _read_present(api: Api, catalogue: Catalogue, objects: Sequence[Stored]) -> Present:
-    formers = {stored.id: stored.body for stored in objects if stored.body}
-    complete = catalogue.with_definitions(body for name, body in formers.items() if name.resource == DEFINITIONS)
+    previous_bodies = {stored.id: stored.body for stored in objects if stored.body}
+    full_catalogue = catalogue.with_definitions(
+        body for name, body in previous_bodies.items() if name.resource == DEFINITIONS
+    )
     bodies = living(api, catalogue, {definition_of(stored.id) for stored in objects if stored.id.is_custom})
 
     def urls(names: Iterable[ObjectId]) -> dict[ObjectId, str]:
-        versions = {name: _version(name, formers.get(name, {}), bodies, catalogue) for name in names}
+        versions = {name: _version_to_read(name, previous_bodies.get(name, {}), bodies, catalogue) for name in names}
         return {name: name.url(version) for name, version in versions.items() if version and name not in bodies}
 
     existing = {stored.id for stored in objects if stored.exists}
@@ -97,10 +99,10 @@ def _read_present(api: Api, catalogue: Catalogue, objects: Sequence[Stored]) -> 
     bodies |= {name: answer.body for name, answer in answers.items() if answer.is_ok}
     gone = {name for name, answer in answers.items() if answer.status == HTTPStatus.NOT_FOUND}
     unread = frozenset(existing - gone - bodies.keys())
-    states = [*formers.items(), *bodies.items()]
-    owners = {owner for name, body in states for owner, _ in owners_of(body, name.namespace, complete) if owner}
+    states = [*previous_bodies.items(), *bodies.items()]
+    owners = {owner for name, body in states for owner, _ in owners_of(body, name.namespace, full_catalogue) if owner}
     related = {volume for name, body in states if (volume := volume_of(name, body))}
-    related |= {ObjectId(NAMESPACES, "", name.namespace) for name in formers if name.namespace}
+    related |= {ObjectId(NAMESPACES, "", name.namespace) for name in previous_bodies if name.namespace}
     related |= {part for stored in objects for part in rollout_parts(stored)}
     bodies |= living(api, catalogue, {definition_of(owner) for owner in owners if owner.is_custom} - bodies.keys())
     paths = urls(owners | related)
@@ -108,20 +110,24 @@ def _read_present(api: Api, catalogue: Catalogue, objects: Sequence[Stored]) -> 
     terminating = {name for name, body in bodies.items() if metadata(body).get("deletionTimestamp")}
     uids = {name: metadata(bodies[name])["uid"] for name in (owners & bodies.keys()) - terminating}
     return Present(
-        complete, uids, bodies, _users(api, {name for name in terminating if name.resource == CLAIMS}), unread
+        full_catalogue,
+        uids,
+        bodies,
+        _read_claim_users(api, {name for name in terminating if name.resource == CLAIMS}),
+        unread,
     )
 
 
-def _version(name: ObjectId, former: Body, definitions: Mapping[ObjectId, Body], catalogue: Catalogue) -> str:
+def _version_to_read(name: ObjectId, previous: Body, definitions: Mapping[ObjectId, Body], catalogue: Catalogue) -> str:
     """Return the apiVersion in which to read an object. The preferred one may need a webhook that was deleted too."""
     if definition := definitions.get(definition_of(name)):
-        return served_version(definition, former.get("apiVersion", ""))
+        return served_version(definition, previous.get("apiVersion", ""))
     resource = catalogue.named(name.resource)
     return resource.api_version if resource else ""
 
 
-def _users(api: Api, claims: Collection[ObjectId]) -> dict[ObjectId, list[str]]:
-    """Return the Pods that hold some claims. A Pod does that once it has a node."""
+def _read_claim_users(api: Api, claims: Collection[ObjectId]) -> dict[ObjectId, list[str]]:
+    """Read the names of the Pods that block each claim's deletion. A Pod does so once it is scheduled to a node."""
     users: dict[ObjectId, list[str]] = {claim: [] for claim in claims}
     for namespace in {claim.namespace for claim in claims}:
         for pod in api.get(ObjectId("pods", namespace, "").url("v1")).body.get("items") or ():
@@ -132,8 +138,8 @@ def _users(api: Api, claims: Collection[ObjectId]) -> dict[ObjectId, list[str]]:
     return users
 
 
-def _with_obstacles(api: Api, items: list[Item], present: Present) -> list[Item]:
-    """Return the items with what the API server will refuse: a taken node port, or the call of a missing webhook."""
+def _check_obstacles(api: Api, items: list[Item], present: Present) -> list[Item]:
+    """Return the items, refused if a node port is taken, or with a warning if they need a missing webhook."""
     planned = {item.id: item.body for item in items if item.state == "planned"}
     if not planned:
         return items

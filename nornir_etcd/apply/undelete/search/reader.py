@@ -1,4 +1,4 @@
-"""Turns the values in a source into objects."""
+"""Decodes the raw etcd values of a source into Kubernetes objects."""
 
 import hashlib
 from collections.abc import Callable, Iterable, Sequence
@@ -17,19 +17,19 @@ from nornir_etcd.report.figures import size
 from nornir_etcd.util.threads import ThreadPool
 
 MOST_BYTES = 512 * 1024**2
-"""Of the values that one run reads. They are held in memory, and in the temporary etcd."""
+"""The maximum total size of the values that one run decodes. They are held in memory and in the temporary etcd."""
 _Input = TypeVar("_Input")
 _Output = TypeVar("_Output")
 
 
 def each(function: Callable[[_Input], _Output], inputs: Iterable[_Input]) -> list[_Output]:
-    """Return the results of a function, in order. After an error, no further call begins."""
+    """Call a function on each input in a thread pool, and return the results in order. An error stops further calls."""
     with ThreadPool(THREADS, "objects") as pool:
         return list(pool.map(function, inputs))
 
 
 class Reader:
-    """Turns the values of sources into objects. A value that several sources have is decoded once.
+    """A reader that decodes etcd values into Kubernetes objects. A value in several sources is decoded only once.
 
     Args:
         catalogue: the resources of the cluster.
@@ -45,11 +45,11 @@ class Reader:
         self._size = 0
 
     def objects(self, source: Source, versions: Sequence[tuple[ObjectId, int]]) -> list[Stored]:
-        """Return objects, each at a revision at which the source has it."""
+        """Read and decode the object for each pair of ID and revision. The source must have it at that revision."""
         return self._decode_all(source, ((name, _value(source, name, revision)) for name, revision in versions))
 
     def outlines(self, source: Source, versions: Sequence[tuple[ObjectId, int]]) -> list[Outline]:
-        """Return the outlines of objects, each at a revision. Only encrypted ones need the temporary API server."""
+        """Read the metadata for each pair of ID and revision. Only encrypted values need the temporary API server."""
         outlines = {}
         encrypted = []
         for name, revision in versions:
@@ -63,7 +63,7 @@ class Reader:
         return [outlines[version] for version in versions]
 
     def outline(self, source: Source, name: ObjectId, value: bytes) -> Outline:
-        """Return the outline of one value."""
+        """Return the metadata of one stored value, which is decrypted first if necessary."""
         if not value.startswith(ENCRYPTED):
             return outline_of_value(name, value)
         (stored,) = self._decode_all(source, [(name, value)])
@@ -84,7 +84,7 @@ class Reader:
         return [replace(self._decoded[key], source=source.name) for key in keys]
 
     def _prepare(self, name: ObjectId, value: bytes) -> None:
-        """Count a value, and start what is needed to decode it. This is not done in the threads that decode."""
+        """Check a value against the size limit, and start the decoder if it is needed, before the threads begin."""
         self._size += len(value)
         if self._size > MOST_BYTES:
             raise StepFailed(f"the objects have more than {size(MOST_BYTES)}", remedy="name fewer at a time")
@@ -94,7 +94,7 @@ class Reader:
     def _decode(self, source: Source, name: ObjectId, value: bytes) -> Stored:
         self.check()
         if body := plain_object(name, value):
-            return _checked(source, name, body)
+            return _validated_object(source, name, body)
         resource = self.catalogue.named(name.resource)
         api_version = resource.api_version if resource else ""
         if name.is_custom and not api_version:  # The decoder finds the stored version, whichever it tries first.
@@ -102,7 +102,7 @@ class Reader:
         if not api_version:
             return Stored(name, source.name, problem=f"the API server cannot read {name.resource}")
         try:
-            return _checked(source, name, self._decoder().read(name, value, api_version))
+            return _validated_object(source, name, self._decoder().read(name, value, api_version))
         except Unreadable as error:
             return Stored(name, source.name, problem=str(error))
 
@@ -112,8 +112,8 @@ def _value(source: Source, name: ObjectId, revision: int) -> bytes:
     return version.value if version else b""
 
 
-def _checked(source: Source, name: ObjectId, body: Body) -> Stored:
-    """Return an object, which is unreadable if it is not what its key says. No API server stores such a value."""
+def _validated_object(source: Source, name: ObjectId, body: Body) -> Stored:
+    """Return a body as a stored object, marked unreadable if it does not match its key: no API server writes that."""
     if name.is_name_of(body):
         return Stored(name, source.name, body)
     problem = "its name or apiVersion does not match its key in etcd; use another backup"

@@ -17,13 +17,13 @@ from nornir_etcd.report.data.objects import FormerState, ObjectReport
 from nornir_etcd.report.figures import plural
 from nornir_etcd.util.times import exact_time
 
-_NAMES_IN_COMMAND = 20
-_NAMES_IN_NOTE = 10
+_MAX_NAMES_IN_COMMAND = 20
+_MAX_NAMES_IN_NOTE = 10
 _DELETED_EARLIER = (BEFORE_CONTAINER, LONG_BEFORE)
 
 
 def listed_row(missing: Missing, reason: str = "", remedy: str = "") -> ObjectReport:
-    """Return the row of an object that was not asked for."""
+    """Return the report row of a deleted object that is only listed, not restored."""
     fields = missing.name._asdict() | missing.times._asdict()
     return ObjectReport(**fields, state="deleted", source=missing.source, reason=reason, remedy=remedy)
 
@@ -36,9 +36,9 @@ def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]
     )
     times = shared_times(deleted.others[0] for deleted in objects.values() if deleted.others)
     rows = [_row(item, objects.get(item.id), remedies.get(item.id, ""), times.get(item.id)) for item in items]
-    nearby = _nearby(findings)[:MOST_NEARBY]
+    nearby = _nearby_roots(findings)[:MOST_NEARBY]
     lacking = {missing.name for missing in findings.nearby}
-    # If a namespace comes back only for one of its objects, its name stands for all the others.
+    # If a namespace is restored for only one of its objects, the remedy for its other objects names the namespace.
     targets = {missing.name: missing.name for missing in nearby if not missing.outline.has_finished}
     targets |= {name: container for name in targets for container in name.containers if container in lacking}
     remedies = _remedies(targets)
@@ -68,22 +68,22 @@ def search_notes(items: Iterable[Item], findings: Findings) -> list[str]:
             f"objects with {argument('exclude')}"
         )
     if grants := [str(stored.id) for stored in stale if stored.id.resource in GRANTS]:
-        more = f" and {len(grants) - _NAMES_IN_NOTE} more" if len(grants) > _NAMES_IN_NOTE else ""
-        notes.append(f"check that this access is still wanted: {', '.join(grants[:_NAMES_IN_NOTE])}{more}")
-    if len(_nearby(findings)) > MOST_NEARBY:
+        more = f" and {len(grants) - _MAX_NAMES_IN_NOTE} more" if len(grants) > _MAX_NAMES_IN_NOTE else ""
+        notes.append(f"check that this access is still wanted: {', '.join(grants[:_MAX_NAMES_IN_NOTE])}{more}")
+    if len(_nearby_roots(findings)) > MOST_NEARBY:
         notes.append(f"only {MOST_NEARBY} other deletions of that time are named; `nornir-etcd undelete` lists more")
     return notes
 
 
 def _row(item: Item, deleted: Deleted | None, command: str, state_before: datetime | None = None) -> ObjectReport:
-    others = deleted.others if deleted and item.state != "left-out" else ()
+    earlier_states = deleted.others if deleted and item.state != "left-out" else ()
     remedies = [item.remedy, command]
-    if others:
-        item = item.noting(f"it has {len(others) + 1} former states, and this is the newest")
-        volume = volume_of(item.id, others[0].stored.body)
+    if earlier_states:
+        item = item.noting(f"it has {len(earlier_states) + 1} former states, and this is the newest")
+        volume = volume_of(item.id, earlier_states[0].stored.body)
         if deleted and volume and volume != volume_of(item.id, deleted.stored.body):
             item = item.noting(f"the state before had its data on the volume {volume.name}")
-        remedies.append(_choose_state(state_before))
+        remedies.append(_earlier_state_remedy(state_before))
     return ObjectReport(
         **item.id._asdict(),
         **(deleted.times._asdict() if deleted else {}),
@@ -96,48 +96,48 @@ def _row(item: Item, deleted: Deleted | None, command: str, state_before: dateti
             FormerState(
                 source=other.stored.source, content_at=other.times.content_at, deleted_at=other.times.deleted_at
             )
-            for other in others
+            for other in earlier_states
         ],
     )
 
 
-def _choose_state(time: datetime | None) -> str:
+def _earlier_state_remedy(time: datetime | None) -> str:
     option = f"{argument('at')} {exact_time(time)}" if time else f"an older backup with {argument('source')}"
     return f"for the state before, pass {option}; if the object exists by then, add {argument('to_folder')}"
 
 
-def _nearby(findings: Findings) -> list[Missing]:
-    """Return the other deletions of the same time, without those that come back with one of them."""
-    others = [missing for missing in findings.nearby if missing.name not in findings.objects]
-    names = {missing.name for missing in others}
-    uids = {missing.outline.uid for missing in others}
+def _nearby_roots(findings: Findings) -> list[Missing]:
+    """Return the unrequested deletions from the same time, except objects whose namespace, CRD or owner is listed."""
+    unrequested = [missing for missing in findings.nearby if missing.name not in findings.objects]
+    names = {missing.name for missing in unrequested}
+    uids = {missing.outline.uid for missing in unrequested}
     roots = (
         missing
-        for missing in others
+        for missing in unrequested
         if names.isdisjoint(missing.name.containers) and uids.isdisjoint(missing.outline.owners)
     )
     return sorted(roots, key=lambda missing: (missing.name.namespace, missing.name))
 
 
 def _earlier_remedies(deletions: Sequence[Deleted]) -> dict[ObjectId, str]:
-    """Return the commands for objects that were deleted before the accident, as it seems.
+    """Return, by object, the command that restores it although it seems to have been deleted before the accident.
 
     If their names do not fit one command, a time selects them. Several commands would create them in the wrong order.
     """
     remedies = _remedies(_top_owners([deleted.stored for deleted in deletions]))
-    if len(deletions) > _NAMES_IN_COMMAND:
+    if len(deletions) > _MAX_NAMES_IN_COMMAND:
         for name, time in shared_times(deletions).items():
             if name.containers:
-                remedies[name] = _if_accident(undelete_command(name.containers[-1:], "--at", exact_time(time)))
+                remedies[name] = _accident_remedy(undelete_command(name.containers[-1:], "--at", exact_time(time)))
     return remedies
 
 
-def _if_accident(command: str) -> str:
+def _accident_remedy(command: str) -> str:
     return f"if that was part of the accident, run {command}"
 
 
 def _top_owners(objects: Sequence[Stored]) -> dict[ObjectId, ObjectId]:
-    """Return for each object its highest owner among these, or itself. Alone, it would come back without that owner."""
+    """Map each object to its topmost owner among `objects`, or to itself. Restored alone, it would lose that owner."""
     by_uid = {metadata(stored.body).get("uid"): stored for stored in objects if stored.body}
     tops = {}
     for stored in objects:
@@ -158,7 +158,7 @@ def _remedies(targets: Mapping[ObjectId, ObjectId]) -> dict[ObjectId, str]:
     remedies: dict[ObjectId, str] = {}
     for _, group in groupby(sorted(names, key=lambda name: (name.namespace, name)), lambda name: name.namespace):
         neighbours = list(group)
-        for start in range(0, len(neighbours), _NAMES_IN_COMMAND):
-            part = neighbours[start : start + _NAMES_IN_COMMAND]
-            remedies |= dict.fromkeys(part, _if_accident(undelete_command(part)))
+        for start in range(0, len(neighbours), _MAX_NAMES_IN_COMMAND):
+            part = neighbours[start : start + _MAX_NAMES_IN_COMMAND]
+            remedies |= dict.fromkeys(part, _accident_remedy(undelete_command(part)))
     return {name: remedies[target] for name, target in targets.items()}

@@ -1,4 +1,4 @@
-"""Backups and snapshots as sources of objects. Each is only unpacked when it is asked for."""
+"""Opens backups and snapshot files as sources for the search. Each is unpacked only when it is needed."""
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -18,7 +18,7 @@ from nornir_etcd.settings import Settings
 from nornir_etcd.util.escape import harmless
 
 Teller = Callable[[int], Callable[[int], None]]
-"""Takes the bytes of a file, and returns the function to call with those that have been read."""
+"""A function that starts a progress report. It takes a file's size, and returns a callback for the bytes read."""
 
 
 def chosen_backups(settings: Settings, cluster: str, name: str = "") -> tuple[Backup, ...]:
@@ -39,25 +39,27 @@ def chosen_backups(settings: Settings, cluster: str, name: str = "") -> tuple[Ba
 
 @contextmanager
 def opened_source(settings: Settings, saved: Backup | Path, prefix: bytes, begin: Teller) -> Iterator[Source]:
-    """Yield a backup of the store, or a file, once it is verified.
+    """Unpack and verify a backup from the store or a snapshot file, and yield it as a source to search.
 
     Raises:
         BackupError: it is damaged or of another kind, or cannot be read.
     """
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
-    with ExitStack() as opened:
+    with ExitStack() as stack:
         if isinstance(saved, Path):
             name = harmless(f"file {saved}")
-            tell = begin(file_status(saved).st_size)
-            snapshot = opened.enter_context(open_snapshot(saved, name, partial(identities_in, identity, ()), tell))
+            report_progress = begin(file_status(saved).st_size)
+            snapshot = stack.enter_context(
+                open_snapshot(saved, name, partial(identities_in, identity, ()), report_progress)
+            )
         else:
             name = f"backup {saved.id}"
             store = backup_store(settings)
             manifest = backup_manifest_of(store, saved)
-            archive = opened.enter_context(store.reading(saved.archive(encrypted=bool(manifest.recipients))))
+            archive = stack.enter_context(store.reading(saved.archive(encrypted=bool(manifest.recipients))))
             identities = partial(identities_in, identity, manifest.recipients)
-            tell = begin(manifest.archive.size if manifest.archive else 0)
-            snapshot = opened.enter_context(unpack_snapshot(archive, name, identities, tell))
+            report_progress = begin(manifest.archive.size if manifest.archive else 0)
+            snapshot = stack.enter_context(unpack_snapshot(archive, name, identities, report_progress))
         with file_errors(snapshot.path):
-            values = opened.enter_context(StoredValues(snapshot, begin(snapshot.size)))
+            values = stack.enter_context(StoredValues(snapshot, begin(snapshot.size)))
         yield Source(name, values, prefix)

@@ -15,12 +15,12 @@ from nornir_etcd.plan.undelete.left_out import NEVER
 
 @dataclass(frozen=True)
 class Version:
-    """A key between two of its changes.
+    """One version of an etcd key.
 
     Attributes:
-        created: the revision that created it.
+        created: the revision that created the key.
         modified: the revision that wrote this value.
-        value: as it is stored.
+        value: the raw value, which may be encrypted.
     """
 
     created: int
@@ -34,7 +34,7 @@ class Version:
 
 
 class Lifetime(NamedTuple):
-    """An object from its creation to its deletion. An object that is made again under its name has another lifetime.
+    """The range of revisions in which an object existed. An object recreated under the same name has a new lifetime.
 
     Attributes:
         name: the object.
@@ -50,13 +50,13 @@ class Lifetime(NamedTuple):
 
 
 class Source:
-    """The objects of Kubernetes in a database, at each revision since its last compaction. Use it in one thread.
+    """The Kubernetes objects in an etcd database, at each revision since its last compaction. It is not thread-safe.
 
     Attributes:
-        name: as reports show it.
-        oldest: the oldest revision that it has.
-        revision: the newest one.
-        opened_at: when this run has read it.
+        name: the source's name in reports.
+        oldest: the oldest revision in the database.
+        revision: the newest revision in the database.
+        opened_at: the time at which this run opened the source.
     """
 
     def __init__(self, name: str, values: StoredValues, prefix: bytes) -> None:
@@ -68,7 +68,7 @@ class Source:
         self._prefix = prefix
 
     def version(self, name: ObjectId, revision: int = 0) -> Version | None:
-        """Return an object at a revision that is kept, by default the newest; None if it did not exist."""
+        """Return an object's key at an uncompacted revision, by default the newest; None if it did not exist then."""
         modified, created, value = next(self._values.versions(name.key(self._prefix), revision), (0, 0, None))
         return None if value is None else Version(created, modified, value)
 
@@ -96,7 +96,7 @@ class Source:
         return [id_of(self._prefix, key) for key, _, _ in keys]
 
     def lifetimes_of(self, name: ObjectId) -> list[Lifetime]:
-        """Return the lifetimes of one name, the oldest first."""
+        """Return the lifetimes of all objects that have had this name, the oldest first."""
         return [lifetime for lifetime in self._lifetimes(name.key(self._prefix), b"") if lifetime.name == name]
 
     def lifetimes(self, resource: str = "", namespace: str = "") -> Iterator[Lifetime]:
@@ -110,7 +110,7 @@ class Source:
     def _lifetimes(self, start: bytes, part: bytes) -> Iterator[Lifetime]:
         for key, changes in groupby(self._values.changes(start, part), itemgetter(0)):
             name = id_of(self._prefix, key)
-            if name.key(self._prefix) != key:  # No API server has written it as an object.
+            if name.key(self._prefix) != key:  # This is not the key of a Kubernetes object.
                 continue
             current = None
             for _, revision, created in changes:

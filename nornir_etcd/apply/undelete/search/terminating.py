@@ -11,29 +11,33 @@ from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, 
 from nornir_etcd.plan.undelete.holds import API_SERVICES, Terminating
 from nornir_etcd.plan.undelete.item import CLAIMS, VOLUMES, WEBHOOKS
 
-_NEEDED_WHOLE = ("pods", CLAIMS, API_SERVICES, *WEBHOOKS)
+_FULL_BODY_RESOURCES = ("pods", CLAIMS, API_SERVICES, *WEBHOOKS)
 
 
 def terminating_namespaces(api: Api, catalogue: Catalogue, namespaces: Iterable[str]) -> list[Terminating]:
-    """Return those of some namespaces that are being deleted."""
+    """Read which of these namespaces are being deleted, each with the objects that may block its deletion."""
     existing = living(api, catalogue, (ObjectId(NAMESPACES, "", namespace) for namespace in sorted(namespaces)))
-    return [_remains(api, catalogue, body) for body in existing.values() if metadata(body).get("deletionTimestamp")]
+    return [
+        _read_remaining_objects(api, catalogue, body)
+        for body in existing.values()
+        if metadata(body).get("deletionTimestamp")
+    ]
 
 
-def _remains(api: Api, catalogue: Catalogue, namespace: Body) -> Terminating:
-    resources = {resource.name: resource for resource in reversed(catalogue.resources) if _may_hold(resource)}
+def _read_remaining_objects(api: Api, catalogue: Catalogue, namespace: Body) -> Terminating:
+    resources = {resource.name: resource for resource in reversed(catalogue.resources) if _may_block_deletion(resource)}
     collections = [
         ObjectId(name, metadata(namespace)["name"] if resource.is_namespaced else "", "")
         for name, resource in sorted(resources.items())
     ]
 
-    def listed(collection: ObjectId) -> Answer:
+    def list_collection(collection: ObjectId) -> Answer:
         url = collection.url(resources[collection.resource].api_version)
-        return api.get(url) if collection.resource in _NEEDED_WHOLE else api.get(url, METADATA)
+        return api.get(url) if collection.resource in _FULL_BODY_RESOURCES else api.get(url, METADATA)
 
     objects: dict[ObjectId, Body] = {}
     unlisted = []
-    for collection, answer in zip(collections, each(listed, collections), strict=True):
+    for collection, answer in zip(collections, each(list_collection, collections), strict=True):
         objects |= {collection._replace(name=metadata(body)["name"]): body for body in answer.body.get("items") or ()}
         if not answer.is_ok and answer.status not in {HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED}:
             unlisted.append(collection)
@@ -46,5 +50,5 @@ def _remains(api: Api, catalogue: Catalogue, namespace: Body) -> Terminating:
     return Terminating(namespace, datetime.now(timezone.utc), catalogue, objects)
 
 
-def _may_hold(resource: Resource) -> bool:
-    return resource.name in _NEEDED_WHOLE or (resource.is_namespaced and resource.name != "events")
+def _may_block_deletion(resource: Resource) -> bool:
+    return resource.name in _FULL_BODY_RESOURCES or (resource.is_namespaced and resource.name != "events")

@@ -1,4 +1,4 @@
-"""Goes back in time through the sources: the history of the cluster, then its backups."""
+"""Tracks which period each searched source covers, to work out when objects were deleted."""
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager
@@ -12,17 +12,17 @@ from nornir_etcd.plan.undelete.accident import Times
 from nornir_etcd.report.figures import moment
 
 Opener = Callable[[], AbstractContextManager[Source]]
-"""Opens a backup or a file."""
+"""A function that opens a backup or a snapshot file as a source."""
 
 
 class Timeline(NamedTuple):
-    """A source, and what is known about the time after it.
+    """A source, with the context that tells whether and when its objects were deleted.
 
     Attributes:
         source: the database.
         clock: the times of its revisions.
-        cluster: shows what exists now. It is the source itself for etcd's history.
-        followed_at: when the next newer source begins. No source shows what happened until then.
+        cluster: the running cluster's database, which shows what exists now. For etcd's history, it is `source`.
+        followed_at: the time at which the next newer source begins. No source covers the gap before it.
     """
 
     source: Source
@@ -56,12 +56,12 @@ class Timeline(NamedTuple):
 
 @dataclass
 class Coverage:
-    """The sources that were searched, the newest first.
+    """The sources that have been searched so far, and how far back they reach.
 
     Attributes:
-        cluster: shows what exists now.
-        names: those of the sources.
-        reach: the time at which the oldest one begins.
+        cluster: the running cluster's database, which shows what exists now.
+        names: the names of the sources, the newest first.
+        reach: the time at which the oldest source begins.
     """
 
     cluster: Source
