@@ -30,7 +30,7 @@ def with_figures(page: str, results: Sequence[Result]) -> str:
     ran_with = f"They ran with etcd {_releases(results, 'etcd')}, and Kubernetes {_releases(results, 'kubernetes')}."
     blocks = {
         "summary": _summary(results, cases),
-        "cases": f"{_cases(cases)}\n\n{answered} The judge found {totals['violations']} violations.",
+        "cases": f"{_cases(cases)}\n\n{answered} The linearizability checker found {totals['violations']} violations.",
         "pauses": _pauses(cases),
         "parsers": _parsers([result.figures for result in results if "examples" in result.figures]),
         "tests": f"{_folders(results)}\n\n{_not_passed(results)}\n\n{ran_with}",

@@ -27,12 +27,13 @@ class Margin(NamedTuple):
         return self.staying - quorum(self.voters)
 
     def __str__(self) -> str:
-        spare = self.spare
-        if spare > 0:
-            verdict = f"survives {spare} more failure{'s' if spare != 1 else ''}"
-        else:
-            verdict = "just enough" if spare == 0 else "below quorum"
-        return f"{self.staying} of {self.voters} voters stay, quorum {quorum(self.voters)}: {verdict}"
+        staying = f"{self.staying} of {self.voters} voters stay"
+        if self.spare == 0:
+            return f"{staying} and keep the quorum"
+        verdict = "below quorum"
+        if self.spare > 0:
+            verdict = f"survives {self.spare} more failure{'s' if self.spare != 1 else ''}"
+        return f"{staying}, quorum {quorum(self.voters)}: {verdict}"
 
 
 def margin_without(member: MemberState, state: ClusterState) -> Margin:

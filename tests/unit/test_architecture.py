@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 
 import nornir_etcd
+from collections import Counter
+from tests.unit.source_files import MODULES
 
 PACKAGE = Path(nornir_etcd.__file__).parent
 PAGE = (PACKAGE.parent / "docs" / "project" / "architecture.md").read_text(encoding="utf-8")
@@ -33,3 +35,17 @@ def test_every_folder_has_a_row_in_the_table() -> None:
         for name in re.findall(r"`([^`]+)`", row)
     }
     assert listed == {path.name for path in PACKAGE.iterdir() if path.is_dir() and path.name != "__pycache__"}
+
+
+def test_the_picture_has_the_packages_in_the_order_of_the_contract() -> None:
+    picture = (PACKAGE.parent / "docs" / "project" / "layers.svg").read_text(encoding="utf-8")
+    project = (PACKAGE.parent / "pyproject.toml").read_text(encoding="utf-8")
+    layers = project.partition("\nlayers = [")[2].partition("]")[0]
+    names = re.findall(r"\w+", re.sub("#.*", "", layers))
+    assert re.findall(r'"monospace">(\w+)<', picture) == [name for name in names if (PACKAGE / name).is_dir()]
+
+
+def test_a_class_name_exists_once_unless_a_release_has_promised_it_twice() -> None:
+    sources = "".join(path.read_text(encoding="utf-8") for path in MODULES.values())
+    counts = Counter(re.findall(r"^class (\w+)", sources, re.MULTILINE))
+    assert {name for name, count in counts.items() if count > 1} == {"Member", "Plan", "ProgressProcessor"}

@@ -351,7 +351,7 @@ def _consequence(desired: Desired, state: ClusterState, source: SourceDisk) -> s
     writes = sum(entry.write is not None for entry in log.uncommitted)
     if writes and not desired.get(Recovery).write_again:
         missing += f"; its uncommitted writes ({writes}) may be lost, unless you pass {argument('write_again')}"
-    return f"it is rebuilt from {source}; {missing}; etcd and its API servers stop meanwhile"
+    return f"it would be rebuilt from {source}; {missing}; etcd and its API servers would stop meanwhile"
 
 
 def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:

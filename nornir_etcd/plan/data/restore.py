@@ -348,8 +348,8 @@ def _consequence(desired: Desired, restoration: Restoration) -> str:
     """Return the consequences of the restore, as the text that the operator must confirm."""
     manifest = restoration.manifest
     age = f", {age_of(desired.now - manifest.created_at)} old" if manifest else ""
-    then = "all later writes are lost, and etcd and its API servers stop meanwhile"
-    return "; ".join((f"all data is replaced by {restoration.name}{age}: {then}", *restoration.key_warnings))
+    then = "all later writes would be lost, and etcd and its API servers would stop meanwhile"
+    return "; ".join((f"all data would be replaced by {restoration.name}{age}: {then}", *restoration.key_warnings))
 
 
 def _old_data_text(member: MemberState) -> str:

@@ -34,7 +34,7 @@ class MemberLog(Table):
         rows = [
             (entry.time, entry.level, count, entry.message, entry.error, entry.details) for entry, count in messages
         ]
-        read = f"the last {plural(len(rows), 'message')} in {plural(len(self.lines), 'line')}, each once"
+        read = f"the last {plural(len(rows), 'distinct message')} in {plural(len(self.lines), 'line')}"
         super().__init__(self.error or f"log of {member}{reason}: {read}", COLUMNS, rows, COLUMNS[:-1])
 
 

@@ -167,7 +167,7 @@ def dry_run() -> Report:
             "replace-manifest",
             f"the manifest differs ({'the leader, restarted last' if name == 'master-1' else 'a follower'})",
             disruptive=True,
-            margin="2 of 3 voters stay, quorum 2: just enough",
+            margin="2 of 3 voters stay and keep the quorum",
             status=StepStatus.PLANNED,
             seconds=0.0,
             diff=definition_diff(before, after, MANIFEST),

@@ -107,7 +107,7 @@ def test_the_image_is_pulled_and_a_backup_saved_from_a_follower_before_any_membe
     assert found.notes[0] == "upgrade path: 3.5.30 -> 3.5.36"
 
 
-@pytest.mark.parametrize(("size", "margin"), [(3, "just enough"), (5, "survives 1 more failure")])
+@pytest.mark.parametrize(("size", "margin"), [(3, "keep the quorum"), (5, "survives 1 more failure")])
 def test_every_step_has_a_reason_and_an_undo_and_those_that_stop_a_member_name_who_stays(
     size: int, margin: str
 ) -> None:
@@ -308,7 +308,7 @@ def test_a_manifest_that_was_written_is_seen_through_before_the_next_member_is_s
 def test_the_margin_counts_a_member_that_its_kubelet_is_about_to_restart() -> None:
     world = upgrading()
     world.write(world[3])
-    assert "just enough" in step(planned(world), "master-3/finish-upgrade").margin
+    assert "keep the quorum" in step(planned(world), "master-3/finish-upgrade").margin
     refusals = refused(world, {"master-1"})
     assert Refused("quorum.lost", "master-1", Margin(1, 3)) in refusals, "nobody waits for master-3"
 
