@@ -43,7 +43,7 @@ SAID = {
     "Read and write keys": (0, "<KeyValue '/example/greeting': 5 bytes, version 1, "),
     "Add your own check": (1, "acme.revisions"),
     "Add your own output format": (0, ""),
-    "Show progress and a log": (0, "log of node-1: the last 15 messages in "),
+    "Show progress and a log": (0, "log of node-1: the last 15 distinct messages in "),
 }
 """The exit code of each example, and what it prints."""
 
