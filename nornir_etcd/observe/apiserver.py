@@ -1,4 +1,4 @@
-"""Asks whether the API servers on the members' hosts are ready, through SSH, and whether any compacts the cluster."""
+"""Finds out whether the API servers on the members' hosts are ready, and whether any compacts the cluster."""
 
 from contextlib import closing
 from dataclasses import replace
@@ -23,14 +23,14 @@ from nornir_etcd.unknown import Unknown
 READY_PATH = "/readyz"
 READY_TIMEOUT = 5.0
 """Seconds to wait for one answer: /readyz in turn queries etcd."""
-_NOT_ANONYMOUS = (401, 403)  # --anonymous-auth=false, or a role was removed
+_ACCESS_DENIED_STATUSES = (401, 403)  # The API server has --anonymous-auth=false, or a role was removed.
 UNKNOWN = "its readiness is not known"
 KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 """The kubelet's certificate and key. Every authenticated user may read /readyz (role system:public-info-viewer)."""
 
 
 def with_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObservation:
-    """Return the observation with the API servers that are ready, and those of which that is not known."""
+    """Query the running API servers, and return a copy of the observation with their readiness."""
     running = {
         name: host.apiserver.manifest
         for name, host in observation.hosts.items()
@@ -53,24 +53,24 @@ def with_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObserv
 
 
 def readiness_on_host(task: Task, tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
-    """Return `readiness`. If that is unknown, the host asks again, with its client certificates."""
+    """Return the result of `query_readiness`. If it is unknown, retry on the host with its client certificates."""
     ready, answer = readiness(tunnel, server)
     if ready is not None or not server.address:
         return ready, answer
-    # If etcd's CA is that of the whole cluster, the API server also accepts its own certificate for etcd.
+    # If etcd uses the general CA of Kubernetes, the API server also accepts its own etcd client certificate.
     etcd_client_files = (server.files["etcd-certfile"], server.files["etcd-keyfile"])
     credentials = [(KUBELET_CLIENT, KUBELET_CLIENT), server.kubelet_client, etcd_client_files]
     request = Request(f"https://{url_host(server.address)}:{server.port}{READY_PATH}", credentials)
     (response,) = get_on_host(task, [request], "check whether the API server is ready")
     if isinstance(response, Unknown):
         return None, f"{answer}, and {response.reason}"
-    if response.status in _NOT_ANONYMOUS:
+    if response.status in _ACCESS_DENIED_STATUSES:
         return None, f"{UNKNOWN}: {READY_PATH} accepts no client certificate of the host: HTTP {response.status}"
     return response.status == HTTPStatus.OK, f"{READY_PATH} on port {server.port}: HTTP {response.status}"
 
 
 def readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
-    """Return whether the API server is ready (None: unknown), and its answer or why there is none."""
+    """Request /readyz. Return whether the API server is ready (None if unknown), and the response or error."""
     address = server.address
     port = server.port
     if not address:
@@ -78,21 +78,22 @@ def readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None,
     try:
         with https.session(address, port, {}, timeout=READY_TIMEOUT, verify=False, dial=tunnel.dial) as session:
             status = session.get(READY_PATH).status
-    except EtcdError as error:  # it does not answer yet, or not in time
+    except EtcdError as error:  # The API server does not answer yet, or not in time.
         return False, f"{READY_PATH} on port {port}: {error.found}"
     except ConnectionLost:
         raise
     except RemoteError as error:
         return None, f"{UNKNOWN}: {error}"
-    if status in _NOT_ANONYMOUS:
+    if status in _ACCESS_DENIED_STATUSES:
         return None, f"{UNKNOWN}: {READY_PATH} requires authentication: HTTP {status}"
     return status == HTTPStatus.OK, f"{READY_PATH} on port {port}: HTTP {status}"
 
 
 def is_compacted_by_clients(nr: Nornir, state: ClusterState) -> bool:
-    """Return whether an API server has noted a compaction that took place. If no member answers, assume so.
+    """Return whether an API server has successfully compacted the cluster. If no member answers, assume so.
 
-    An API server writes its note first. With authentication, etcd may then refuse the compaction (etcd#8458).
+    An API server records a compaction in etcd before it requests it. That record alone is not enough: with
+    authentication on, etcd may refuse the compaction (etcd#8458).
     """
     from nornir_etcd.etcd_client.compaction import has_noted_compaction  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 

@@ -1,6 +1,7 @@
-"""Tries a member's ports without a certificate while its host is read, so that a closed port costs no round trip.
+"""Tests whether a member's ports reject a client that has no certificate.
 
-`observe.exposure` reads afterwards from the sockets that this has not settled.
+The test runs while the host is read, so a port that rejects the client costs no extra round trip. Afterwards,
+`observe.exposure` reads from the sockets for which the test gave no result.
 """
 
 import time
@@ -26,27 +27,27 @@ from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.util.threads import ThreadPool
 
 _ALERTS = ("alert certificate required", "alert bad certificate")
-"""How OpenSSL names the alerts with which Go refuses a client without a certificate."""
+"""OpenSSL's names for the TLS alerts with which a Go server rejects a client that has no certificate."""
 
 
 def with_attempts(task: Task, member: Member, read_host: Callable[[], HostObservation]) -> HostObservation:
-    """Read a host with its member's sockets, and meanwhile connect from it to the ports that should have mutual TLS.
+    """Call `read_host`, and meanwhile connect without a certificate to the ports that should have mutual TLS.
 
     Raises:
-        NornirEtcdError: there is no SSH session, or an error of `read_host`.
+        NornirEtcdError: there is no SSH session, or `read_host` has failed.
     """
     ports = {"client": member.client_port, "peer": member.peer_port}
-    numbers = [number for port in PORTS if (number := ports[port]) and member.tls(port) == "mutual"]
-    connect(task.host, task.nornir.config)  # a login that fails is tried only once
+    mutual_ports = [number for port in PORTS if (number := ports[port]) and member.tls(port) == "mutual"]
+    connect(task.host, task.nornir.config)  # Log in before the threads start, so that a failed login is not repeated.
     with closing(Tunnel(task.host, task.nornir.config)) as tunnel, ThreadPool(max_workers=len(PORTS)) as pool:
-        attempts = {number: pool.submit(_attempt, tunnel, member, number) for number in numbers}
+        attempts = {number: pool.submit(_connect_without_certificate, tunnel, member, number) for number in mutual_ports}
         host = read_host()
     results = {number: attempt.result() for number, attempt in attempts.items()}
     return replace(host, targets=with_answers(host.targets, member.address, results))
 
 
-def _attempt(tunnel: Tunnel, member: Member, number: int) -> Maybe[Answer] | None:
-    """Return `closed` if a port requires a certificate; None if only a read can show what it serves."""
+def _connect_without_certificate(tunnel: Tunnel, member: Member, number: int) -> Maybe[Answer] | None:
+    """Connect without a certificate. Return `closed` if the port requires one, or None if that is unclear."""
     try:
         channel = tunnel.channel(member.address, number, PROBE_SECONDS)
     except (NornirEtcdError, OSError):
@@ -57,7 +58,7 @@ def _attempt(tunnel: Tunnel, member: Member, number: int) -> Maybe[Answer] | Non
     except SSL.Error as error:
         if any(alert in str(error) for alert in _ALERTS):
             return "closed"
-    except TimeoutError:  # a read would wait as long again
+    except TimeoutError:  # Return a final result, because a later read would only time out again.
         return Unknown(f"no answer within {seconds:g} s")
     except GONE:
         return None

@@ -1,4 +1,18 @@
-"""Takes observations: hosts over SSH, members over gRPC. Each is a Nornir task that also works alone."""
+"""Observes a whole cluster: its hosts over SSH, and its members over gRPC and HTTPS.
+
+To save round trips, all hosts and members are read at the same time. But their answers come from slightly different
+moments, and a firewall may hide a member from the controller. Neither must make a healthy member look broken. So
+whatever the first answers leave in doubt is read again:
+
+1. A member that the controller cannot reach is queried through its host's SSH session.
+2. A host is read again if a member may have started just after the first reading.
+3. A host that cannot reach a healthy peer also probes the addresses of that peer's other URLs.
+4. The whole observation is repeated if a member that has just started may be too busy to answer.
+
+For example, the script on master-3 finds an empty data directory. A moment later, etcd starts there and answers the
+status query. Together, this looks like a running member that has lost its data. Step 2 reads the host again, and now
+finds the data. A healthy cluster that the controller can reach needs none of these steps.
+"""
 
 import logging
 import time
@@ -32,11 +46,11 @@ from nornir_etcd.util.threads import ThreadPool
 
 Hosts = dict[str, HostObservation]
 Endpoints = dict[str, EndpointObservation]
-"""Observations by host name."""
+"""The observations of the members' endpoints, by host name."""
 Kept = Mapping[str, KeptSession]
 BLOCKED = Unknown("the port refuses the controller, but etcd listens on it; open the firewall, or set etcd_via: auto")
 REPEATS = 2
-"""How often an observation is repeated for a member that may be swamped. Each waits for about `etcd_timeout`."""
+"""Maximum repeats of an observation while a member may be overloaded. Each waits for about `etcd_timeout`."""
 
 
 def observe(  # noqa: PLR0913 - one keyword for each part
@@ -52,7 +66,7 @@ def observe(  # noqa: PLR0913 - one keyword for each part
 ) -> ClusterObservation:
     """Observe a whole cluster: hosts and endpoints in parallel.
 
-    If a member that has just started is silent, all are observed again, so that no answer is old.
+    If a member that has just started does not answer, the whole cluster is observed again, so that no answer is stale.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
@@ -60,9 +74,9 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         host_details: also read the host details that preflight checks.
         ssh: whether to read the hosts. If not, their state is unknown, and members are only queried directly.
         deep: also read a hash of the members' keys at one revision, /metrics, the probes, the cluster's version, and
-            whether authentication is on. With `host_details`, also whether the members accept each other.
-        measure: with `deep`, also measure the members' disks between two scrapes of their metrics.
-        earlier: the scrapes of an earlier run, by host name. They serve as the first ones.
+            whether authentication is on. With `host_details`, also test whether the members accept each other.
+        measure: with `deep`, also measure the members' disk latency between two scrapes of their metrics.
+        earlier: the scrapes of an earlier run, by host name. The measurement starts from them.
         sockets: also list all sockets on which the members listen.
     """
     read_hosts = partial(
@@ -91,27 +105,27 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
     scrapes = dict(earlier or {})
     for host in nr.inventory.hosts.values():
         forget_flags(host)
-    with remembering(), ExitStack() as opened:
-        kept = {name: opened.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
+    with remembering(), ExitStack() as stack:
+        kept = {name: stack.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
         with ThreadPool(max_workers=1) as pool:
             reading = pool.submit(read_hosts, nr.inventory.hosts)
-            endpoints = run_on_hosts(nr, observe_endpoint, _not_queried, cluster=cluster, tunnel=False, kept=kept)
+            endpoints = run_on_hosts(nr, observe_endpoint, _unqueried_endpoint, cluster=cluster, tunnel=False, kept=kept)
             direct = dict(endpoints)
             examined = None
-            if deep and measure and ssh and (first := _first_scrapes(nr, cluster, endpoints, scrapes, kept)):
-                scrapes |= first  # the second ones wait for the hosts, so that some time passes
-            elif deep and all(map(_is_plainly_well, direct.values())):
+            if deep and measure and ssh and (first_scrapes := _take_first_scrapes(nr, cluster, endpoints, scrapes, kept)):
+                scrapes |= first_scrapes  # The second scrapes follow after the hosts are read, so that some time passes.
+            elif deep and all(map(_is_clearly_healthy, direct.values())):
                 examined = _query_deeper(nr, cluster, direct, scrapes if measure else None, kept)
         hosts = reading.result()
         if ssh:
             endpoints |= _query_through_ssh(nr, cluster, hosts, endpoints, kept)
         hosts |= read_hosts(read_too_early(cluster, hosts, endpoints))
         endpoints = without_replaced(hosts, endpoints)
-        names, further = _to_probe_further(cluster, ClusterObservation(0.0, hosts, endpoints))
+        names, further = _extra_peer_probes(cluster, ClusterObservation(0.0, hosts, endpoints))
         hosts |= read_hosts(names, further=further)
         for name, observed in hosts.items():
             note_flags(nr.inventory.hosts[name], MemberState.of(cluster.member(name), observed))
-        if examined is not None and endpoints == direct:  # the hosts have shown nothing else
+        if examined is not None and endpoints == direct:  # Reading the hosts has not changed any member's answers.
             unanswered = {name: endpoint for name, endpoint in examined.items() if isinstance(endpoint.probes, NoHttp)}
             endpoints = examined | _query_deeper(nr, cluster, unanswered, scrapes if measure else None, kept)
         elif deep:
@@ -119,16 +133,19 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints)
 
 
-def _is_plainly_well(endpoint: EndpointObservation) -> bool:
-    """Whether a member's answers will hardly depend on its host. Otherwise, its database might be hashed twice."""
+def _is_clearly_healthy(endpoint: EndpointObservation) -> bool:
+    """Return whether a member is healthy and its peer port is open, so that the deep queries can start early.
+
+    Any other member may be queried again after its host is read, and its database would then be hashed twice.
+    """
     return is_healthy(endpoint) and endpoint.peer_port is True
 
 
 def read_too_early(cluster: Cluster, hosts: Hosts, endpoints: Endpoints) -> set[str]:
-    """Return the hosts that must be read again, since a member may have started meanwhile.
+    """Return the hosts that must be read again, because a member may have started since they were read.
 
     Hosts and members are read at the same time. Just before a member starts, its data directory may be empty, and its
-    port refuses its peers. Once it answers, that looks as if it had lost its data, or as if a firewall stood between.
+    port refuses its peers. If the member then answers, it seems to have lost its data, or to be behind a firewall.
     """
     statuses = {member.address: endpoints[member.name].status for member in cluster.members}
     answering = {address for address, status in statuses.items() if not isinstance(status, Unknown)}
@@ -139,27 +156,30 @@ def read_too_early(cluster: Cluster, hosts: Hosts, endpoints: Endpoints) -> set[
     }
 
 
-def _to_probe_further(cluster: Cluster, observation: ClusterObservation) -> tuple[set[str], list[str]]:
-    """Return the hosts that do not reach a healthy member, and its other addresses: etcd tries all its peer URLs."""
+def _extra_peer_probes(cluster: Cluster, observation: ClusterObservation) -> tuple[set[str], list[str]]:
+    """Return the hosts that cannot reach a healthy peer, and the other addresses of those peers.
+
+    etcd tries all peer URLs of a member, so one blocked address does not show that the link is down.
+    """
     state = cluster_state(cluster, observation)
     peers = [peer for peer in state.on(state.healthy) if further_peer_addresses(peer)]
-    shut = [(member, peer) for member in state.members for peer in peers if _is_shut(member, peer)]
-    further = list(dict.fromkeys(address for _, peer in shut for address in further_peer_addresses(peer)))
-    return {member.name for member, _ in shut}, further
+    blocked_links = [(member, peer) for member in state.members for peer in peers if _cannot_reach(member, peer)]
+    further = list(dict.fromkeys(address for _, peer in blocked_links for address in further_peer_addresses(peer)))
+    return {member.name for member, _ in blocked_links}, further
 
 
-def _is_shut(member: MemberState, peer: MemberState) -> bool:
+def _cannot_reach(member: MemberState, peer: MemberState) -> bool:
     return member.host_details.peers.get(peer.address) in {"refused", "silent"}
 
 
 def _is_without_data(host: HostObservation, member: Member) -> bool:
-    """Whether a host has a member's manifest, but no data."""
+    """Return whether a host has the member's definition, but no data."""
     is_empty = not isinstance(host.data, Unknown) and host.data.state in {"absent", "empty", "guard"}
     return is_empty and layout(member.settings).definition in host.texts
 
 
 def _refusing_peers(host: HostObservation) -> set[str]:
-    """Return the addresses of the peers whose port refused a host."""
+    """Return the addresses of the peers that refused this host's connection to their peer port."""
     ports = {} if isinstance(host.host_details, Unknown) else host.host_details.peers
     return {peer for peer, port in ports.items() if port == "refused"}
 
@@ -201,14 +221,14 @@ def _observe_hosts(nr: Nornir, cluster: Cluster, names: Collection[str], *, ssh:
     return run_on_hosts(nr, observe_host, HostObservation, names, cluster=cluster, **parts)
 
 
-def _not_queried(_: str, reason: Unknown) -> EndpointObservation:
+def _unqueried_endpoint(_: str, reason: Unknown) -> EndpointObservation:
     return EndpointObservation(client_port=reason, peer_port=reason, blind=reason)
 
 
 def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: Endpoints, kept: Kept) -> Endpoints:
-    """Query members again through SSH, if their hosts show more than the controller could see.
+    """Query those members again through SSH that may be reachable from their hosts, but not from the controller.
 
-    The hosts were read before, so this does not wait a second time for a host that does not answer.
+    A host that could not be read is skipped, so that its timeout is not waited for twice.
     """
     corrected: Endpoints = {}
     names = set()
@@ -227,11 +247,11 @@ def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: En
         elif host.error is None:
             names.add(name)
             reroute(nr.inventory.hosts[name], nr.config).aim(_listening_address(member, host))
-    return corrected | run_on_hosts(nr, observe_endpoint, _not_queried, names, cluster=cluster, kept=kept)
+    return corrected | run_on_hosts(nr, observe_endpoint, _unqueried_endpoint, names, cluster=cluster, kept=kept)
 
 
 def _host_may_see_more(member: Member, host: HostObservation, endpoint: EndpointObservation) -> bool:
-    """Whether the host itself may see more than the controller.
+    """Return whether a query from the member's host may give a better answer than the controller got.
 
     This is possible if a port does not answer, or refuses the controller although a process listens on it. It is also
     possible if the member's address differs from the inventory: another server may answer at the inventory's address.
@@ -243,19 +263,20 @@ def _host_may_see_more(member: Member, host: HostObservation, endpoint: Endpoint
 
 
 def _listening_address(member: Member, host: HostObservation) -> str:
-    """Return the member's address on a host. Its manifest takes precedence over the inventory."""
+    """Return the member's address from its definition on the host, or else from the inventory."""
     return advertised_address(host.texts.get(layout(member.settings).definition, ""), member.address) or member.address
 
 
-def _first_scrapes(
-    nr: Nornir, cluster: Cluster, endpoints: Endpoints, known: Collection[str], kept: Kept
+def _take_first_scrapes(
+    nr: Nornir, cluster: Cluster, endpoints: Endpoints, already_scraped: Collection[str], kept: Kept
 ) -> dict[str, Scrape]:
-    """Scrape the metrics of the members that have answered, unless there is an earlier scrape.
+    """Scrape the metrics of the members that have answered and have no earlier scrape.
 
-    This comes after all queries for alarms: each is written to every log, and a disk would be judged by these writes.
+    Call this after all queries for alarms. etcd writes each such query to every member's WAL, and these writes would
+    distort the measured disk latency.
     """
     measured = [member.name for member in cluster.members if member.settings.etcd_metrics_window != 0]
-    names = [name for name in measured if name not in known and not isinstance(endpoints[name].status, Unknown)]
+    names = [name for name in measured if name not in already_scraped and not isinstance(endpoints[name].status, Unknown)]
     scrapes = run_on_hosts(nr, observe_metrics, hosts=names, cluster=cluster, kept=kept)
     return {name: scrape for name, scrape in scrapes.items() if not isinstance(scrape, Unknown)}
 

@@ -1,4 +1,4 @@
-"""Reads what hosts know about etcd's containers: the log of one that has ended, and whether its image can be pulled."""
+"""Reads the log of an etcd container that has exited, and checks whether a host can pull etcd's image."""
 
 from collections.abc import Collection
 from dataclasses import replace
@@ -27,13 +27,13 @@ LINE = 4096
 """Maximum characters to read of a line."""
 OLDER = Unknown("its container is older than its manifest, or than the host's boot")
 REGISTRY_DEADLINE = 30.0
-"""Time limit in seconds. The script itself waits for at most 5 s for each of its four requests."""
+"""Time limit for registry.sh, which waits for at most 5 s for each of its four requests."""
 
 
 def observe_crash_logs(
     nr: Nornir, cluster: Cluster, observation: ClusterObservation
 ) -> dict[str, Maybe[tuple[str, ...]]]:
-    """Read the log of the newest etcd container if it does not run, on hosts with data: one round trip to each.
+    """Read the container log on each host that has data and whose etcd has exited, in one round trip.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
@@ -72,7 +72,7 @@ def read_crash_log(task: Task, cluster: Cluster, observation: ClusterObservation
 
 
 def lines_of(done: Completed) -> list[str]:
-    """Return the lines of a log, shortened to the maximum length."""
+    """Return the lines that a log script has printed, each cut off at `MAX_LINE_CHARACTERS`."""
     return [line[:LINE] for line in done.stdout.decode(errors="replace").splitlines()]
 
 
@@ -103,7 +103,7 @@ def read_container_log(
 
 
 def run_log_script(host: Host, config: Config, member: Member, script: str) -> Completed:
-    """Run a script that reads a member's log, whatever its exit status."""
+    """Run a script that reads a member's log. A non-zero exit status raises no error."""
     with naming_timeout():
         deadline = member.settings.etcd_host_timeout
         return run_script(host, config, script, deadline=deadline, check=False, purpose="read etcd's log")
@@ -112,13 +112,13 @@ def run_log_script(host: Host, config: Config, member: Member, script: str) -> C
 def observe_registry(
     nr: Nornir, cluster: Cluster, observation: ClusterObservation, pulling: Collection[str]
 ) -> ClusterObservation:
-    """Return the observation, with the registry's answers to the hosts that must pull the image.
+    """Ask the registry from each host that must pull the image, and return the observation with the answers.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster.
-        observation: its known state.
-        pulling: the names of these hosts.
+        observation: an observation of the cluster.
+        pulling: the names of the hosts that must pull the image.
     """
     hosts = dict(observation.hosts)
     for name, pullable in run_on_hosts(nr, _check_registry, hosts=pulling, cluster=cluster).items():

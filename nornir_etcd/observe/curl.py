@@ -32,13 +32,13 @@ class Request(NamedTuple):
 def get_on_host(
     task: Task, requests: Sequence[Request], purpose: str, owner: EtcdProcess | None = None
 ) -> list[Maybe[HttpAnswer]]:
-    """Send requests in one round trip, and return their responses in the same order.
+    """Send GET requests with curl on the host, in one round trip, and return the responses in the same order.
 
     Args:
         task: the Nornir task.
         requests: the requests.
-        purpose: what they are for, as the end of "failed to ...".
-        owner: the process that has named the URLs and files. The requests only have its rights; by default, root's.
+        purpose: the words that complete "failed to ..." in an error message.
+        owner: the process whose flags name the URLs and files. curl runs with its permissions; by default, as root.
 
     Raises:
         RemoteError: the script could not be run.
@@ -51,10 +51,10 @@ def get_on_host(
     script = "\n".join([functions, *calls])
     done = run_script(task.host, task.nornir.config, script, deadline=SECONDS * (attempts + 1), purpose=purpose)
     outputs = done.stdout.split(f"\n{token}\n".encode())[:-1]
-    return [_answer(output) for output in outputs] if outputs else [NO_CURL] * len(requests)
+    return [_parse_response(output) for output in outputs] if outputs else [NO_CURL] * len(requests)
 
 
-def _answer(output: bytes) -> Maybe[HttpAnswer]:
+def _parse_response(output: bytes) -> Maybe[HttpAnswer]:
     body, _, last_line = output.rpartition(b"\n")
     if status := re.fullmatch(rb"(\d{3}) 0", last_line):
         return HttpAnswer(int(status[1]), body)

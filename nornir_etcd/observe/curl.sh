@@ -1,10 +1,12 @@
 # shellcheck shell=sh
-# Sends HTTP requests from the host, so that its private keys stay on it. They have the rights and the files of the process
-# `owner`, which has `started` at that time; without one, those of this script. It needs rights.sh.
+# Sends HTTP requests from the host, so that private keys never leave it. curl gets the permissions and the view of the
+# files of the process with the ID `owner` and the start time `started`; by default, those of this script. It needs
+# rights.sh.
 : "${token?}" "${seconds?}" "${limit?}" "${owner:=$$}" "${started?}"
 
-# request URL [CERTIFICATE KEY]: nothing secret is sent, so the server is not verified, as in a kubelet's probes. etcd's
-# peer port offers HTTP/2, and does not speak it. Returns 125 if the files cannot be read.
+# request URL [CERTIFICATE KEY]: sends one request, and returns 125 if the files cannot be read. Nothing secret is sent,
+# so the server is not verified, as in a kubelet's probes. It uses HTTP/1.1, because etcd's peer port offers HTTP/2 but
+# does not support it.
 request() {
     [ -z "$started" ] || [ "$(start_of "$owner")" = "$started" ] || { echo 'curl: the process has ended'; return 7; }
     with_files_of "$owner" $((seconds + 1)) "${2-}" "${3-}" curl -q --silent --show-error --http1.1 --insecure --globoff \
@@ -12,8 +14,8 @@ request() {
         ${2:+--cert /proc/self/fd/5 --key /proc/self/fd/6}
 } 2>&1
 
-# get URL [CERTIFICATE KEY]...: prints the body, the status and curl's exit code. It tries the certificates that are
-# there until one is accepted; if there is none, it sends none.
+# get URL [CERTIFICATE KEY]...: prints the body, the status and curl's exit code. It tries the readable certificates
+# until the server accepts one. If none is readable, it sends the request without a certificate.
 get() {
     url=$1 code=''
     shift
@@ -23,7 +25,7 @@ get() {
         shift 2
         [ "$status" != 125 ] || continue
         answer=$response code=$status
-        # 7 and 28: it does not answer at all.
+        # With curl's exit codes 7 and 28, the server does not answer at all, so another certificate would not help.
         case $code:${answer##*[!0-9]} in 0:401 | 0:403) ;; 0:* | 7:* | 28:*) break ;; esac
     done
     [ -n "$code" ] || { answer=$(request "$url"); code=$?; }

@@ -31,9 +31,9 @@ from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PURPOSE = "read the WAL"
 V2_DEADLINE = 120.0
-"""Seconds. The tool reads the whole WAL: five files of 64 MB or more."""
-_LIST = 'list() { stat -c "%s %Y %n" "$1"/*.wal; }'
-_SIZES = 'sizes() { cd "$1" && stat -c "%s %n" snap/*.snap wal/*.wal; }'
+"""Time limit for `etcdutl check v2store`, which reads the whole WAL: five files of 64 MB or more."""
+_LIST_FUNCTION = 'list() { stat -c "%s %Y %n" "$1"/*.wal; }'
+_SIZES_FUNCTION = 'sizes() { cd "$1" && stat -c "%s %n" snap/*.snap wal/*.wal; }'
 _SIZE_AND_NAME = r"(?m)^(\d+) (\w+/[0-9a-f]{16}-[0-9a-f]{16}\.\w+)$"
 """A raft snapshot is named by its term and index, a WAL file by a sequence number and the index of its first entry."""
 
@@ -47,7 +47,7 @@ def observe_raft_logs(nr: Nornir, cluster: Cluster, observation: ClusterObservat
         observation: an observation of the cluster.
 
     Returns:
-        What the log shows, by host name.
+        The end of the raft log and the stored member list, by host name.
     """
     data = {name: host.data for name, host in observation.hosts.items()}
     hosts = [name for name, disk in data.items() if not isinstance(disk, Unknown) and disk.state == "member"]
@@ -60,7 +60,7 @@ def _read_disk(task: Task, cluster: Cluster, observation: ClusterObservation) ->
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
-        observation: shows whether a recovery has replaced the data. Then the former data is read.
+        observation: shows whether a recovery has replaced the data. Then the previous data is read.
     """
     settings = cluster.member(task.host.name).settings
     folder = layout(settings).guard
@@ -74,34 +74,35 @@ def _read_disk(task: Task, cluster: Cluster, observation: ClusterObservation) ->
 
 
 def disk_at(host: Host, config: Config, folder: str, timeout: float) -> Disk:
-    """Read the end of the raft log in a folder with WAL files: as many of the last files as are needed.
+    """Read the end of the raft log from a folder of WAL files, going back only as many files as are needed.
 
-    The content of the files stays in memory: it has values of keys.
+    The files are never written to the controller's disk, because they contain the values of keys.
 
     Args:
         host: a host of the inventory.
         config: Nornir's configuration.
         folder: the folder `member/wal` of a data directory.
-        timeout: seconds to list it.
+        timeout: seconds allowed for listing the folder.
 
     Raises:
         RemoteError: the folder could not be read.
-        ValueError: it has no WAL of etcd.
+        ValueError: the folder has no valid WAL.
     """
-    script = "\n".join([_LIST, shell_call("list", folder)])
+    script = "\n".join([_LIST_FUNCTION, shell_call("list", folder)])
     with naming_timeout():
         listed = run_script(host, config, script, deadline=timeout, purpose=PURPOSE)
     rows = [line.split(" ", 2) for line in listed.stdout.decode().splitlines()]
     read = partial(read_part, host, config, f"{folder.removesuffix('wal')}snap/db", purpose="read the database")
-    committed = last_applied_entry(read)  # before the log, which may grow
+    committed = last_applied_entry(read)  # Read the database before the WAL, which may still grow.
     files: dict[str, bytes] = {}
     log: RaftLog | None = None
     damage = ValueError("no WAL file")
-    for size, _, path in sorted(rows, key=lambda row: row[2], reverse=True):  # their names begin with a sequence number
-        files = {path: _content(host, config, path, int(size)), **files}
+    # The name of a WAL file begins with a sequence number, so the newest file comes first.
+    for size, _, path in sorted(rows, key=lambda row: row[2], reverse=True):
+        files = {path: _download_file(host, config, path, int(size)), **files}
         try:
             log = read_raft_log(list(files.values()), committed)
-        except ValueError as error:  # an earlier file may show whose log it is, and where the damage begins
+        except ValueError as error:  # An earlier file may show whose log this is, and where the damage begins.
             damage = error
         if log is not None and log.complete:
             break
@@ -114,24 +115,24 @@ def disk_at(host: Host, config: Config, folder: str, timeout: float) -> Disk:
 def members_at(
     host: Host, config: Config, folder: str, timeout: float, cached: Mapping[str, bytes]
 ) -> tuple[MemberInfo, ...]:
-    """Return the members of the cluster that a data directory belongs to. etcd need not answer for that.
+    """Read the cluster's member list from the files in a data directory. etcd does not have to run.
 
     Args:
         host: a host of the inventory.
         config: Nornir's configuration.
         folder: the folder `member` of the data directory.
-        timeout: seconds to list it.
+        timeout: seconds allowed for listing the folder.
         cached: the WAL files that have been read already, by path.
 
     Raises:
         RemoteError: the folder could not be read.
-        ValueError: it has no database of etcd.
+        ValueError: the folder has no etcd database.
     """
     purpose = "read the members"
     read = cache(partial(read_part, host, config, f"{folder}/snap/db", purpose=purpose))
     listed = members_in_database(read)
     _, applied = last_applied_entry(read)
-    script = "\n".join([_SIZES, shell_call("sizes", folder)])
+    script = "\n".join([_SIZES_FUNCTION, shell_call("sizes", folder)])
     # stat fails if there is no raft snapshot yet.
     listing = run_script(host, config, script, deadline=timeout, purpose=purpose, check=False)
     rows = re.findall(_SIZE_AND_NAME, listing.stdout.decode(errors="replace"))
@@ -139,7 +140,7 @@ def members_at(
 
     def content(path: str) -> bytes:
         try:
-            return cached.get(path) or _content(host, config, path, sizes[path])
+            return cached.get(path) or _download_file(host, config, path, sizes[path])
         except CommandFailed:  # The data may be usable without this file.
             return b""
 
@@ -152,8 +153,11 @@ def members_at(
     return current_members(listed, applied, content(newest) if newest else b"", files_after)
 
 
-def _content(host: Host, config: Config, path: str, size: int) -> bytes:
-    """Return a file. An etcd that starts cuts off the empty part of its WAL for a moment (ZeroToEnd in wal.go)."""
+def _download_file(host: Host, config: Config, path: str, size: int) -> bytes:
+    """Download a file, and accept that it may be shorter than `size`.
+
+    While etcd starts, it briefly truncates the empty end of its WAL (ZeroToEnd in wal.go).
+    """
     content = bytearray()
     while len(content) < size:
         expected = min(DOWNLOAD_CHUNK, size - len(content))
@@ -170,7 +174,7 @@ def observe_v2store(nr: Nornir, cluster: Cluster, observation: ClusterObservatio
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster, with the next expected version.
-        observation: its known state.
+        observation: an observation of the cluster.
 
     Returns:
         Whether the store is free of custom data, by host name. Empty if no member will be upgraded to 3.6.
@@ -190,7 +194,7 @@ def check_v2store(task: Task, cluster: Cluster) -> Maybe[bool]:
         cluster: the host's cluster.
 
     Returns:
-        Whether it is free of custom data; unknown, with the reason, if the check failed.
+        Whether the store is free of custom data; unknown, with the reason, if the check failed.
     """
     script = v2store_script(layout(cluster.member(task.host.name).settings).guard)
     run = partial(run_script, deadline=V2_DEADLINE, check=False, purpose="check the v2 store")
@@ -199,17 +203,19 @@ def check_v2store(task: Task, cluster: Cluster) -> Maybe[bool]:
 
 
 def v2store_script(data: str) -> str:
-    """Return the script that runs the check on a host.
+    """Return the script that runs `etcdutl check v2store` on a host.
 
     Args:
         data: the folder `member` of the data directory.
     """
-    line = f"{V2_CHECK.major}.{V2_CHECK.minor}"
-    return load_scripts(*IDENTITY, "observe/v2store.sh", data=data, line=line, least=V2_CHECK.patch)
+    series = f"{V2_CHECK.major}.{V2_CHECK.minor}"
+    return load_scripts(*IDENTITY, "observe/v2store.sh", data=data, line=series, least=V2_CHECK.patch)
 
 
 def v2store_verdict(done: Completed) -> Maybe[bool]:
-    """Return the result of `etcdutl check v2store` from its output: it exits with 1 on custom data and on any error.
+    """Return whether the v2 store is free of custom data, from the output of `etcdutl check v2store`.
+
+    The exit status is not enough, because it is 1 both for custom data and for any error.
 
     Args:
         done: the completed command (etcdutl/etcdutl/check_command.go in release-3.5).

@@ -1,4 +1,7 @@
-"""Reads the keys that the API servers have, without moving them, and how a sample of the values is encrypted."""
+"""Reads which encryption keys the API servers have, and how a sample of the values in etcd is encrypted.
+
+The keys stay on the hosts. Only their names and salted fingerprints reach the controller.
+"""
 
 import secrets
 from collections.abc import Iterator, Sequence
@@ -32,13 +35,13 @@ from nornir_etcd.util.threads import ThreadPool
 ASK_SECONDS = 3
 """Time limit for one request to an API server."""
 MOST_EXAMPLES = 10
-"""Examples of a test restore's counts that are read again."""
+"""Maximum number of example values from the last test restore that are read again from the live cluster."""
 AT_ONCE = 10
-"""Values that are read at the same time."""
+"""Maximum number of values that are read from etcd at the same time."""
 MOST_ASKED = 6
-"""Secrets that an API server is asked for."""
+"""Maximum number of Secrets that are requested from each API server."""
 ABSENT = "kube-system/nornir-etcd-absent"
-"""A Secret that does not exist. Status 404 for it shows that a 500 for another one is not a failure of etcd."""
+"""A Secret that does not exist. If it gets status 404, a 500 for another Secret is not caused by a failure of etcd."""
 
 
 def observe_encryption(nr: Nornir, state: ClusterState, counts: Sequence[EncryptionCount]) -> EncryptionState | None:
@@ -47,23 +50,26 @@ def observe_encryption(nr: Nornir, state: ClusterState, counts: Sequence[Encrypt
     Args:
         nr: Nornir with the hosts of the cluster.
         state: the cluster's state.
-        counts: those of the last test restore.
+        counts: the numbers of values by resource and encryption key, from the last test restore.
     """
     servers = read_keys(nr, state)
     if not servers:
         return None
-    sample = _sample(nr, state, servers, counts)
-    asked = {} if isinstance(sample, Unknown) else {server.host: _to_ask(server, sample) for server in servers}
+    sample = _read_sample(nr, state, servers, counts)
+    secrets_by_host = {} if isinstance(sample, Unknown) else {server.host: _secrets_to_request(server, sample) for server in servers}
 
     def ask(task: Task) -> dict[str, bool]:
-        return _ask(task, state.member(task.host.name), asked[task.host.name])
+        return _request_secrets(task, state.member(task.host.name), secrets_by_host[task.host.name])
 
-    answers = run_on_hosts(nr, ask, lambda *_: {}, [host for host, values in asked.items() if values])
+    answers = run_on_hosts(nr, ask, lambda *_: {}, [host for host, values in secrets_by_host.items() if values])
     return EncryptionState(tuple(server._replace(answers=answers.get(server.host, {})) for server in servers), sample)
 
 
 def read_keys(nr: Nornir, state: ClusterState) -> tuple[ServerKeys, ...]:
-    """Return the API servers that use the cluster, with their keys. Only a host with a file of keys is contacted."""
+    """Return the API servers that use the cluster, with the names and fingerprints of their encryption keys.
+
+    Only hosts whose API server has an EncryptionConfiguration are contacted.
+    """
     servers = {server.host: server for server in storing_servers(state)}
     salt = secrets.token_hex(16)
 
@@ -88,7 +94,10 @@ def read_keys(nr: Nornir, state: ClusterState) -> tuple[ServerKeys, ...]:
 
 
 def config_script(path: str, salt: str) -> str:
-    """Return the script that reads a file. Fingerprints can be compared if they have the same salt."""
+    """Return the script that prints an EncryptionConfiguration with fingerprints in place of its keys.
+
+    Fingerprints can only be compared if they were made with the same salt.
+    """
     return load_scripts("observe/encryption_config.sh", path=path, salt=salt, limit=MAX_BYTES)
 
 
@@ -96,7 +105,7 @@ def parse_output(output: bytes) -> tuple[EncryptionConfig, int]:
     """Return the configuration that `config_script` has printed, and when its file was changed, by the host's clock.
 
     Raises:
-        ValueError: it is not an EncryptionConfiguration.
+        ValueError: the file is not an EncryptionConfiguration.
     """
     head, _, outline = output.decode(errors="replace").partition("\n\n")
     changed_at, *sums = head.split("\n")
@@ -104,7 +113,7 @@ def parse_output(output: bytes) -> tuple[EncryptionConfig, int]:
 
 
 def _is_outdated(member: MemberState, changed_at: int) -> bool:
-    """Whether the host's API server runs since before a change of its file, and does not load it again."""
+    """Return whether the API server started before its EncryptionConfiguration changed, and does not reload it."""
     apiserver = member.host.apiserver
     if not isinstance(apiserver, ApiServerState) or not isinstance(apiserver.manifest, ApiServer):
         return False
@@ -113,10 +122,10 @@ def _is_outdated(member: MemberState, changed_at: int) -> bool:
     return is_older and not apiserver.manifest.reloads_encryption
 
 
-def _sample(
+def _read_sample(
     nr: Nornir, state: ClusterState, servers: Sequence[ServerKeys], counts: Sequence[EncryptionCount]
 ) -> Maybe[tuple[StoredValue, ...]]:
-    """Read some values from a healthy member: of each folder that matters, and the examples of the counts."""
+    """Read a sample of values from a healthy member: some of each sampled resource, and the examples in `counts`."""
     reader = next((member for member in state.members if member.name in state.healthy), None)
     if reader is None:
         return Unknown("no member is healthy")
@@ -129,16 +138,16 @@ def _sample(
     def read(task: Task) -> tuple[StoredValue, ...]:
         client = etcd_client(task.host, task.nornir.config, reader)
         timeout = reader.settings.etcd_timeout
-        folders = list(dict.fromkeys(_folders(servers)))
+        folders = list(dict.fromkeys(_sampled_resources(servers)))
         with ThreadPool(max_workers=AT_ONCE) as pool:
             paths = (f"{prefix.rstrip('/')}/{resource}" for prefix, resource in folders)
             listings = pool.map(partial(sample_keys, client, timeout=timeout), paths)
-            places = {name: folder for folder, names in zip(folders, listings, strict=True) for name in names}
-            places |= {value.name: (value.prefix, value.resource) for value in examples[:MOST_EXAMPLES]}
-            heads = list(pool.map(partial(encrypted_head, client, timeout=timeout), places))
+            folder_by_key = {name: folder for folder, names in zip(folders, listings, strict=True) for name in names}
+            folder_by_key |= {value.name: (value.prefix, value.resource) for value in examples[:MOST_EXAMPLES]}
+            heads = list(pool.map(partial(encrypted_head, client, timeout=timeout), folder_by_key))
         return tuple(
             StoredValue(prefix, resource, name, encryption_of(head), head)
-            for (name, (prefix, resource)), head in zip(places.items(), heads, strict=True)
+            for (name, (prefix, resource)), head in zip(folder_by_key.items(), heads, strict=True)
             if head is not None
         )
 
@@ -146,8 +155,8 @@ def _sample(
     return sample
 
 
-def _folders(servers: Sequence[ServerKeys]) -> Iterator[tuple[str, str]]:
-    """Yield prefix and resource of the Secrets, and of the ConfigMaps if a file has keys for them."""
+def _sampled_resources(servers: Sequence[ServerKeys]) -> Iterator[tuple[str, str]]:
+    """Yield the key prefix and name of each resource to sample: Secrets, and ConfigMaps if they are encrypted."""
     for server in servers:
         if server.stores(SECRETS):
             yield server.prefix, SECRETS
@@ -155,8 +164,11 @@ def _folders(servers: Sequence[ServerKeys]) -> Iterator[tuple[str, str]]:
             yield server.prefix, "configmaps"
 
 
-def _to_ask(server: ServerKeys, sample: Sequence[StoredValue]) -> list[StoredValue]:
-    """Return the first and the last Secret under each key: a name does not show that a key is still the same."""
+def _secrets_to_request(server: ServerKeys, sample: Sequence[StoredValue]) -> list[StoredValue]:
+    """Return the Secrets to request from an API server: the first and the last one for each encryption key.
+
+    A key may have been replaced under the same name, so only a request shows whether the server can decrypt them.
+    """
     by_key: dict[tuple[bool, Encryption], list[StoredValue]] = {}
     for value in sample:
         provider = value.encryption.provider
@@ -167,8 +179,8 @@ def _to_ask(server: ServerKeys, sample: Sequence[StoredValue]) -> list[StoredVal
     return list(dict.fromkeys(ends))[:MOST_ASKED]
 
 
-def _ask(task: Task, member: MemberState, values: Sequence[StoredValue]) -> dict[str, bool]:
-    """Return whether the host's API server can read Secrets, for those on which its answer is clear."""
+def _request_secrets(task: Task, member: MemberState, values: Sequence[StoredValue]) -> dict[str, bool]:
+    """Request Secrets from the host's API server, and return whether it can read each. Omit unclear answers."""
     apiserver = apiserver_on(member)
     if not isinstance(apiserver, ApiServer) or not apiserver.address or not all(apiserver.kubelet_client):
         return {}
@@ -177,7 +189,7 @@ def _ask(task: Task, member: MemberState, values: Sequence[StoredValue]) -> dict
     paths = [name.split("/")[-2:] for name in (ABSENT, *(value.name for value in values))]
     absent, *calls = (shell_call("ask", f"{base}/{quote(space)}/secrets/{quote(name)}") for space, name in paths)
     functions = load_scripts("observe/encryption_ask.sh", certificate=certificate, key=key, seconds=ASK_SECONDS)
-    # An API server that refuses the certificate, or has no etcd, is asked only once.
+    # If the API server refuses the certificate or cannot reach etcd, the script ends after the first request.
     script = "\n".join([functions, f'[ "$({absent})" = 404 ] || exit 0', *calls, absent, "exit 0"])
     deadline = ASK_SECONDS * (len(paths) + 2)
     done = run_script(

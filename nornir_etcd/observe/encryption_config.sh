@@ -1,17 +1,17 @@
 # shellcheck shell=sh
-# Reads an API server's EncryptionConfiguration, so that its keys stay on the host.
+# Prints an API server's EncryptionConfiguration without its keys, which stay on the host.
 : "${salt?}" "${path?}" "${limit?}"
 
 [ -f "$path" ] || { echo 'there is no such file' >&2; exit 1; }
 [ "$(wc -c <"$path")" -le "$limit" ] || { echo "it has more than the limit of $((limit / 1024)) KiB" >&2; exit 1; }
-# The time of the last change also shows that an older file was moved here, or that a link now points to one.
+# The ctime also changes if an older file is moved here, or if a link is pointed to an older file.
 of_file=$(stat -L -c %Z -- "$path") || exit
 of_link=$(stat -c %Z -- "$path") || exit
 echo "$((of_link > of_file ? of_link : of_file))"
-# Prints a salted SHA-256 for each secret, an empty line, and the file with their positions in place of the secrets.
-# Of the rest, only punctuation, field names, key names and resources are printed: comments may have former keys.
-# If it meets anything that it does not know, it prints nothing of the file.
-# Like the API server, it only reads the first document.
+# Prints a salted SHA-256 for each secret, an empty line, and the file with each secret replaced by its index. Apart
+# from that, only punctuation, field names, key names and resources are printed, because comments may hold previous
+# keys. If the file has any unknown syntax, nothing of it is printed. Like the API server, this reads only the first
+# YAML document.
 head -c "$limit" -- "$path" | awk -v salt="$salt" -v quote="'" '
     function refuse() { fail("line " number " has a form of YAML that nornir-etcd does not read") }
     function refuse_name(line) {
@@ -31,7 +31,7 @@ head -c "$limit" -- "$path" | awk -v salt="$salt" -v quote="'" '
         secrets[found++] = text
         return found - 1
     }
-    # A slip can make part of a secret look like an anchor or an alias, so their names are replaced by numbers.
+    # A typo can make part of a secret look like an anchor or an alias, so their names are replaced by numbers.
     function anchor(written) {
         label = substr(written, 2)
         if (!(label in anchors)) anchors[label] = labels++
@@ -52,7 +52,7 @@ head -c "$limit" -- "$path" | awk -v salt="$salt" -v quote="'" '
         }
         if (values++) refuse()
         if (field == "secret") return secret(text)
-        # After a slip in the file, a secret can stand where a name is expected. The shortest has 22 letters.
+        # A typo can put a secret where a name is expected. The shortest secret has 22 characters.
         if (field == "name" && length(text) > 21) {
             if (text ~ /=$/ && match(text, /[A-Za-z0-9+\/]+=+$/) && RLENGTH > 21) refuse_name(number)
             if (number != field_line || text ~ /[][{}, \t]|secret:|=$/) doubtful = number
@@ -97,7 +97,7 @@ head -c "$limit" -- "$path" | awk -v salt="$salt" -v quote="'" '
     }
     END {
         if (refused) exit 1
-        # If no secret is missing, none has slipped into a name.
+        # If every key has its secret, no secret can have ended up in a name.
         if (doubtful && fields["name"] != fields["secret"] + fields["kms"]) refuse_name(doubtful)
         for (each = 0; each < found; each++) {
             print salt secrets[each] | "sha256sum"

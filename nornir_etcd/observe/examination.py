@@ -1,4 +1,4 @@
-"""Queries of a member that take longer or are rarely needed: hash, metrics, probes and authentication."""
+"""Runs the deep queries on a member, which are slow or rarely needed: hash, metrics, probes and authentication."""
 
 import json
 from collections.abc import Mapping
@@ -32,9 +32,9 @@ from nornir_etcd.util.threads import ThreadPool
 VERSION_PATH = "/version"
 """Every release answers this path, even without a quorum (server/etcdserver/api/etcdhttp/version.go)."""
 HASHED_BYTES = 50 * 2**20
-"""For each of these many bytes of database, a member gets one more second to compute its hash."""
+"""The assumed speed of hashing. The timeout for a hash grows by one second for this many bytes of database."""
 NO_ANSWER = 0
-"""Replaces an HTTP status if the path was requested and no response came in time."""
+"""The value that is recorded in place of an HTTP status if no response came in time."""
 REFUSED = Unknown("not asked: the client port refuses connections")
 
 
@@ -74,7 +74,7 @@ def examine(
     *,
     measure: bool = False,
 ) -> EndpointObservation:
-    """Return the observation of a member with hash, /metrics, probes and more, if it can be reached.
+    """Run the deep queries on a member if it can be reached, and return its observation with the answers.
 
     Args:
         endpoint: the previous observation.
@@ -86,38 +86,39 @@ def examine(
     if endpoint.blind is not None or endpoint.client_port is not True or endpoint.replaced_cluster:
         causes = (endpoint.blind, endpoint.replaced_cluster and endpoint.status, endpoint.client_port, REFUSED)
         return unexamined(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
-    if isinstance(endpoint.probes, NoHttp):  # gRPC has answered all its part before the flags were known
-        endpoint, last = _with_probes(endpoint, route)
+    # This is a second attempt, now that the member's flags are known. The gRPC queries need not be repeated.
+    if isinstance(endpoint.probes, NoHttp):
+        endpoint, last_scrape = _query_probes(endpoint, route)
     else:
         with ThreadPool(max_workers=2) as pool:
-            hashing = pool.submit(_with_hash, endpoint, route, revision)
-            auth = pool.submit(_auth, endpoint, route)
-            endpoint, last = _with_probes(endpoint, route)
+            hashing = pool.submit(_add_hash, endpoint, route, revision)
+            auth = pool.submit(_query_auth_enabled, endpoint, route)
+            endpoint, last_scrape = _query_probes(endpoint, route)
         hashed = hashing.result()
         endpoint = endpoint._replace(hash=hashed.hash, refusal=hashed.refusal, auth=auth.result())
-    # This comes last, because it may have to wait.
-    return endpoint._replace(metrics=maybe(lambda: measured(route, last, first, measure=measure)))
+    # The disk is measured last, because that may have to wait for another scrape.
+    return endpoint._replace(metrics=maybe(lambda: measured(route, last_scrape, first, measure=measure)))
 
 
-def _with_probes(endpoint: EndpointObservation, route: Route) -> tuple[EndpointObservation, Maybe[Scrape]]:
-    """Return the observation with the probes and the cluster's version, and a scrape of the metrics."""
+def _query_probes(endpoint: EndpointObservation, route: Route) -> tuple[EndpointObservation, Maybe[Scrape]]:
+    """Request the probes, /version and /metrics. Return the updated observation, and the scrape of the metrics."""
     paths = probe_paths("" if isinstance(endpoint.status, Unknown) else endpoint.status.version)
     try:
-        answers = over_http(route, lambda session: _get(session, [VERSION_PATH, *paths]))
+        answers = over_http(route, lambda session: _get_paths_and_metrics(session, [VERSION_PATH, *paths]))
     except NornirEtcdError as error:
-        reason = _without_http(endpoint, route, error)
-        last = reason if isinstance(reason, NoHttp) else maybe(lambda: scrape(route))
-        return endpoint._replace(probes=reason, cluster_version=reason), last
+        reason = _http_failure_reason(endpoint, route, error)
+        last_scrape = reason if isinstance(reason, NoHttp) else maybe(lambda: scrape(route))
+        return endpoint._replace(probes=reason, cluster_version=reason), last_scrape
     probes = Probes({path: answers[path].status if path in answers else NO_ANSWER for path in paths})
     version = _cluster_version(answers.get(VERSION_PATH))
-    if isinstance(version, Unknown) and METRICS_PATH in answers:  # a port for metrics has no /version
+    if isinstance(version, Unknown) and METRICS_PATH in answers:  # A metrics port does not serve /version.
         version = cluster_version_in(answers[METRICS_PATH].body) or version
-    last = maybe(lambda: scrape(route, answers.get(METRICS_PATH)))
-    return endpoint._replace(probes=probes, cluster_version=version), last
+    last_scrape = maybe(lambda: scrape(route, answers.get(METRICS_PATH)))
+    return endpoint._replace(probes=probes, cluster_version=version), last_scrape
 
 
-def _without_http(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> Unknown:
-    """Return why HTTP has failed: `NoHttp` if the member works, and only serves it in another way."""
+def _http_failure_reason(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> Unknown:
+    """Return why an HTTP request failed: `NoHttp` if the member works, but its flags move or restrict HTTP."""
     if isinstance(endpoint.status, Unknown) or isinstance(error, EtcdTimeout):
         return Unknown(str(error))
     if is_not_whitelisted(error):
@@ -129,8 +130,8 @@ def _without_http(endpoint: EndpointObservation, route: Route, error: NornirEtcd
     return Unknown(str(error))
 
 
-def _auth(endpoint: EndpointObservation, route: Route) -> Maybe[bool]:
-    """Return whether authentication is on. If no quorum has answered the read, do not wait for it again."""
+def _query_auth_enabled(endpoint: EndpointObservation, route: Route) -> Maybe[bool]:
+    """Ask whether authentication is on. Skip the query if the linearizable read failed, since it needs a quorum too."""
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
     if isinstance(endpoint.read_seconds, Unknown):
@@ -138,25 +139,26 @@ def _auth(endpoint: EndpointObservation, route: Route) -> Maybe[bool]:
     return maybe(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout))
 
 
-def _with_hash(endpoint: EndpointObservation, route: Route, revision: int | None) -> EndpointObservation:
-    """Return the observation with the member's hash, or with the reason why it refuses it."""
+def _add_hash(endpoint: EndpointObservation, route: Route, revision: int | None) -> EndpointObservation:
+    """Ask the member for its hash, and return the observation with the hash or the reason why there is none."""
     if revision is None:
         return endpoint._replace(hash=Unknown("no member reports a revision at which to compare the hashes"))
     size = 0 if isinstance(endpoint.status, Unknown) else endpoint.status.db_size
     timeout = route.timeout + size / HASHED_BYTES
     is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)
-    hash_kv = maybe(lambda: _hash(route, revision, timeout, is_full=is_full))
+    hash_kv = maybe(lambda: _query_hash(route, revision, timeout, is_full=is_full))
     if isinstance(hash_kv, Unknown) and endpoint.refusal is None and not isinstance(endpoint.read_seconds, Unknown):
-        # Its user may be allowed to read all keys, and still not be root.
+        # The hash needs the role root, which even a user who may read all keys can lack.
         endpoint = endpoint._replace(refusal=root_refusal(route.client(), route.certificate, timeout=route.timeout))
     return endpoint._replace(hash=hash_kv)
 
 
-def _hash(route: Route, revision: int, timeout: float, *, is_full: bool) -> HashKv:
-    """Return the hash at a revision, or at the member's newest one if the cluster was just compacted up to it.
+def _query_hash(route: Route, revision: int, timeout: float, *, is_full: bool) -> HashKv:
+    """Return the hash at a revision, or at the member's newest revision if the given one was just compacted.
 
-    For that revision, older releases refuse, and 3.5.30 repeats the hash and the compact revision from before the
-    compaction. A full database stays at it during its repair, which has to see the data as it is now.
+    For the compacted revision, older releases refuse the request, and 3.5.30 repeats the hash and the compact revision
+    from before the compaction. A full database stays at that revision during its repair, and the repair needs a hash of
+    the current data.
     """
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
@@ -171,7 +173,7 @@ def _hash(route: Route, revision: int, timeout: float, *, is_full: bool) -> Hash
 
 
 def unexamined(endpoint: EndpointObservation, reason: Unknown) -> EndpointObservation:
-    """Return the observation of a member that is not queried further."""
+    """Return a copy of a member's observation in which the results of the deep queries are unknown for a reason."""
     auth: Maybe[bool] = True if endpoint.refusal is not None and endpoint.refusal.is_about_user else reason
     return endpoint._replace(hash=reason, metrics=reason, probes=reason, cluster_version=reason, auth=auth)
 
@@ -191,13 +193,13 @@ def probe_paths(version: str) -> list[str]:
     return [path for path in dict.fromkeys(paths) if path != "/metrics"]
 
 
-def _get(session: Session, paths: list[str]) -> dict[str, HttpAnswer]:
+def _get_paths_and_metrics(session: Session, paths: list[str]) -> dict[str, HttpAnswer]:
     """Request several paths and then the metrics, in one round trip and within the time limit of one request."""
     answers: dict[str, HttpAnswer] = {}
     with closing(session.get_all([*paths, METRICS_PATH])) as responses, suppress(EtcdTimeout):
         for path in paths:
             answers[path] = next(responses)
-        with suppress(EtcdError):  # then they get a connection of their own
+        with suppress(EtcdError):  # After an error, the metrics are requested again on a new connection.
             answers[METRICS_PATH] = next(responses)
     return answers
 

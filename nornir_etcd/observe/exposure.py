@@ -1,4 +1,4 @@
-"""Finds out what members serve to those who have no certificate, by reading from their sockets."""
+"""Finds out what members serve to clients that have no certificate, by reading from their sockets."""
 
 from contextlib import closing
 from functools import partial
@@ -46,7 +46,7 @@ def observe_exposures(nr: Nornir, state: ClusterState, *, ssh: bool) -> dict[str
 
 
 def observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
-    """Read from those sockets of the host's member that may be open. See `observe_exposures`."""
+    """Return what the host's member serves without a certificate. The arguments are those of `observe_exposures`."""
     member = state.member(task.host.name)
     has_host = ssh and member.host.error is None
     if has_host and member.status is None and member.is_surely_down:
@@ -56,38 +56,39 @@ def observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
     if isinstance(targets, Unknown) or not targets:
         refusal = member.endpoint.refusal
         if member.status is None and not (refusal and refusal.is_about_user):
-            return Exposure((), SILENT)  # another program may have its ports
+            return Exposure((), SILENT)  # Another program may be listening on the member's ports.
         targets = tuple(known_targets(member))
-    access = partial(_access, task, member, has_host=has_host)
-    if all(target.answer is not None or not target.schemes for target in targets):  # the usual case needs no threads
+    access = partial(_probe_access, task, member, has_host=has_host)
+    # Usually no socket is left to read, so no threads are needed.
+    if all(target.answer is not None or not target.schemes for target in targets):
         return Exposure(tuple(map(access, targets)), is_complete)
     with ThreadPool(max_workers=AT_ONCE) as pool:
         return Exposure(tuple(pool.map(access, targets)), is_complete)
 
 
-def _access(task: Task, member: MemberState, target: Target, *, has_host: bool) -> Access:
-    """Read from a target with its schemes, until it speaks one."""
+def _probe_access(task: Task, member: MemberState, target: Target, *, has_host: bool) -> Access:
+    """Try each URL scheme on a socket until one gets an answer, and return what the socket serves."""
     if target.answer is not None:
         return Access(target, target.port, "https", target.answer)
     for scheme in target.schemes:
         try:
-            access = _read_anywhere(task, member, target, scheme, has_host=has_host)
+            access = _read_via_host_or_directly(task, member, target, scheme, has_host=has_host)
         except NornirEtcdError as error:
             return Access(target, target.port, scheme, Unknown(str(error)))
         except ConnectionRefusedError:
             return Access(target, target.port, scheme, Unknown("connection refused"))
         if access is not None:
             return access
-    # The alert of a port that requires a certificate can get lost. Any other port must have answered.
+    # A port that requires a certificate may hang up before its TLS alert arrives. Any other port should answer.
     if target.expected == "mutual" or target.schemes == SCHEMES:
         return Access(target, target.port, "https", "closed")
     return Access(target, target.port, target.schemes[-1], CUT_OFF)
 
 
-def _read_anywhere(task: Task, member: MemberState, target: Target, scheme: Scheme, *, has_host: bool) -> Access | None:
-    """Read through the host, which no firewall keeps out. Its sshd may forward nothing: then read from here.
+def _read_via_host_or_directly(task: Task, member: MemberState, target: Target, scheme: Scheme, *, has_host: bool) -> Access | None:
+    """Read from a socket through SSH, which avoids firewalls, or from the controller if sshd does not forward.
 
-    From here, any address but the member's may be that of another machine.
+    The controller only connects to the member's own address, because any other may lead to another machine.
     """
     host = whitelisted_host({WHITELIST: member.flag(WHITELIST)})
     reader = partial(Reader, scheme, number=target.number, timeout=float(member.settings.etcd_timeout), host=host)
@@ -104,7 +105,7 @@ def _read_anywhere(task: Task, member: MemberState, target: Target, scheme: Sche
 
 
 def _read_target(reader: Reader, target: Target) -> Access | None:
-    """Return what a target serves; None if it does not speak the reader's scheme."""
+    """Return what a socket serves, or None if it does not use the reader's URL scheme."""
     port, answer = read(reader, target.port)
     if answer is None:
         return None
@@ -113,14 +114,17 @@ def _read_target(reader: Reader, target: Target) -> Access | None:
 
 
 def _may_reach(member: MemberState, number: int) -> bool:
-    """Whether a connection from here is worth the wait. The observation has tried the member's two ports already."""
+    """Return whether the controller may be able to reach a port, given what the observation has tried already."""
     endpoint = member.endpoint
     tried = {member.client_port: endpoint.client_port, member.peer_port: endpoint.peer_port}
     return not is_loopback(member.address) and endpoint.via != "ssh" and not isinstance(tried.get(number), Unknown)
 
 
 def read(reader: Reader, port: Port | None) -> tuple[Port | None, Answer | None]:
-    """Return whom a port serves, and its answer. Before 3.6, a peer port also serves gRPC, so peers come first."""
+    """Return whether a port serves peers or clients, and its answer to a request without a certificate.
+
+    The peer request is tried first, because before 3.6 a peer port also serves gRPC.
+    """
     if port == "peer":
         return port, reader.as_peer()
     if port is None and reader.as_peer() == "open":

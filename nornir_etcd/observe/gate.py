@@ -21,8 +21,10 @@ from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 RECONNECTS = 1.0
-"""Seconds in which peers connect to a member that has just started: they try every 100 ms (DialRetryFrequency in
-server/etcdserver/api/rafthttp/transport.go)."""
+"""Time for peers to reconnect to a member that has just started.
+
+They try every 100 ms (DialRetryFrequency in server/etcdserver/api/rafthttp/transport.go).
+"""
 
 
 def observe_for_gate(nr: Nornir, cluster: Cluster, *, deep: bool = False, ssh: bool = True) -> ClusterObservation:
@@ -36,14 +38,14 @@ def observe_for_gate(nr: Nornir, cluster: Cluster, *, deep: bool = False, ssh: b
     """
     observation = observe(nr, cluster, host_details=True, deep=deep, ssh=ssh)
     if not deep:
-        observation = _with_metrics(nr, cluster, observation)
+        observation = _add_metrics(nr, cluster, observation)
     if _lacks_connection(observation):
         time.sleep(RECONNECTS)
-        observation = _with_metrics(nr, cluster, observation)
+        observation = _add_metrics(nr, cluster, observation)
     return replace(observation, unlisted=observe_unlisted(nr, cluster, observation) if cluster.declared else {})
 
 
-def _with_metrics(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> ClusterObservation:
+def _add_metrics(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> ClusterObservation:
     healthy = [name for name, endpoint in observation.endpoints.items() if is_healthy(endpoint)]
     endpoints = dict(observation.endpoints)
     for name, metrics in run_on_hosts(nr, _read_metrics, hosts=healthy, cluster=cluster).items():
@@ -58,7 +60,7 @@ def _read_metrics(task: Task, cluster: Cluster) -> Maybe[Metrics]:
 
 
 def _lacks_connection(observation: ClusterObservation) -> bool:
-    """Whether a healthy member reports that it is not connected to another one."""
+    """Return whether a healthy member reports that it is not connected to another healthy member."""
     for source, target in permutations(filter(is_healthy, observation.endpoints.values()), 2):
         connected = source.metrics if isinstance(source.metrics, Unknown) else source.metrics.connected
         status = known_status(target)

@@ -1,4 +1,4 @@
-"""Checks whether members accept each other: each host shakes hands with its peers, with its member's certificate.
+"""Checks whether members accept each other, by a TLS handshake from each host with its member's certificate.
 
 An open port proves little: etcd rejects a peer whose certificate does not contain the address that it connects from,
 for example with a second address, a VIP or NAT between the members (https://etcd.io/docs/v3.5/op-guide/security/).
@@ -32,63 +32,63 @@ if TYPE_CHECKING:
 
 _REQUEST = b"GET /version HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
 """The peer port also answers this path (NewPeerHandler in server/etcdserver/api/etcdhttp/peer.go)."""
-_CHUNK = 2**16
+_CHUNK_BYTES = 2**16
 
 
 class _Identity(NamedTuple):
-    """A member's certificate as the controller has it."""
+    """The controller's copy of a member's certificate, and a TLS context that presents it."""
 
     certificate: bytes
     context: SSL.Context
 
 
 def with_handshakes(task: Task, cluster: Cluster, read_host: Callable[[], HostObservation]) -> HostObservation:
-    """Read a host, and meanwhile connect from it to its peers, like its member does.
+    """Call `read_host`, and meanwhile make a TLS handshake from the host with each peer, as its member does.
 
-    Only afterwards is it known which results count. With another certificate than the host's, they prove nothing about
-    the member's own. A port that the host cannot reach is reported by its probe.
+    The handshakes use the controller's copy of the member's certificate, so their results are dropped if the host turns
+    out to have a different one. Unreachable peers are skipped, because the port probe reports them.
 
     Raises:
-        NornirEtcdError: there is no SSH session, or an error of `read_host`.
+        NornirEtcdError: there is no SSH session, or `read_host` has failed.
     """
     member = cluster.member(task.host.name)
     peers = [peer for peer in cluster.members if peer.name != member.name and peer.tls("peer") == "mutual"]
-    identity = _identity(cluster, member) if peers else None
+    identity = _load_identity(cluster, member) if peers else None
     if identity is None:
         return read_host()
-    connect(task.host, task.nornir.config)  # a login that fails is tried only once
+    connect(task.host, task.nornir.config)  # Log in before the threads start, so that a failed login is not repeated.
     with closing(Tunnel(task.host, task.nornir.config)) as tunnel, ThreadPool(max_workers=len(peers)) as pool:
-        early = [pool.submit(_rejection, tunnel, identity.context, peer, PROBE_SECONDS) for peer in peers]
+        attempts = [pool.submit(_try_handshake, tunnel, identity.context, peer, PROBE_SECONDS) for peer in peers]
         host = read_host()
-        reasons = {peer.address: attempt.result() for peer, attempt in zip(peers, early, strict=True)}
+        reasons = {peer.address: attempt.result() for peer, attempt in zip(peers, attempts, strict=True)}
         if host.texts.get(layout(member.settings).certificate, "").encode() != identity.certificate:
             return host
-        reachable = _reachable(peers, host)
+        reachable = _reachable_peers(peers, host)
         for peer in reachable:
-            if reasons[peer.address] is None:  # it has just started, or is slow to accept
-                reasons[peer.address] = _rejection(tunnel, identity.context, peer, peer.settings.etcd_timeout)
+            if reasons[peer.address] is None:  # The peer has just started, or is slow to accept connections.
+                reasons[peer.address] = _try_handshake(tunnel, identity.context, peer, peer.settings.etcd_timeout)
     return replace(host, handshakes={peer.address: why for peer in reachable if (why := reasons[peer.address])})
 
 
-def _reachable(peers: Sequence[Member], host: HostObservation) -> list[Member]:
+def _reachable_peers(peers: Sequence[Member], host: HostObservation) -> list[Member]:
     ports = {} if isinstance(host.host_details, Unknown) else host.host_details.peers
     return [peer for peer in peers if ports.get(peer.address) == "open"]
 
 
-def _identity(cluster: Cluster, member: Member) -> _Identity | None:
-    """Return a member's own certificate; None if the controller does not have it."""
+def _load_identity(cluster: Cluster, member: Member) -> _Identity | None:
+    """Load a member's certificate and key from the controller's store. Return None if they are not available."""
     try:
         pair = store_of(cluster).member(member.name)
         if pair.certificate is None or pair.key is None:
             return None
-        context = presenting(pair.certificate, pair.key)  # other checks judge the certificates that members serve
-    except (OSError, PkiError, SSL.Error):  # a controller that is only used for verification has no keys
+        context = presenting(pair.certificate, pair.key)  # Other checks verify the certificates that members serve.
+    except (OSError, PkiError, SSL.Error):  # A controller that is only used for verification has no keys.
         return None
     return _Identity(pair.certificate, context)
 
 
-def _rejection(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seconds: float) -> str | None:
-    """Return why a member rejects the certificate; empty if it does not, and None without a connection."""
+def _try_handshake(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seconds: float) -> str | None:
+    """Return why a peer rejects the certificate: empty if it does not, and None if it cannot be reached."""
     try:
         channel = tunnel.channel(peer.address, peer.peer_port or 0, dial_seconds)
     except (NornirEtcdError, OSError):
@@ -98,10 +98,10 @@ def _rejection(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seconds:
         is_answered = answers(channel, context, time.monotonic() + peer.settings.etcd_timeout)
     except SSL.ZeroReturnError:
         is_answered = False
-    except SSL.Error as error:  # with OpenSSL's errors, each as library, function and reason
+    except SSL.Error as error:  # Its argument lists OpenSSL's errors, each as (library, function, reason).
         return f"{rejection}: {error.args[0][0][-1] if error.args and error.args[0] else 'TLS has failed'}"
     except GONE:
-        return ""  # no answer in time, or no session: the other observations show that
+        return ""  # Other parts of the observation report a timeout or a lost SSH session.
     finally:
         with suppress(*GONE):
             channel.close()
@@ -109,13 +109,13 @@ def _rejection(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seconds:
 
 
 def answers(channel: paramiko.Channel, context: SSL.Context, deadline: float, server_name: str = "") -> bool:
-    """Shake hands and send a request. Return whether an answer comes before the connection ends.
+    """Make a TLS handshake and send a request. Return whether an answer comes before the connection ends.
 
     Raises:
         SSL.Error: the peer has sent an alert, or no TLS.
         TimeoutError: the deadline has passed.
     """
-    tls = SSL.Connection(context, None)  # it reads and writes buffers, since a channel is no socket
+    tls = SSL.Connection(context, None)  # An SSH channel is not a socket, so TLS runs on memory buffers.
     tls.set_connect_state()
     if server_name:
         tls.set_tlsext_host_name(server_name.encode())
@@ -127,9 +127,9 @@ def answers(channel: paramiko.Channel, context: SSL.Context, deadline: float, se
                 is_sent = bool(tls.send(_REQUEST))
             return bool(tls.recv(1))
         channel.settimeout(seconds)
-        with suppress(SSL.WantReadError):  # there is nothing to send
-            channel.sendall(tls.bio_read(_CHUNK))
-        if not (received := channel.recv(_CHUNK)):
+        with suppress(SSL.WantReadError):  # This error means that there is nothing to send.
+            channel.sendall(tls.bio_read(_CHUNK_BYTES))
+        if not (received := channel.recv(_CHUNK_BYTES)):
             return False
         tls.bio_write(received)
     raise TimeoutError

@@ -35,8 +35,11 @@ logger = logging.getLogger(__name__)
 
 CLOCK_READINGS = 8
 CLOCK_PAUSE = 0.15
-"""How often to repeat the reading of a clock that is not known precisely enough, and the seconds in between. A busy
-machine answers late. busybox's date prints only whole seconds, so readings at different fractions of a second help."""
+"""The pause between the repeated readings of a host's clock, which are needed if its offset is too imprecise.
+
+A busy machine answers late. busybox's date prints only whole seconds, so readings at different fractions of a second
+narrow the offset down.
+"""
 
 
 def observe_host(  # noqa: PLR0913 - one keyword for each part
@@ -66,7 +69,7 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
     runtime = member.form.runtime
     token = secrets.token_hex(8)
     survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details, sockets)
-    read = partial(_read, task, survey)
+    read = partial(_read_host, task, survey)
     if sockets:
         read = partial(with_attempts, task, member, read)
     try:
@@ -80,21 +83,21 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
     return Result(task.host, result=with_program(host, member), severity_level=logging.DEBUG)
 
 
-def _read(task: Task, survey: Survey) -> HostObservation:
+def _read_host(task: Task, survey: Survey) -> HostObservation:
     timeout = survey.paths.form.settings.etcd_host_timeout
-    done = run_compressed(partial(_survey, task, purpose="inspect the host", timeout=timeout), searching_script(survey))
+    done = run_compressed(partial(_run_reading_script, task, purpose="inspect the host", timeout=timeout), searching_script(survey))
     times = (time.time() - done.seconds, time.time())
     host = replace(parse_search(survey, task.host.name, done.stdout, times), sudo_seconds=done.sudo_seconds)
     details = host.host_details
     if not isinstance(details, Unknown) and isinstance(details.offset, ClockOffset):
-        host = replace(host, host_details=details._replace(offset=_read_closely(task, details.offset, timeout)))
+        host = replace(host, host_details=details._replace(offset=_refine_clock_offset(task, details.offset, timeout)))
     return host
 
 
 def with_program(host: HostObservation, member: Member) -> HostObservation:
-    """Count the program of a service that others have installed as the expected image, if it has the same release.
+    """Return the observation with an etcd binary that another tool has installed listed as the expected image.
 
-    If the service was moved to a static Pod, its program was kept.
+    The binary must have the expected release. It is still on the host if the service was moved to a static Pod.
     """
     paths = layout(member.settings)
     container = host.container
@@ -103,33 +106,33 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
     state = MemberState.of(member, host)
     settings = as_found(member, state.present, newest_tag([state]))
     images = dict(host.images)
-    if container and container.image_id and not state.other_release:  # only a program that runs has a digest
+    if container and container.image_id and not state.other_release:  # Only a running binary has a digest.
         images[image_of(host.texts.get(paths.definition, "")) or settings.etcd_image] = container.image_id
     release = versions.version_or_none(settings.etcd_version)
-    programs = [image for name, image in images.items() if versions.version_or_none(name.rpartition(":")[2]) == release]
-    if not programs:
+    binaries = [image for name, image in images.items() if versions.version_or_none(name.rpartition(":")[2]) == release]
+    if not binaries:
         return host
-    host = replace(host, images=host.images | {settings.etcd_image: programs[-1]})
+    host = replace(host, images=host.images | {settings.etcd_image: binaries[-1]})
     details = host.host_details
     if isinstance(details, Unknown) or isinstance(details.digests, Unknown):
         return host
-    digests = details.digests | {settings.etcd_image: frozenset({programs[-1]})}
+    digests = details.digests | {settings.etcd_image: frozenset({binaries[-1]})}
     return replace(host, host_details=details._replace(digests=digests))
 
 
-def _survey(task: Task, script: str, purpose: str, timeout: float, **options: Any) -> Completed:
+def _run_reading_script(task: Task, script: str, purpose: str, timeout: float, **options: Any) -> Completed:
     run = partial(run_script, task.host, task.nornir.config, script, deadline=timeout, check=False)
     with naming_timeout():
         return run(purpose=purpose, **options)
 
 
-def _read_closely(task: Task, offset: ClockOffset, timeout: float) -> ClockOffset:
-    """Read the clock again until it is clear whether it is wrong. Usually the first reading is enough."""
+def _refine_clock_offset(task: Task, offset: ClockOffset, timeout: float) -> ClockOffset:
+    """Read the host's clock again until its offset is clearly within or beyond the limit. This is rarely needed."""
     for _ in range(CLOCK_READINGS):
         if offset.most <= CLOCK_LIMIT or offset.least > CLOCK_LIMIT:
             break
         time.sleep(CLOCK_PAUSE)
-        done = maybe(lambda: _survey(task, READ_CLOCK, "read the host's clock", timeout, as_root=False))
+        done = maybe(lambda: _run_reading_script(task, READ_CLOCK, "read the host's clock", timeout, as_root=False))
         if isinstance(done, Unknown):
             break
         clock = done.stdout.decode(errors="replace")

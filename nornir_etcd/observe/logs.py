@@ -14,14 +14,19 @@ from nornir_etcd.unknown import Maybe, Unknown, maybe
 from nornir_etcd.util.shell_scripts import load_scripts
 
 SEARCHED = 100_000
-"""Lines that the host searches. While a peer is down, a leader writes that many in less than three hours, and a
-follower in about a day."""
+"""The number of lines at the end of a log that the host searches.
+
+While a peer is down, a leader writes that many in less than three hours, and a follower in about a day.
+"""
 
 
 def observe_milestones(
     nr: Nornir, cluster: Cluster, observation: ClusterObservation
 ) -> dict[str, tuple[LogEntry, ...]]:
-    """Return the entries about lost peers and raised alarms in the log of each witness: one round trip to each."""
+    """Read the log entries about lost peers and raised alarms on the hosts in `observation.witnesses`.
+
+    This takes one round trip to each host.
+    """
     running = observation.witnesses
     return run_on_hosts(nr, _read_milestones, lambda *_: (), running, cluster=cluster, containers=running)
 
@@ -29,7 +34,7 @@ def observe_milestones(
 def _read_milestones(task: Task, cluster: Cluster, containers: dict[str, str]) -> tuple[LogEntry, ...]:
     log = cluster.member(task.host.name).form.runtime.last_lines(containers[task.host.name], SEARCHED)
     search = load_scripts("observe/milestones.sh", lost=LOST, reached=REACHED, probed=PROBED, raised=RAISED)
-    lines = _lines(task, cluster, f"{search}\n{log} | milestones")
+    lines = _read_log_lines(task, cluster, f"{search}\n{log} | milestones")
     return () if isinstance(lines, Unknown) else tuple(entries(lines))
 
 
@@ -49,10 +54,10 @@ def read_last_lines(task: Task, cluster: Cluster) -> Maybe[list[str]]:
         problem = "there is no log, because the host has no etcd that runs or has run"
         remedy = f"read `{member.form.start_log}` there"
         return Unknown(str(CommandFailed(problem, host=member.name, remedy=remedy)))
-    return _lines(task, cluster, runtime.last_lines(host.container.id, LINES))
+    return _read_log_lines(task, cluster, runtime.last_lines(host.container.id, LINES))
 
 
-def _lines(task: Task, cluster: Cluster, script: str) -> Maybe[list[str]]:
+def _read_log_lines(task: Task, cluster: Cluster, script: str) -> Maybe[list[str]]:
     done = maybe(lambda: run_log_script(task.host, task.nornir.config, cluster.member(task.host.name), script))
     if isinstance(done, Unknown):
         return done

@@ -35,7 +35,7 @@ from nornir_etcd.util.threads import ThreadPool
 NO_PEER_PORT = Unknown("not checked: only client endpoints are known")
 NO_CERTIFICATE = Unknown("the port has no certificate that anybody verifies")
 READS = 3
-"""Maximum reads to measure their latency. A single slow one may be chance."""
+"""Maximum number of reads for measuring the latency. A slow read is repeated, because it may be an outlier."""
 
 
 def observe_endpoint(
@@ -77,7 +77,7 @@ def observe_endpoint(
 
 
 def wants_tunnel(member: Member, endpoint: EndpointObservation) -> bool:
-    """Whether the member may answer through its host's SSH session."""
+    """Return whether to try an SSH tunnel: a port has not answered, and `etcd_via` allows a tunnel."""
     is_silent = isinstance(endpoint.client_port, Unknown) or isinstance(endpoint.peer_port, Unknown)
     return is_silent and member.settings.etcd_via != "direct"
 
@@ -88,23 +88,23 @@ def query_member(route: Route) -> EndpointObservation:
     if route.kept is not None:
         route.kept.close()
     member = route.member
-    is_quick = route.tunnel is None and member.settings.etcd_via == "auto"
-    seconds = route.timeout * DIRECT_SHARE if is_quick else route.timeout
+    can_fall_back_to_ssh = route.tunnel is None and member.settings.etcd_via == "auto"
+    seconds = route.timeout * DIRECT_SHARE if can_fall_back_to_ssh else route.timeout
     client_port, connection = _dial(route, member.client_port, seconds)
     with ThreadPool(max_workers=3) as pool:
-        is_skipped = is_quick and isinstance(client_port, Unknown) and member.peer_port is not None
+        is_skipped = can_fall_back_to_ssh and isinstance(client_port, Unknown) and member.peer_port is not None
         checking_peer = None if is_skipped else pool.submit(_check_port, route, "peer", seconds)
         if isinstance(connection, Unknown):
             served_client: Maybe[bytes] = connection
             endpoint = silent(connection)
         else:
-            shaking_hands = pool.submit(_client_certificate, route, connection)
-            endpoint = _query(route, pool)
+            shaking_hands = pool.submit(_read_client_port_certificate, route, connection)
+            endpoint = _query_grpc(route, pool)
             served_client = shaking_hands.result()
     skipped = Unknown(f"not checked, because port {member.client_port} does not answer")
     peer = checking_peer.result() if checking_peer else (skipped, skipped)
-    if isinstance(served_client, _NoHandshake) and (refusal := _scheme_refusal(route)):
-        endpoint = _refused(silent(Unknown(refusal.error)), refusal)
+    if isinstance(served_client, _NoHandshake) and (refusal := _detect_wrong_scheme(route)):
+        endpoint = _with_denial(silent(Unknown(refusal.error)), refusal)
     return endpoint._replace(
         client_port=client_port,
         peer_port=peer[0],
@@ -116,16 +116,16 @@ def query_member(route: Route) -> EndpointObservation:
 
 
 class _NoHandshake(Unknown):
-    """A port has answered, but not with TLS."""
+    """The reason for an unknown certificate if the port accepted the connection, but the TLS handshake failed."""
 
 
 def _check_port(route: Route, name: Port, seconds: float) -> tuple[Maybe[bool], Maybe[bytes]]:
-    """Return whether a port is open, which may take some seconds, and the certificate that it serves."""
+    """Return whether a port accepts a connection within `seconds`, and the certificate that it serves."""
     port = route.member.client_port if name == "client" else route.member.peer_port
     if port is None:
         return NO_PEER_PORT, NO_PEER_PORT
     is_open, connection = _dial(route, port, seconds)
-    return is_open, connection if isinstance(connection, Unknown) else _certificate(route, name, port, connection)
+    return is_open, connection if isinstance(connection, Unknown) else _read_certificate(route, name, port, connection)
 
 
 def _dial(route: Route, port: int, seconds: float) -> tuple[Maybe[bool], Maybe[socket.socket]]:
@@ -138,7 +138,7 @@ def _dial(route: Route, port: int, seconds: float) -> tuple[Maybe[bool], Maybe[s
         return Unknown(str(error)), Unknown(str(error))
 
 
-def _certificate(route: Route, name: Port, port: int, connection: socket.socket) -> Maybe[bytes]:
+def _read_certificate(route: Route, name: Port, port: int, connection: socket.socket) -> Maybe[bytes]:
     """Return the certificate that is served on a new connection, whether it is valid or not. Close the connection."""
     # Peers with --peer-auto-tls accept any certificate, even an expired one.
     if route.member.tls(name) == "none" or (name, route.member.tls(name)) == ("peer", "auto"):
@@ -150,22 +150,22 @@ def _certificate(route: Route, name: Port, port: int, connection: socket.socket)
         return (_NoHandshake if isinstance(error, EtcdTlsError) else Unknown)(str(error))
 
 
-def _client_certificate(route: Route, connection: socket.socket) -> Maybe[bytes]:
-    """Return the client port's certificate. If the route keeps a connection, it is this one: that saves time."""
+def _read_client_port_certificate(route: Route, connection: socket.socket) -> Maybe[bytes]:
+    """Return the client port's certificate. If the route has a `KeptSession`, keep the connection for later queries."""
     port = route.member.client_port
     if route.kept is None or route.port != port or route.member.tls("client") == "none":
-        return _certificate(route, "client", port, connection)
+        return _read_certificate(route, "client", port, connection)
     with suppress(NornirEtcdError):
         if certificate := route.kept.open(route.session(lambda *_: connection)).certificate:
             return certificate
-    # Either side's certificate may be invalid. A handshake that checks nothing still shows the member's.
+    # Either side's certificate may be invalid. A handshake without verification still gets the member's.
     route.kept.close()
     connection.close()
     return _check_port(route, "client", route.timeout)[1]
 
 
-def _scheme_refusal(route: Route) -> Denial | None:
-    """Return that a client port which did not answer has the other scheme than expected; None if it has not."""
+def _detect_wrong_scheme(route: Route) -> Denial | None:
+    """Return a denial if the client port uses TLS although plain HTTP is expected, or the reverse; otherwise None."""
     member = route.member
     expects_plain = member.tls("client") == "none"
     has_other_scheme = scheme.serves_tls if expects_plain else scheme.is_plain_etcd
@@ -176,9 +176,9 @@ def _scheme_refusal(route: Route) -> Denial | None:
     if expects_plain:
         fault = "expected http:// on the client port, found TLS"
         remedy = "write https:// in the endpoint, and pass --cacert, --cert and --key"
-    if member.peer_port is not None:  # it is in an inventory
-        found = "https://" if expects_plain else "http://"
-        remedy = f"if {found} is intended, run `nornir-etcd adopt` with a new --directory: it sets etcd_client_tls"
+    if member.peer_port is not None:  # The member comes from an inventory, not from a list of endpoints.
+        actual_scheme = "https://" if expects_plain else "http://"
+        remedy = f"if {actual_scheme} is intended, run `nornir-etcd adopt` with a new --directory: it sets etcd_client_tls"
     return Denial("scheme", error=fault, remedy=remedy)
 
 
@@ -198,7 +198,7 @@ def served_certificates(host: Host, config: Config, member: Member) -> dict[int,
     return {port: _check_port(route, name, route.timeout)[1] for name, port in ports.items() if port is not None}
 
 
-def _query(route: Route, pool: ThreadPool) -> EndpointObservation:
+def _query_grpc(route: Route, pool: ThreadPool) -> EndpointObservation:
     """Return a member's gRPC answers: the latency of a read, status, member list and alarms."""
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
@@ -212,12 +212,13 @@ def _query(route: Route, pool: ThreadPool) -> EndpointObservation:
         endpoint = EndpointObservation(status=rpc.member_status(client, timeout=timeout))
     except EtcdError as error:
         is_cut_off = isinstance(error, EtcdUnreachable) and route.member.tls("client") == "none"
-        if is_cut_off and (refusal := _scheme_refusal(route)):
-            return _refused(silent(Unknown(refusal.error)), refusal)
+        if is_cut_off and (refusal := _detect_wrong_scheme(route)):
+            return _with_denial(silent(Unknown(refusal.error)), refusal)
         endpoint = EndpointObservation(status=Unknown(str(error)), is_other_server=error.is_other_server)
         refusal = refusal_in(error, route.certificate)
-        if refusal is not None and refusal.cause != "tls":  # the read shows whether that lasts
-            endpoint = _refused(endpoint, refusal)
+        # After a TLS error, the read below shows whether the error persists.
+        if refusal is not None and refusal.cause != "tls":
+            endpoint = _with_denial(endpoint, refusal)
     member_list = partial(rpc.member_list, client, timeout=timeout)
     try:
         seconds, is_denied = rpc.timed_read(client, timeout=timeout)
@@ -225,12 +226,12 @@ def _query(route: Route, pool: ThreadPool) -> EndpointObservation:
             if seconds * 1000 > route.member.settings.etcd_read_warning_ms:
                 seconds = min(seconds, rpc.linearizable_read(client, timeout=timeout))
     except NornirEtcdError as error:
-        endpoint = _without_read(endpoint, route, (route.tunnel.trouble() if route.tunnel else None) or error)
-        # Its own list shows whether it belongs to a cluster that was replaced.
+        endpoint = _with_failed_read(endpoint, route, (route.tunnel.trouble() if route.tunnel else None) or error)
+        # The member's local list shows whether it belongs to a cluster that was replaced.
         status = endpoint.status
         members = status if isinstance(status, Unknown) else maybe(lambda: member_list(linearizable=False))
         return endpoint._replace(members=members)
-    # The read shows that it has a leader now. Before, it may have been too busy to answer, or in an election.
+    # The read shows that the member has a leader now. At the first query, it may have been busy or in an election.
     if endpoint.refusal is None and (isinstance(endpoint.status, Unknown) or not endpoint.status.leader):
         with suppress(EtcdError):
             endpoint = EndpointObservation(status=rpc.member_status(client, timeout=timeout))
@@ -241,23 +242,23 @@ def _query(route: Route, pool: ThreadPool) -> EndpointObservation:
     return endpoint._replace(read_seconds=seconds, members=listing.result(), alarms=alarms)
 
 
-def _without_read(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> EndpointObservation:
+def _with_failed_read(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> EndpointObservation:
     """Return the observation of a member whose read has failed."""
     reason = Unknown(str(error))
     refusal = refusal_in(error, route.certificate)
     endpoint = endpoint._replace(read_seconds=reason, alarms=reason)
     if isinstance(error, (EtcdTlsError, RemoteError)):
         return endpoint._replace(blind=reason, refusal=refusal)
-    return endpoint if refusal is None else _refused(endpoint, refusal)
+    return endpoint if refusal is None else _with_denial(endpoint, refusal)
 
 
-def _refused(endpoint: EndpointObservation, refusal: Denial) -> EndpointObservation:
-    """Return the observation of a member that refuses to show whether it is healthy."""
+def _with_denial(endpoint: EndpointObservation, refusal: Denial) -> EndpointObservation:
+    """Return the observation of a member whose health is unknown because it denies access."""
     return endpoint._replace(refusal=refusal, blind=Unknown(str(refusal.fault)))
 
 
 def silent(cause: object) -> EndpointObservation:
-    """Return the observation of a member that was not queried, with the cause if it is an unknown value."""
+    """Return the observation of a member that was not queried. If `cause` is an `Unknown`, it is the reason."""
     reason = cause if isinstance(cause, Unknown) else Unknown("not asked")
     return EndpointObservation(
         served_client=reason, served_peer=reason, read_seconds=reason, status=reason, members=reason, alarms=reason

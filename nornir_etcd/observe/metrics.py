@@ -1,7 +1,7 @@
-"""Reads a member's metrics, and measures its disk between two readings.
+"""Scrapes a member's metrics, and measures its disk latency between two scrapes.
 
-The first reading is that of the last report, or is taken while the hosts are read. So a run waits only for a disk that
-looks slow, or as long as `etcd_metrics_window` asks for.
+The first scrape comes from the last report, or is taken while the hosts are read. So a run only waits if a disk looks
+slow, or if `etcd_metrics_window` asks for a longer measurement.
 """
 
 import time
@@ -21,7 +21,7 @@ from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 METRICS_PATH = "/metrics"
 MEASURE_SECONDS = 2
-"""Seconds for which a disk that looks slow is measured. In less time, a single pause would decide."""
+"""The time for which a disk that looks slow is measured. In a shorter window, one stall would decide the result."""
 
 
 def observe_metrics(task: Task, cluster: Cluster, kept: Mapping[str, KeptSession]) -> Maybe[Scrape]:
@@ -32,7 +32,7 @@ def observe_metrics(task: Task, cluster: Cluster, kept: Mapping[str, KeptSession
 
 
 def scrape(route: Route, answer: HttpAnswer | None = None) -> Maybe[Scrape]:
-    """Return the values in the answer that a member has just given. Without one, ask it."""
+    """Parse a member's response to /metrics. If no response is given, request it first."""
     if answer is None:
         answer = over_http(route, lambda session: session.get(METRICS_PATH))
     if answer.status != HTTPStatus.OK:
@@ -41,28 +41,28 @@ def scrape(route: Route, answer: HttpAnswer | None = None) -> Maybe[Scrape]:
 
 
 def measured(route: Route, last: Maybe[Scrape], first: Scrape | None, *, measure: bool) -> Maybe[Metrics]:
-    """Return what a scrape shows, with what the disk has done since an earlier one.
+    """Return a member's metrics with its disk latency between two scrapes. Wait and scrape again if necessary.
 
     Args:
-        route: the route to the member, for another scrape if the two are too close.
+        route: the route to the member, for another scrape if the two are too close in time.
         last: the newest scrape.
-        first: an earlier one, if there is any.
-        measure: if not, percentiles cover the time since the member's start.
+        first: an earlier scrape, if there is one.
+        measure: if false, the percentiles cover the whole time since the member's start.
     """
     if isinstance(last, Unknown):
         return last
     settings = route.member.settings
-    least = settings.etcd_metrics_window
-    if not measure or least == 0:
+    min_seconds = settings.etcd_metrics_window
+    if not measure or min_seconds == 0:
         return read_metrics(last)
     first = first if first and continues(last, first) else None
     limits = {WAL_FSYNC: settings.etcd_wal_fsync_warning_ms, BACKEND_COMMIT: settings.etcd_backend_commit_warning_ms}
-    if least is None:
-        least = MEASURE_SECONDS if any(may_be_slow(name, ms / 1000, last, first) for name, ms in limits.items()) else 0
+    if min_seconds is None:
+        min_seconds = MEASURE_SECONDS if any(may_be_slow(name, ms / 1000, last, first) for name, ms in limits.items()) else 0
     window = last.at - first.at if first else 0.0
-    if window >= least:
+    if window >= min_seconds:
         return read_metrics(last, first, window=max(0.1, round(window, 1)))
     first = first or last
-    time.sleep(min(least, max(0.0, first.at + least - time.time())))
+    time.sleep(min(min_seconds, max(0.0, first.at + min_seconds - time.time())))
     last = scrape(route)
-    return last if isinstance(last, Unknown) else read_metrics(last, first, window=least)
+    return last if isinstance(last, Unknown) else read_metrics(last, first, window=min_seconds)

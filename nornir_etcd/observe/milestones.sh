@@ -2,7 +2,8 @@
 # Filters etcd's log on stdin: prints the entries about lost peers and raised alarms.
 : "${lost?}" "${reached?}" "${probed?}" "${raised?}"
 
-# A failed probe is logged twice in five seconds. The first 200 since a peer was reached cover the time until it is lost.
+# etcd logs a failed probe twice in five seconds. Only the first 200 after a peer was last reached are printed: they
+# cover the time until etcd logs the peer as lost.
 milestones() {
     grep -F -e "$lost" -e "$reached" -e "$probed" -e "$raised" |
         awk -v reached="$reached" -v probed="$probed" '

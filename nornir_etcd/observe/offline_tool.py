@@ -13,11 +13,11 @@ from nornir_etcd.unknown import Maybe, Unknown, maybe
 from nornir_etcd.util.shell_scripts import load_scripts
 
 CONTAINER_SECONDS = 90.0
-"""The time to start two containers, besides that for reading a host."""
+"""The time allowed for starting two containers, in addition to `etcd_host_timeout`."""
 
 
 def find_tool(task: Task, state: ClusterState) -> Maybe[Rows]:
-    """Return what the host shows about its member's database, and about the tool of its release."""
+    """Inspect the member's database on the host, and look for the defragmentation tool of its release."""
     member = state.member(task.host.name)
     if member.status is None:
         return Unknown("it does not answer")

@@ -1,7 +1,7 @@
-"""Finds the etcds on a host that are not in the inventory, and asks their clusters from that host.
+"""Finds the etcds on a host that are not in the inventory, and queries their clusters from that host.
 
-The controller has no certificate for them, so the host uses those of the etcd itself, with the rights of that etcd's
-user. Nothing is written there.
+The controller has no certificate for these clusters. So the requests use each etcd's own certificates, and run with the
+permissions of its user. Nothing is written to the host.
 """
 
 import json
@@ -27,16 +27,19 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 PURPOSE = "inspect the other etcds on the host"
 HEALTH_PATH = "/health?exclude=NOSPACE"
-"""A member with a full database still votes."""
+"""The health endpoint. It ignores the NOSPACE alarm, because a member with a full database still votes."""
 PEER_READ_PATH = "/downgrade/enabled"
-"""From 3.5 on, a peer port answers this after a linearizable read, or with status 500 (downgradeEnabledHandler in
-server/etcdserver/server.go). It changes nothing."""
+"""A read-only path on the peer port that shows whether a member is healthy.
+
+From 3.5 on, etcd answers it after a linearizable read, or with status 500 (downgradeEnabledHandler in
+server/etcdserver/server.go).
+"""
 MOST = 15
-"""More members than any cluster has."""
+"""Maximum number of entries to take from a member list. No real cluster has that many."""
 
 
 def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[OtherEtcd, ...]:
-    """Return the etcds on the task's host that are none of these members of the inventory.
+    """Return the etcds on the task's host, except the given members of the inventory.
 
     Raises:
         RemoteError: the host could not be read.
@@ -46,41 +49,44 @@ def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[Oth
         done = run_script(task.host, task.nornir.config, processes_script(), deadline=timeout, purpose=PURPOSE)
     processes = parse_processes(done.stdout.decode(errors="replace"))
     addresses = members[0].host.addresses
-    remote = set() if isinstance(addresses, Unknown) else {each for each in addresses if not is_loopback(each)}
+    remote = set() if isinstance(addresses, Unknown) else {address for address in addresses if not is_loopback(address)}
     return tuple(
-        OtherEtcd(process.label, _members(task, process, remote), process.starter)
+        OtherEtcd(process.label, _query_members(task, process, remote), process.starter)
         for process in processes
-        if process.peer_urls != [TEMPORARY_PEER_URL] and not any(_is_of(member, process) for member in members)
+        if process.peer_urls != [TEMPORARY_PEER_URL] and not any(_is_member_process(member, process) for member in members)
     )
 
 
-def _is_of(member: MemberState, process: EtcdProcess) -> bool:
-    """Whether a process is a member's: it has its peer URL or, if its settings cannot be read, its peer port."""
+def _is_member_process(member: MemberState, process: EtcdProcess) -> bool:
+    """Return whether a process has the member's peer URL or, as its flags may be unreadable, holds its peer port."""
     listeners = () if isinstance(member.host.listeners, Unknown) else conflicts(member.host.listeners, member)
     holds_port = any((listener.port, listener.pid) == (PEER_PORT, process.pid) for listener in listeners)
     return holds_port or has_url(process.peer_urls, member.peer_url)
 
 
-def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tuple[OtherMember, ...]]:
-    """Return the members of a process's cluster. Its peer port lists them (server/etcdserver/api/etcdhttp/peer.go)."""
+def _query_members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tuple[OtherMember, ...]]:
+    """Query the members of a process's cluster, and their health.
+
+    The peer port serves the member list (server/etcdserver/api/etcdhttp/peer.go).
+    """
     if process.problem:
         return Unknown(process.problem)
     request = Request(f"{process.peer_urls[0]}/members", process.credentials("peer-"))
     (answer,) = get_on_host(task, [request], PURPOSE, process)
-    listed = _listed(answer)
+    listed = _parse_member_list(answer)
     if isinstance(listed, Unknown):
         return listed
-    started = {info: url for info in listed if (url := _http_url(info, process))}
+    http_urls = {info: url for info in listed if (url := _http_url(info, process))}
     credentials = process.credentials("", "peer-")
-    urls = [f"{url}{path}" for url in started.values() for path in (HEALTH_PATH, "/metrics")]
+    urls = [f"{url}{path}" for url in http_urls.values() for path in (HEALTH_PATH, "/metrics")]
     answers = get_on_host(task, [Request(url, credentials) for url in urls], PURPOSE, process)
-    probes = dict(zip(started, answers[::2], strict=True))
-    metrics = {info: _metrics_of(info, answer) for info, answer in zip(started, answers[1::2], strict=True)}
-    here = [info for info in listed if _is_here(info, process, addresses)]
-    if not here:
+    probes = dict(zip(http_urls, answers[::2], strict=True))
+    metrics = {info: _metrics_if_from(info, answer) for info, answer in zip(http_urls, answers[1::2], strict=True)}
+    local_members = [info for info in listed if _is_on_this_host(info, process, addresses)]
+    if not local_members:
         return Unknown(f"no member of its cluster has its peer URL {process.peer_urls[0]}")
-    connected_here = connected_peers(metrics.get(here[0], b""))
-    unanswered = [info for info in listed if info.client_urls and info not in here and not metrics.get(info)]
+    connected_here = connected_peers(metrics.get(local_members[0], b""))
+    unanswered = [info for info in listed if info.client_urls and info not in local_members and not metrics.get(info)]
     if not isinstance(connected_here, Unknown):
         unanswered = [info for info in unanswered if info.id in connected_here]
     reads = _read_through_peers(task, process, unanswered)
@@ -92,14 +98,15 @@ def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tup
             healthy = probe.status == HTTPStatus.OK
         elif not isinstance(connected_here, Unknown) and info.id not in connected_here:
             healthy = False
-        members.append(OtherMember(info, info in here, healthy, connected_peers(metrics.get(info, b""))))
+        members.append(OtherMember(info, info in local_members, healthy, connected_peers(metrics.get(info, b""))))
     return tuple(members)
 
 
 def _http_url(info: MemberInfo, process: EtcdProcess) -> str:
-    """Return where a member may serve HTTP; empty if it has never started, or only its own host can ask it.
+    """Return the URL at which a member probably serves HTTP; empty if it never started, or cannot be reached.
 
-    No member list has a separate HTTP port, so the others are tried like the process. `_metrics_of` shows who answers.
+    The member list does not show separate HTTP ports, so all members are assumed to use the ports of the local process.
+    `_metrics_if_from` then checks which member has answered.
     """
     advertised = next((url for url in info.client_urls if url.startswith(("http://", "https://"))), "")
     if not advertised or not process.flags.get(HTTP_URLS):
@@ -112,7 +119,10 @@ def _http_url(info: MemberInfo, process: EtcdProcess) -> str:
 
 
 def _read_through_peers(task: Task, process: EtcdProcess, members: Sequence[MemberInfo]) -> dict[MemberInfo, bool]:
-    """Return whether members are healthy, for those whose peer port shows it. No flag moves or restricts that path."""
+    """Ask the members' peer ports whether they are healthy, and omit the members without a clear answer.
+
+    Unlike /health, `PEER_READ_PATH` cannot be moved or restricted by a flag.
+    """
     urls = {info: f"{info.peer_urls[0]}{PEER_READ_PATH}" for info in members if info.peer_urls}
     if not urls:
         return {}
@@ -126,16 +136,16 @@ def _read_through_peers(task: Task, process: EtcdProcess, members: Sequence[Memb
     return health
 
 
-def _is_here(info: MemberInfo, process: EtcdProcess, addresses: set[str]) -> bool:
+def _is_on_this_host(info: MemberInfo, process: EtcdProcess, addresses: set[str]) -> bool:
     return any(has_url(process.peer_urls, url) or host_in(url) in addresses for url in info.peer_urls)
 
 
-def _metrics_of(info: MemberInfo, answer: Maybe[HttpAnswer]) -> bytes:
-    """Return a member's metrics; nothing if another one has answered, as at a load balancer's URL or at localhost."""
+def _metrics_if_from(info: MemberInfo, answer: Maybe[HttpAnswer]) -> bytes:
+    """Return the body of /metrics; empty if another member has answered, as through a load balancer or localhost."""
     return b"" if isinstance(answer, Unknown) or server_id(answer.body) != info.id else answer.body
 
 
-def _listed(answer: Maybe[HttpAnswer]) -> Maybe[list[MemberInfo]]:
+def _parse_member_list(answer: Maybe[HttpAnswer]) -> Maybe[list[MemberInfo]]:
     if isinstance(answer, Unknown):
         return answer
     try:

@@ -1,4 +1,4 @@
-"""Finds members that may be too busy with their returning clients to answer.
+"""Finds members that have just started, and may be too busy with reconnecting clients to answer.
 
 An API server has one connection to each member for each kind of object. After a restart they all come back at once, and
 a new TLS handshake waits behind theirs: https://github.com/grpc/grpc/blob/master/doc/connection-backoff.md. With three
@@ -10,14 +10,16 @@ from nornir_etcd.model.state import is_healthy
 from nornir_etcd.unknown import Unknown
 
 CLIENTS_RETURN = 30.0
-"""Seconds after its start in which a member's clients may return together. If it takes longer to start, their attempts
-have drifted apart."""
+"""The time after a member's start in which its clients may all reconnect at once.
+
+If the start takes longer, the clients' retries have spread out.
+"""
 
 
 def swamped(observation: ClusterObservation) -> set[str]:
     """Return the hosts whose member has just started, and accepts connections but does not answer.
 
-    A member that waits for a quorum looks the same, so another member must be healthy, unless there is none.
+    A member that waits for a quorum looks the same. So in a cluster of several members, another one must be healthy.
     """
     endpoints = observation.endpoints
     if len(endpoints) > 1 and not any(map(is_healthy, endpoints.values())):
@@ -34,6 +36,6 @@ def _only_listens(endpoint: EndpointObservation) -> bool:
 
 def _has_just_started(host: HostObservation) -> bool:
     container = host.container
-    if container is None or not container.running or not host.clock:  # 0: the host's clock could not be read
+    if container is None or not container.running or not host.clock:  # `clock` is 0 if it could not be read.
         return False
     return host.clock - container.created_ns / 1e9 < CLIENTS_RETURN

@@ -1,4 +1,4 @@
-"""Queries live members that are not in the inventory."""
+"""Queries the unlisted members, which are in etcd's member list but not in the inventory."""
 
 from nornir.core import Nornir
 from nornir.core.inventory import ConnectionOptions, Host
@@ -21,7 +21,7 @@ from nornir_etcd.util.threads import ThreadPool
 AT_ONCE = 20
 """Maximum number of unlisted members to query at the same time."""
 MOST_URLS = 4
-"""Maximum number of client URLs to try for each."""
+"""Maximum number of client URLs to try for each unlisted member."""
 
 
 def observe_unlisted(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> dict[int, EndpointObservation]:
@@ -44,8 +44,8 @@ def observe_unlisted(nr: Nornir, cluster: Cluster, observation: ClusterObservati
 
 def _query_unlisted(nr: Nornir, cluster: Cluster, info: MemberInfo) -> EndpointObservation:
     if not info.client_urls:
-        return _not_queried("it has never started, so it has no client URL")
-    for url in info.client_urls[:MOST_URLS]:  # the controller may reach only one of its networks
+        return _unqueried_endpoint("it has never started, so it has no client URL")
+    for url in info.client_urls[:MOST_URLS]:  # The controller may reach only one of the member's networks.
         answer = _query_at(nr, cluster, info, url)
         if not isinstance(answer.status, Unknown):
             break
@@ -53,9 +53,9 @@ def _query_unlisted(nr: Nornir, cluster: Cluster, info: MemberInfo) -> EndpointO
 
 
 def _query_at(nr: Nornir, cluster: Cluster, info: MemberInfo, url: str) -> EndpointObservation:
-    # It is asked like a member of the inventory, so never without TLS if all of these have it.
+    # Use the settings of an inventory member with the same scheme. So if all of them use TLS, HTTP is never tried.
     listed = next((member for member in cluster.members if is_plain(member.client_url) == is_plain(url)), None)
-    undialled = _not_queried(f"its client URL cannot be dialled: {url[:100]!r}")
+    undialled = _unqueried_endpoint(f"its client URL cannot be dialled: {url[:100]!r}")
     if listed is None:
         return undialled
     try:
@@ -65,16 +65,16 @@ def _query_at(nr: Nornir, cluster: Cluster, info: MemberInfo, url: str) -> Endpo
     settings = listed.settings.model_copy(update={"etcd_via": "direct", "etcd_address": address})
     member = Member(info.name or hexadecimal(info.id), address, settings, client_port=port, peer_port=None)
     # Use a separate host object: connections are stored by host, and must not be mixed up.
-    like = nr.inventory.hosts[listed.name]
-    extras = {**(like.get_connection_parameters(CONNECTION_NAME).extras or {}), "port": port}
+    template_host = nr.inventory.hosts[listed.name]
+    extras = {**(template_host.get_connection_parameters(CONNECTION_NAME).extras or {}), "port": port}
     extras = {name: value for name, value in extras.items() if name not in {"server_name", "target"}}
-    options = like.connection_options | {CONNECTION_NAME: ConnectionOptions(extras=extras)}
-    host = Host(member.name, address, groups=like.groups, connection_options=options, defaults=like.defaults)
+    options = template_host.connection_options | {CONNECTION_NAME: ConnectionOptions(extras=extras)}
+    host = Host(member.name, address, groups=template_host.groups, connection_options=options, defaults=template_host.defaults)
     try:
         return query_member(Route(host, nr.config, member, None))
     finally:
         host.close_connections()
 
 
-def _not_queried(reason: str) -> EndpointObservation:
+def _unqueried_endpoint(reason: str) -> EndpointObservation:
     return EndpointObservation(client_port=Unknown(reason), status=Unknown(reason), read_seconds=Unknown(reason))

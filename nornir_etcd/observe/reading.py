@@ -47,13 +47,18 @@ def etcd_status(task: Task) -> Result:
 
     def read(client: MultiEndpointEtcd3Client) -> dict[str, Any]:
         status = rpc.member_status(client, timeout=client.timeout)
-        role = "learner" if status.is_learner else "leader" if status.leader == status.member_id else "follower"
+        if status.is_learner:
+            role = "learner"
+        elif status.leader == status.member_id:
+            role = "leader"
+        else:
+            role = "follower"
         leader = hexadecimal(status.leader) if status.leader else ""
         ids = {"member_id": hexadecimal(status.member_id), "leader": leader}
         fields = ("version", "db_size", "db_size_in_use", "raft_term", "raft_index", "raft_applied_index", "revision")
         return {**ids, "role": role, "errors": list(status.errors), **{name: getattr(status, name) for name in fields}}
 
-    return _result(task, read)
+    return _run_read(task, read)
 
 
 def etcd_members(task: Task) -> Result:
@@ -71,7 +76,7 @@ def etcd_members(task: Task) -> Result:
             for member in rpc.member_list(client, linearizable=True, timeout=client.timeout).members
         ]
 
-    return _result(task, read)
+    return _run_read(task, read)
 
 
 def etcd_alarms(task: Task) -> Result:
@@ -81,16 +86,16 @@ def etcd_alarms(task: Task) -> Result:
         alarms = rpc.alarms(client, timeout=client.timeout)
         return [{"member_id": hexadecimal(alarm.member_id), "alarm": alarm.kind} for alarm in alarms]
 
-    return _result(task, read)
+    return _run_read(task, read)
 
 
 def etcd_health(task: Task) -> Result:
-    """Read a key through the quorum, like `etcdctl endpoint health`, and measure the time. Fails if this fails."""
+    """Read a key, like `etcdctl endpoint health`, and measure the time. This needs a quorum."""
 
     def read(client: MultiEndpointEtcd3Client) -> dict[str, Any]:
         return {"healthy": True, "read_seconds": round(rpc.linearizable_read(client, timeout=client.timeout), 6)}
 
-    return _result(task, read)
+    return _run_read(task, read)
 
 
 def etcd_get(task: Task, key: str, *, prefix: bool = False, limit: int = 0, keys_only: bool = False) -> Result:
@@ -107,7 +112,7 @@ def etcd_get(task: Task, key: str, *, prefix: bool = False, limit: int = 0, keys
         A list of `KeyValue`, sorted by key. It is empty if there is no such key.
     """
     first = key.encode()
-    keys = {"key": first or b"\0", "range_end": _after(first)} if prefix else {"key": first}
+    keys = {"key": first or b"\0", "range_end": _prefix_range_end(first)} if prefix else {"key": first}
 
     def read(client: MultiEndpointEtcd3Client) -> list[KeyValue]:
         read_range = partial(rpc.call_etcd, client, "KV/Range", client.timeout)
@@ -125,17 +130,17 @@ def etcd_get(task: Task, key: str, *, prefix: bool = False, limit: int = 0, keys
             for pair in pairs
         ]
 
-    return _result(task, read)
+    return _run_read(task, read)
 
 
-def _after(prefix: bytes) -> bytes:
+def _prefix_range_end(prefix: bytes) -> bytes:
     """Return the end of the range of a prefix, as WithPrefix does in etcd's client/v3/op.go."""
     stem = prefix.rstrip(b"\xff")
     return stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"
 
 
-def _result(task: Task, read: Callable[[MultiEndpointEtcd3Client], object]) -> Result:
-    """Return what `read` returns. An error becomes one line instead of Nornir's traceback."""
+def _run_read(task: Task, read: Callable[[MultiEndpointEtcd3Client], object]) -> Result:
+    """Call `read` with the host's etcd client and wrap its result. An error becomes one line, not a traceback."""
     try:
         return Result(task.host, result=read(task.host.get_connection(CONNECTION_NAME, task.nornir.config)))
     except NornirEtcdError as error:

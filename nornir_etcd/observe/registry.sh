@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Prints `present` or `absent` if the registry shows whether it has an image; otherwise, why that is not known.
+# Asks the registry whether it has an image. Prints `present`, `absent`, or the reason why that is unknown.
 : "${containerd?}" "${registry?}" "${repository?}" "${reference?}"
 
 newline='
@@ -8,7 +8,7 @@ newline='
 accept='Accept: application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json,'\
 ' application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json'
 
-# Only the runtime can use its mirrors and credentials for this registry.
+# configured: prints the runtime's settings for mirrors and credentials of this registry, which curl cannot use.
 configured() {
     for folder in "$registry" "${registry%:*}_${registry##*:}_" _default; do  # containerd accepts HOST_PORT_ too
         grep -hsE '^[[:space:]]*([[]host[.]|server[[:space:]]*=)' "$containerd/certs.d/$folder/hosts.toml"

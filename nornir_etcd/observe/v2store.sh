@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Runs `etcdutl check v2store` on the folder `data`. Requires an etcdutl of the release `line`, from the patch `least`
-# on. It needs identity.sh.
+# Runs `etcdutl check v2store` on the folder `data`. It requires an etcdutl of the release series `line`, with the patch
+# number `least` or higher. It needs identity.sh.
 #
 # The tool must not get the directory of a running member: it deletes db.tmp*, which a defragmentation may be writing,
 # and renames incomplete snapshots (server/etcdserver/api/snap/snapshotter.go). So it gets a folder of links, in memory.

@@ -1,4 +1,4 @@
-"""Splits the output of the script that reads a host into parts."""
+"""Splits the output of the survey script into named parts, one for each command."""
 
 import re
 import zlib
@@ -9,9 +9,9 @@ from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 T = TypeVar("T")
 
-_END = r"(\S+) (\d{1,3})"
+_END_MARKER = r"(\S+) (\d{1,3})"
 _GZIP_MARK = b"\x1f\x8b"  # RFC 1952, 2.3.1
-_MOST_BYTES = 16 * 2**20  # as for the output of any script
+_MAX_OUTPUT_BYTES = 16 * 2**20  # The output of any other script has the same limit.
 
 
 class CommandOutput(NamedTuple):
@@ -49,9 +49,9 @@ class HostOutput(dict[str, CommandOutput]):
 
 
 def packed(script: str) -> str:
-    """Return a script that prints the output of another one in few packets, compressed if the host has gzip.
+    """Wrap a script so that its output is sent in few packets, compressed if the host has gzip.
 
-    Otherwise, each of some hundred lines is a packet, which sshd encrypts and paramiko decrypts. And a new TCP
+    Otherwise, each of several hundred lines is a packet, which sshd encrypts and paramiko decrypts. Also, a new TCP
     connection sends only 14 KB before it waits for a round trip (RFC 6928).
     """
     pack = "if command -v gzip >/dev/null; then GZIP='' gzip; else dd obs=65536 2>/dev/null || cat; fi"
@@ -59,26 +59,29 @@ def packed(script: str) -> str:
 
 
 def unpacked(stdout: bytes) -> str:
-    """Return what the script in `packed` has printed: as far as it arrived, and nothing if it is damaged."""
+    """Decompress the output of a `with_packed_output` script as far as it arrived. Damaged output becomes empty."""
     if stdout.startswith(_GZIP_MARK):
         try:
-            stdout = zlib.decompressobj(zlib.MAX_WBITS | 16).decompress(stdout, _MOST_BYTES)
+            stdout = zlib.decompressobj(zlib.MAX_WBITS | 16).decompress(stdout, _MAX_OUTPUT_BYTES)
         except zlib.error:
             return ""
     return stdout.decode(errors="replace")
 
 
 def split(text: str, token: str) -> HostOutput:
-    """Return the complete parts. Scans the text only once, because a host may print any number of markers."""
+    """Return the parts of a script's output that have both their begin and their end marker.
+
+    The text is scanned only once, because a host may print any number of markers.
+    """
     outputs = HostOutput()
-    begun = ""
+    open_part = ""
     stdout = ""
     for piece in text.split(f"\n{token} ")[1:]:
         marker, _, content = piece.partition("\n")
         word, _, name = marker.partition(" ")
         if word == "begin":
-            begun = name
+            open_part = name
             stdout = content
-        elif (end := re.fullmatch(_END, name)) and end[1] == begun:
-            outputs[begun] = CommandOutput(int(end[2]), stdout, content.strip())
+        elif (end := re.fullmatch(_END_MARKER, name)) and end[1] == open_part:
+            outputs[open_part] = CommandOutput(int(end[2]), stdout, content.strip())
     return outputs

@@ -16,7 +16,7 @@ _TICKS_PER_SECOND = 100
 
 
 def boot_script(paths: Layout) -> str:
-    """Return the shell function `read_boot`, which prints several parts."""
+    """Return the shell function `read_boot`, which prints what the host would mount and start at its next boot."""
     units = paths.form.boot_units
     files = [FUNCTIONS, "observe/scripts/boot.sh"]
     calls = [shell_call("part boot boot", *units), "part disks disks"]
@@ -27,7 +27,7 @@ def boot_script(paths: Layout) -> str:
 
 
 def parse_boot(output: HostOutput) -> Maybe[Boot]:
-    """Return the output of `read_boot`."""
+    """Parse the output of the shell function `read_boot`."""
     text = output.read("boot", str, "the start at boot")
     if isinstance(text, Unknown):
         return text
@@ -41,17 +41,17 @@ def parse_boot(output: HostOutput) -> Maybe[Boot]:
         disks=parse_disks(output["disks"].stdout, output["above"].stdout),
         kubelet=parse_kubelet(kubelet) if kubelet else None,
         runtime=parse_runtime(daemon, output["images"].stdout) if daemon else None,
-        booted=_booted(text),
+        booted=_boot_time(text),
     )
 
 
-def _booted(text: str) -> float:
+def _boot_time(text: str) -> float:
     """Return when init was started. On a host that is a container, that is later than the kernel's start."""
     times = re.search(r"(?m)^btime (\d{1,12})\n1 \(.{0,64}\)(?: \S+){19} (\d{1,15}) ", text)
     return int(times[1]) + int(times[2]) / _TICKS_PER_SECOND if times else 0.0
 
 
 def parse_starters(text: str) -> tuple[Starter, ...]:
-    """Return the lines of the shell function `starter`."""
+    """Parse the output of the shell function `starter`: the state of each unit, and whether it starts at boot."""
     rows = re.findall(r"(?m)^starter (\S+)\|([a-z-]*)\|(yes|no)$", text)
     return tuple(Starter(unit, state, starts == "yes") for unit, state, starts in rows)

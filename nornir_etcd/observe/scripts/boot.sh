@@ -2,8 +2,8 @@
 # Shows what a boot would mount and start. It needs identity.sh, starter.sh, and `targets` of survey.sh.
 : "${data?}" "${members=}" "${newline=}"
 
-# disks: prints the mounts without those of containers, fstab, active swap, systemd's units for all these, and where each
-# path among them really is. Of the mounts in /run, only those in /run/media and /run/mount are disks.
+# disks: prints the mounts (except those of containers), fstab, active swap, the systemd units for all these, and their
+# resolved paths. Below /run, only the mounts in /run/media and /run/mount count as disks.
 disks() (
     IFS=$newline
     table=$(awk '$5 !~ /^\/((proc|sys|dev|snap)(\/|$)|run\/[^m])|\/(pods|plugins|overlay2|containers)\// { print "mount " $0 }' /proc/self/mountinfo
@@ -11,7 +11,7 @@ disks() (
     set --
     for path in /etc/systemd/system/*mount /etc/systemd/system/*.swap; do [ ! -e "$path" ] || set -- "$@" "${path##*/}"; done
     set -f
-    # systemctl takes a mount point for the name of its unit.
+    # systemctl accepts a mount point in place of the name of its unit.
     # shellcheck disable=SC2046 # one path in each line
     [ ! -d /run/systemd/system ] || table=$table$newline$(systemctl show --all \
         -p Id,What,Where,Options,UnitFileState,SourcePath,WantedBy,RequiredBy,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic \
@@ -25,7 +25,7 @@ disks() (
         if (/^mount/) $0 = $(NF - 1)
         if (/automount/) $0 = $1
         for (at = 1; at < 3; at++) if ($at ~ /^\/[^\/]/) { gsub(/\\040/, " ", $at); print $at } }')
-    # A server that does not answer would block this, so network file systems were skipped, like automounts.
+    # Resolving a path hangs if its server does not answer, so network file systems and automounts were skipped.
     targets -m "$@" | while read -r real; do [ -e "$1" ] && gone=0 || gone=1; printf 'path %s|%s|%s\n' "$gone" "$1" "$real"; shift; done
     for pid in $members; do ! has_host_files "$pid" || list_links "/proc/$pid/exe" "/proc/$pid/fd" | grep -E 'exe ->|wal$'; done
     :

@@ -1,4 +1,4 @@
-"""Lets a survey find the certificates that no setting lists."""
+"""Extends the survey script, so that it finds certificates that no setting lists by their file names."""
 
 from dataclasses import replace
 
@@ -10,7 +10,7 @@ from nornir_etcd.observe.scripts.survey import Survey
 
 
 def searching_script(survey: Survey) -> str:
-    """Return the survey's script with patterns among its paths, which the host's shell expands."""
+    """Return the survey script with glob patterns for certificates among its paths, for the host's shell to expand."""
     paths = survey.paths
     if patterns := certificate_patterns(paths.certificate):
         listed = [path for path in paths.client_certificates if not host_of(path, paths.certificate)]
@@ -19,7 +19,7 @@ def searching_script(survey: Survey) -> str:
 
 
 def parse_search(survey: Survey, host: str, stdout: bytes, times: tuple[float, float] | None = None) -> HostObservation:
-    """Return a host's observation from the output of that script. Only a certificate with its key counts as found."""
+    """Parse the output of `searching_script`. A certificate only counts as found if its key is beside it."""
     served = survey.paths.certificate
     if not certificate_patterns(served):
         return survey.parse(host, stdout, times)

@@ -2,8 +2,9 @@
 # Shows what the kubelet and the container runtime would start with. It needs identity.sh and starter.sh.
 : "${members=}" "${newline=}"
 
-# daemon PROGRAM UNIT: prints whether its service starts at boot. It sets `pid`, `serving` (the service), `words` (those
-# of its next start that matter) and `config`. If a script hides the flags, those of the process count.
+# daemon PROGRAM UNIT: prints whether the daemon's service starts at boot. It sets `pid`, `serving` (the service),
+# `words` (the relevant arguments of the next start) and `config`. If a wrapper script hides the flags, those of the
+# running process are used.
 daemon() {
     pid=$(daemon_pids "$1"); pid=${pid%%[!0-9]*}
     serving=$(unit_of "$pid"); text=
@@ -29,8 +30,8 @@ END
     echo "${pid:+running}"
 }
 
-# next_kubelet UNIT: also prints what switches swap off at boot, its last error if etcd is down, its configuration,
-# and the state of its service if it has no process.
+# next_kubelet UNIT: calls `daemon` for the kubelet. It also prints whether swap is switched off at boot, the kubelet's
+# configuration, its last error if etcd is down, and the state of its service if it does not run.
 next_kubelet() {
     daemon kubelet "$1"
     [ -n "$pid" ] || echo "state $(systemctl is-active "$serving")"
@@ -50,9 +51,10 @@ plain_settings() {
         END { exit !found }' "$1"
 }
 
-# next_runtime PROGRAM UNIT: also prints containerd's settings. It creates its socket when it starts: if a file is newer,
-# only the sandboxes show the image in use. To ask containerd takes a tenth of a second, so a plain file that it runs with
-# is read instead. Early releases of 2.0 only convert an older file for `migrate` (containerd#11600).
+# next_runtime PROGRAM UNIT: calls `daemon` for the runtime, and also prints containerd's settings. containerd creates
+# its socket when it starts. If its binary or configuration is newer than that, only the sandboxes show the image in
+# use. Asking containerd takes a tenth of a second, so a simple, unchanged file is read directly. Early releases of 2.0
+# convert an older file only in `config migrate` (containerd#11600).
 next_runtime() {
     daemon "$@"
     program=$(readlink "/proc/$pid/exe" || command -v "${program:-$1}"); program=${program% (deleted)}

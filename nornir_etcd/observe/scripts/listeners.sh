@@ -14,7 +14,7 @@ ports() {
 $listening
 END
     set -- /dev/null
-    # Listing the files of all processes is slow, so the likely ones come first.
+    # Listing the open files of all processes is slow, so the processes named etcd are tried first.
     for pid in $(candidates_named etcd); do set -- "$@" "/proc/$pid/fd"; done
     found=$(held "$either" "$@")
     for inode in $inodes; do
@@ -29,7 +29,7 @@ END
         esac
     done
     for inode in $inodes; do
-        # Its process may have ended since, as that of a member that crashes again and again.
+        # If a socket has no owner, its process may have exited, as in a crash loop. Then list the sockets again.
         case $found in *"socket $inode "*) ;; *) echo later; grep -hE "$pattern" /proc/net/tcp /proc/net/tcp6 2>/dev/null; break ;; esac
     done
     return 0

@@ -12,7 +12,7 @@ _OPTIONS = r"noauto|nofail|_netdev|r?bind|subvol=.*|x-systemd\.(?:automount|(?:w
 
 
 def parse_disks(text: str, above: str) -> Disks:
-    """Return a host's mounts. `above` is that part of the survey, with the real paths of etcd's files."""
+    """Parse a host's mounts. `above` is the survey's part of that name, with the resolved paths of etcd's files."""
     paths = re.findall(r"(?m)^path ([01])\|([^|\n]+)\|(.*)$", text)
     real = {path: target for target, path in re.findall(r"(?m)^(/[^|\n]*)\|(/[^|\n]*)$", above)}
     real |= {path: target for _, path, target in paths if target}
@@ -26,9 +26,9 @@ def parse_disks(text: str, above: str) -> Disks:
             for device, root, path, kind, source in re.findall(_MOUNT, text)
         ),
         fstab=tuple(
-            entry._replace(path=real.get(entry.path) or posixpath.normpath(entry.path)) for entry in _fstab(text)
+            entry._replace(path=real.get(entry.path) or posixpath.normpath(entry.path)) for entry in _parse_fstab(text)
         ),
-        units={unit.name: unit for unit in _units(text)},
+        units={unit.name: unit for unit in _parse_units(text)},
         swaps=tuple(swap for swap in swaps if swap not in missing),
         real=real,
         missing=missing,
@@ -37,31 +37,31 @@ def parse_disks(text: str, above: str) -> Disks:
     )
 
 
-def _fstab(text: str) -> Iterator[MountEntry]:
+def _parse_fstab(text: str) -> Iterator[MountEntry]:
     """Yield the lines of fstab(5). systemd accepts a line that ends after the mount point."""
     for line in re.findall(rf"(?m)^{FSTAB}:(.*)$", text):
         source, path, kind, options, *_ = [*map(unescaped, line.split()), "", "", "", ""]
         if path and not source.startswith("#"):
-            yield MountEntry(_device_path(source), path, kind, _options(options))
+            yield MountEntry(_device_path(source), path, kind, _relevant_options(options))
 
 
 def _device_path(source: str) -> str:
-    """Return the link for which systemd waits if a device is given by a tag; otherwise the source itself."""
+    """Return the link in /dev/disk that systemd waits for if a source is a tag such as UUID=, or else the source."""
     tag = re.fullmatch(r"((?:PART)?(?:UUID|LABEL))=(.*)", source.replace('"', ""))
     return f"/dev/disk/by-{tag[1].lower()}/{tag[2]}" if tag else source
 
 
-def _options(text: str) -> frozenset[str]:
+def _relevant_options(text: str) -> frozenset[str]:
     options = set()
     for option in text.split(","):
         if re.fullmatch(_OPTIONS, option):
             options.add(option)
-        elif option == "auto":  # The later of the two counts.
+        elif option == "auto":  # A later `auto` overrides `noauto`.
             options.discard("noauto")
     return frozenset(options)
 
 
-def _units(text: str) -> Iterator[DiskUnit]:
+def _parse_units(text: str) -> Iterator[DiskUnit]:
     for block in text.split("\n\n"):
         values = dict(re.findall(r"(?m)^([A-Za-z]+)=(.*)$", block))
         since = values.get("ActiveEnterTimestampMonotonic", "")
@@ -71,11 +71,11 @@ def _units(text: str) -> Iterator[DiskUnit]:
         source = _device_path(values.get("What", ""))
         yield DiskUnit(
             name=name,
-            entry=MountEntry(source, values.get("Where", ""), "", _options(values.get("Options", "")), name),
+            entry=MountEntry(source, values.get("Where", ""), "", _relevant_options(values.get("Options", "")), name),
             state=values.get("UnitFileState", ""),
             is_from_fstab=values.get("SourcePath") == FSTAB,
             wanted_by=(*values.get("WantedBy", "").split(), *values.get("RequiredBy", "").split()),
             active_since=int(since),
-            # A mount that systemd only notices becomes active in the same moment in which it stops being inactive.
+            # The two timestamps are equal if systemd did not start the mount, but only noticed it.
             was_started=values.get("InactiveExitTimestampMonotonic", since) != since,
         )

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# packages FILE...: prints each file that belongs to a package of Debian or RPM, with the package. Packages keep changed
-# files in /etc. Debian records some files in /lib that are in /usr/lib now.
+# packages FILE...: prints each file that belongs to a Debian or RPM package, with the package. Files in /etc are
+# skipped, because upgrades keep changes there. Debian records some files in /lib that are in /usr/lib now.
 packages() {
     for path in "$@"; do
         case $path in /usr/* | /lib/* | /bin/* | /opt/*) ;; *) continue ;; esac

@@ -42,7 +42,7 @@ PROBE_SECONDS = 2
 """Time limit for one probe of a peer's port: enough to resend the SYN packet once, after 1 s (RFC 6298)."""
 
 RUNS_ETCD = 3
-"""Replaces the exit code if the runtime was not asked for its name, because an etcd runs."""
+"""The exit code with which the script reports that it did not ask for the runtime's name, because etcd runs."""
 
 SOCKETS = {
     "containerd": ("/run/containerd/containerd.sock", "/run/k3s/containerd/containerd.sock"),
@@ -64,7 +64,7 @@ def host_details_script(paths: Layout, runtime: Runtime) -> str:
         tools=" ".join((*TOOLS, *runtime.tools)),
         sockets=" ".join(path for group in SOCKETS.values() for path in group),
         folders=" ".join(paths.volumes),
-        ancestors="|".join(_ancestors(paths)),
+        ancestors="|".join(_mount_point_patterns(paths)),
         manifests=paths.manifests,
         manifest=paths.definition,
         leftovers=f"{paths.kube_base_dir}/tmp",  # noqa: S108 - kubeadm's own folder
@@ -75,7 +75,7 @@ def host_details_script(paths: Layout, runtime: Runtime) -> str:
     return f"{functions}\nask_name() {{ {runtime.ask_name}; }}"
 
 
-def _ancestors(paths: Layout) -> list[str]:
+def _mount_point_patterns(paths: Layout) -> list[str]:
     """Return all possible mount points for etcd's folders, as extended regular expressions."""
     folders = {str(folder) for path in paths.volumes for folder in (path, *PurePosixPath(path).parents)}
     return sorted(folder.replace(".", "[.]").replace("+", "[+]") for folder in folders)
@@ -83,12 +83,12 @@ def _ancestors(paths: Layout) -> list[str]:
 
 _KUBELET = r"(\d{1,10})\|(same|other|unset|unreadable)\|([^|]*)\|([^|]*)\|(.*)"
 _FOLDER = r"(/[^|]*)\|(yes|no)\|(/.*)"
-_FREE = r".*?\s(?P<all>\d+)\s+-?\d+\s+(?P<free>-?\d{1,18})\s+(?:\d+%|-)\s+(?P<mount>/.*)"
+_DF_ROW = r".*?\s(?P<all>\d+)\s+-?\d+\s+(?P<free>-?\d{1,18})\s+(?:\d+%|-)\s+(?P<mount>/.*)"
 _SPARE_FILE = r"(?m)^file\|(\d{1,18})\|(\d{1,9})\|(\d{1,12})\|(/[\w./+@=,-]+)$"
 _SECONDS = r"(\d{1,12})(?:\.(\d{1,9}))?"
 _PROBE = r"(?m)^(?P<peer>[^\s|]+)\|(?P<code>\d{1,3})\|(?P<error>.*(?:\n(?!\S*\|\d+\|).*)*)"
-_SILENT = "(?i)timed out|no route to host|is unreachable|network is down"
-_KILLED = (124, 137, 143)  # exit codes of `timeout`, or of a command that it killed
+_NO_ANSWER_ERRORS = "(?i)timed out|no route to host|is unreachable|network is down"
+_TIMEOUT_EXIT_CODES = (124, 137, 143)  # These are the exit codes of `timeout`, and of a command that it killed.
 
 
 def parse_host_details(
@@ -103,7 +103,7 @@ def parse_host_details(
         peers: as given to `host_details_script`.
         times: start and end of the query, in seconds since the epoch by the controller's clock.
     """
-    mounts = output.read("mounts", _mounts)
+    mounts = output.read("mounts", _parse_mounts)
     mounts = {} if isinstance(mounts, Unknown) else mounts
     probes = output.read("peers", str)
     return HostDetails(
@@ -112,11 +112,11 @@ def parse_host_details(
         runtime=None if output["runtime"].code == RUNS_ETCD else output.read("runtime", runtime.parse_name),
         sockets=output.read("sockets", _lines),
         digests=output.read("images", runtime.parse_digests),
-        kubelets=output.read("kubelets", lambda text: tuple(map(_kubelet, _lines(text)))),
-        manifests=output.read("manifests", _manifests),
-        volumes=output.read("volumes", lambda text: _volumes(text, paths, mounts)),
-        leftovers=output.read("leftovers", _sizes),
-        spare_files=output.read("spare_files", _spare_files),
+        kubelets=output.read("kubelets", lambda text: tuple(map(_parse_kubelet, _lines(text)))),
+        manifests=output.read("manifests", _parse_manifests),
+        volumes=output.read("volumes", lambda text: _parse_volumes(text, paths, mounts)),
+        leftovers=output.read("leftovers", _parse_sizes),
+        spare_files=output.read("spare_files", _parse_spare_files),
         peers={peer: probes if isinstance(probes, Unknown) else _probe_result(probes, peer) for peer in peers},
     )
 
@@ -126,7 +126,7 @@ def _lines(text: str) -> tuple[str, ...]:
 
 
 def clock_offset(first: str, last: str, times: tuple[float, float]) -> Maybe[ClockOffset]:
-    """Return the difference between a host's clock and the controller's. Both readings are from within the query.
+    """Return the range in which the offset between a host's clock and the controller's must lie.
 
     Args:
         first: output of date at the start of the query.
@@ -141,7 +141,7 @@ def clock_offset(first: str, last: str, times: tuple[float, float]) -> Maybe[Clo
 
 
 def clock_bounds(text: str) -> tuple[float, float] | None:
-    """Return the possible range of a time from date. Without %N (busybox), date prints only whole seconds."""
+    """Return the earliest and latest time that the output of `date` can mean. busybox prints only whole seconds."""
     time = re.match(_SECONDS, text.strip())
     if time is None:
         return None
@@ -149,7 +149,7 @@ def clock_bounds(text: str) -> tuple[float, float] | None:
     return (seconds, seconds) if time[2] else (seconds, seconds + 1)
 
 
-def _kubelet(line: str) -> Kubelet:
+def _parse_kubelet(line: str) -> Kubelet:
     match = re.fullmatch(_KUBELET, line)
     if match is None:
         raise ValueError(f"a kubelet's arguments could not be read: {line[:60]!r}")
@@ -157,19 +157,19 @@ def _kubelet(line: str) -> Kubelet:
     return Kubelet(int(pid), verdict, source, path, runtime)  # type: ignore[arg-type]  # the pattern has the verdicts
 
 
-def _manifests(text: str) -> Manifests:
+def _parse_manifests(text: str) -> Manifests:
     lines = _lines(text)
     files = tuple(line.removeprefix("file ") for line in lines if line.startswith("file "))
     return Manifests(files, tuple(line.rpartition("/")[2] for line in lines if line.startswith("/")))
 
 
-def _sizes(text: str) -> dict[str, int]:
-    """Return bytes by path, from `du -sk`."""
+def _parse_sizes(text: str) -> dict[str, int]:
+    """Parse the output of `du -sk` into sizes in bytes, by path."""
     rows = (line.split("\t", 1) for line in _lines(text))
     return {path: int(size) * 1024 for size, path in rows}
 
 
-def _spare_files(text: str) -> tuple[SpareFile, ...]:
+def _parse_spare_files(text: str) -> tuple[SpareFile, ...]:
     open_names = {line.removeprefix("open|") for line in _lines(text) if line.startswith("open|")}
     files = []
     for blocks, block_size, mtime, path in re.findall(_SPARE_FILE, text):
@@ -179,24 +179,24 @@ def _spare_files(text: str) -> tuple[SpareFile, ...]:
     return tuple(files)
 
 
-def _mounts(text: str) -> dict[str, bool]:
+def _parse_mounts(text: str) -> dict[str, bool]:
     """Return whether each mount is read-only. If two have the same mount point, the later one counts."""
     rows = [line.split() for line in _lines(text)]
     return {row[1]: "ro" in row[3].split(",") for row in rows if len(row) > 3}  # noqa: PLR2004 - device, place, type, options
 
 
-def _volumes(text: str, paths: Layout, mounts: Mapping[str, bool]) -> dict[str, Volume]:
-    """Return the volume of each of etcd's folders: from a line for each, and the tables of `df -Pk` and `df -Pi`."""
+def _parse_volumes(text: str, paths: Layout, mounts: Mapping[str, bool]) -> dict[str, Volume]:
+    """Parse the volume of each of etcd's folders from one line per folder and the tables of `df -Pk` and `df -Pi`."""
     lines = _lines(text)
     count = len(paths.volumes)
     folders = [match for line in lines[:count] if (match := re.fullmatch(_FOLDER, line))]
     spaces, inodes = (
-        [match for line in lines[begin : begin + count] if (match := re.fullmatch(_FREE, line))]
+        [match for line in lines[begin : begin + count] if (match := re.fullmatch(_DF_ROW, line))]
         for begin in (count + 1, 2 * count + 2)
     )
     if [folder[1] for folder in folders] != list(paths.volumes) or len(spaces) != count:
         raise ValueError("the answer of df could not be read")
-    # btrfs has no limit, and reports 0 inodes.
+    # btrfs has no limit on inodes, and reports a total of 0.
     free_inodes = [int(row["free"]) if int(row["all"]) else None for row in inodes]
     free_inodes = free_inodes if len(inodes) == count else [None] * count
     volumes = {}
@@ -209,7 +209,7 @@ def _volumes(text: str, paths: Layout, mounts: Mapping[str, bool]) -> dict[str, 
 
 
 def _probe_result(text: str, peer: str) -> Maybe[Literal["open", "refused", "silent"]]:
-    """Return the result of the probe of one peer."""
+    """Return whether the host found a peer's port open, was refused, or got no answer."""
     probe = next((probe for probe in re.finditer(_PROBE, text) if probe["peer"] == peer), None)
     if probe is None:
         return Unknown(text.strip()[:80] or "the probe printed nothing")
@@ -219,6 +219,6 @@ def _probe_result(text: str, peer: str) -> Maybe[Literal["open", "refused", "sil
         return "open"
     if "refused" in error.lower():
         return "refused"
-    if code in _KILLED or re.search(_SILENT, error):
+    if code in _TIMEOUT_EXIT_CODES or re.search(_NO_ANSWER_ERRORS, error):
         return "silent"
     return Unknown((error.splitlines()[-1:] or [f"the probe ended with code {code}"])[0])

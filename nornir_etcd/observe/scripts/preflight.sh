@@ -86,8 +86,9 @@ setting() {
     value=${value%"${value##*[![:space:]]}"}
 }
 runtime() {
-    # This query takes half of the total time. If the member ran before the containers were listed and still runs, the
-    # list contains it if it belongs to this runtime. If it has ended by now, it may have been between two containers.
+    # Asking for the runtime's name takes half of the total time, so skip it if the member ran before the containers
+    # were listed and still runs: the list then shows whether this runtime runs it. A member that has exited since may
+    # have been between two containers.
     for pid in $members; do [ ! -e "/proc/$pid" ] || return "$runs_etcd"; done
     ask_name
 }
@@ -110,7 +111,7 @@ probe() {
 connect() {
     said=$(timeout "$probe_seconds" nc -z -v -w "$probe_seconds" "$1" "$peer_port" 2>&1)
     code=$?
-    case $said in *'invalid option'*)  # busybox: its nc stays where it has connected, and says why where it has not
+    case $said in *'invalid option'*)  # busybox: its nc stays open once connected, and prints an error otherwise
         said=$(timeout 3 nc -w "$probe_seconds" "$1" "$peer_port" 2>&1 >/dev/null)
         code=$?
         [ -n "$said" ] || code=0 ;;
@@ -119,13 +120,14 @@ connect() {
     return "$code"
 }
 
-# leftovers: prints the size in KiB and the path of what kubeadm has kept of its upgrades for more than a day.
+# leftovers: prints the size in KiB and the path of each folder from a kubeadm upgrade that is over a day old.
 leftovers() {
     [ ! -d "$leftovers" ] || find "$leftovers" -maxdepth 1 -name 'kubeadm-*' -mmin +1440 -exec du -sk {} +
 }
 
-# spare_files: prints the files that etcd needs only for a while, after the open files of all processes that may be
-# among them. Those are read in between: a file that was there before, is not open, and is still there, was left behind.
+# spare_files: prints the files in snap/ and wal/ that any process has open, and then etcd's temporary files. The
+# temporary files are listed before and after the open ones: a file that exists both times and is not open was left
+# behind.
 spare_files() {
     for path in "$guard"/snap/db.tmp* "$guard"/snap/tmp* "$guard"/snap/*.snap.db "$guard"/wal/*.wal.broken; do
         case ${path##*/} in *[!A-Za-z0-9._-]*) continue ;; esac

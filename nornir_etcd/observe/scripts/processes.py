@@ -24,52 +24,54 @@ OF_A_MEMBER = frozenset({"initial-advertise-peer-urls", "listen-peer-urls"})
 
 
 class EtcdProcess(NamedTuple):
-    """An etcd that is a member of some cluster."""
+    """A running etcd process that is a member of any cluster, whether that is in the inventory or not."""
 
     pid: int
-    flags: Mapping[str, str]  # by name without dashes, also those from its environment or its configuration file
-    starter: Starter | None  # None if no service runs it
+    # The flags by name without dashes, including those from the environment or the configuration file.
+    flags: Mapping[str, str]
+    starter: Starter | None  # The systemd service that runs the process, if there is one.
     mounts: tuple[Mount, ...]
-    problem: str  # why its configuration file cannot be read, so that it has no flags
-    is_published: bool = False  # it has a network of its own, and another process passes the host's ports on to it
-    started: str = ""  # ticks since boot, in which a later process with the same ID differs
+    problem: str  # The reason why the configuration file cannot be read. If it is set, `flags` is empty.
+    # Whether the process has its own network, to which another process forwards the host's ports.
+    is_published: bool = False
+    started: str = ""  # The start time in ticks since boot, which tells it from a later process with the same ID.
 
     @property
     def label(self) -> str:
-        """What an operator finds it by."""
+        """The name of the process in messages: its unit or member name, and its process ID."""
         name = self.starter.unit if self.starter else f"the etcd {self.flags.get('name', 'default')}"
         return f"{name} (pid {self.pid})"
 
     @property
     def peer_urls(self) -> list[str]:
-        """The URLs at which it answers its peers."""
+        """The URLs at which the process answers its peers."""
         urls = self.flags.get("initial-advertise-peer-urls") or self.flags.get("listen-peer-urls")
         return (urls or "http://localhost:2380").split(",")
 
     def credentials(self, *prefixes: str) -> list[tuple[str, str]]:
-        """Return its certificates and keys as it sees them, by the prefix of their flags."""
+        """Return the paths of certificate and key for each flag prefix (such as `peer-`), as the process sees them."""
         pairs = [(self.flags.get(f"{prefix}cert-file"), self.flags.get(f"{prefix}key-file")) for prefix in prefixes]
         return [(certificate, key) for certificate, key in pairs if certificate and key]
 
 
 def processes_script() -> str:
-    """Return the script that shows the processes with their services."""
+    """Return the script that prints all etcd processes of a host, with their systemd services."""
     return f"{load_scripts(*ANY_ETCD, boot.FUNCTIONS)}\nshow_etcds"
 
 
 def parse_processes(text: str) -> list[EtcdProcess]:
-    """Return the processes, without proxies and gateways, which have no vote and no data."""
+    """Parse the etcd processes in a script's output. Skip proxies and gateways, which have no vote and no data."""
     _, *pieces = re.split(r"(?m)^process (\d{1,10})\n", text)
-    processes = (_process(int(pid), block) for pid, block in zip(pieces[::2], pieces[1::2], strict=True))
+    processes = (_parse_process(int(pid), block) for pid, block in zip(pieces[::2], pieces[1::2], strict=True))
     return [process for process in processes if process is not None]
 
 
-def _process(pid: int, block: str) -> EtcdProcess | None:
+def _parse_process(pid: int, block: str) -> EtcdProcess | None:
     lines = defaultdict[str, list[str]](list)
     for line in block.split("\n"):
         kind, _, value = line.partition(" ")
         lines[kind].append(value)
-    program = "".join(lines["program"]).removesuffix(" (deleted)")
+    binary = "".join(lines["program"]).removesuffix(" (deleted)")
     arguments = lines["word"][1:]
     flags: dict[str, str] = {}
     problem = ""
@@ -78,8 +80,8 @@ def _process(pid: int, block: str) -> EtcdProcess | None:
     except ValueError as error:
         problem = str(error)
     is_proxy = arguments[:1] in (["gateway"], ["grpc-proxy"]) or flags.get("proxy", "off") != "off"
-    is_etcd = program == "etcd" or not OF_A_MEMBER.isdisjoint(flags)
-    if not is_etcd or is_proxy or "version" in flags or program.startswith(("etcdctl", "etcdutl")):
+    is_etcd = binary == "etcd" or not OF_A_MEMBER.isdisjoint(flags)
+    if not is_etcd or is_proxy or "version" in flags or binary.startswith(("etcdctl", "etcdutl")):
         return None
     starter = next(iter(boot.parse_starters(block)), None)
     mounts = process_mounts(lines["own"], lines["host"])
@@ -87,7 +89,7 @@ def _process(pid: int, block: str) -> EtcdProcess | None:
 
 
 def with_published(listeners: Iterable[Listener], processes: Iterable[EtcdProcess]) -> tuple[Listener, ...]:
-    """Return the listeners, with an etcd in place of the proxy that holds its ports for it."""
+    """Return the listeners, with the ports that a proxy publishes for a container attributed to the etcd in it."""
     published = [
         process
         for process in processes

@@ -1,9 +1,9 @@
 # shellcheck shell=sh
-# Prints the text of a service: see deployment/files/unit.py. `limit` is the most bytes of a file, and `wrappers` has the names of the
-# programs that only pass a command on.
+# Prints the definition of a service: see deployment/files/unit.py. `limit` is the maximum number of bytes per file, and
+# `wrappers` has the names of the programs that only run another command.
 : "${limit?}" "${wrappers?}"
 
-# heading PATH COMMAND...: prints a part of the service's text: its path, then the command's output as whole lines.
+# heading PATH COMMAND...: prints one section of the definition: the path, then the command's output as whole lines.
 heading() {
     case $1 in
         *[[:blank:]]*) printf '%s\n' "$1" | sed 's/ /\\040/g; s/[[:blank:]]/\\011/g; s/^/### /' ;;
@@ -35,7 +35,7 @@ settings() {
         }
         END { take() }' "$@"
 }
-# program FILE...: prints the path of the program that units start; that of etcd, if the first one only passes it on.
+# program FILE...: prints the path of the program in ExecStart, or that of etcd if the program is only a wrapper.
 program() {
     line=$(settings ExecStart "$@" | tail -n 1)
     started=$(printf '%s\n' "$line" | sed 's/^"\{0,1\}[-@:+!|]*\([^ "]*\).*/\1/')
@@ -51,14 +51,14 @@ program() {
         *) (PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin && command -v "$started") ;;
     esac
 }
-# specifiers FILE...: prints what systemd puts in place of %H and similar words, if units have them. Its release decides
-# whether a backslash continues a comment, so that is printed if a file has such a comment.
+# specifiers FILE...: prints the values of %H and similar specifiers, if the files use them. It also prints systemd's
+# version, which decides whether a backslash continues a comment, if a file has such a comment.
 specifiers() {
     cat "$@" | tr '\r' '\n' | grep -qE '%[Hlm]|^[[:blank:]]*[#;].*[\]$' || return 0
     host=$(uname -n)
     echo "# specifiers H=$host l=${host%%.*} m=$(cat /etc/machine-id) systemd=$(systemctl --version | awk 'NR == 1 { print $2 }')"
 }
-# named NAME: replaces the specifiers that stand for the name of a unit or of the host, or for a folder.
+# named NAME: copies stdin, and expands the specifiers for the name of the unit, the host, or a folder.
 named() {
     while IFS= read -r line; do
         case $line in *%*) ;; *) printf '%s\n' "$line"; continue ;; esac
@@ -71,9 +71,10 @@ named() {
             s,%S,/var/lib,g; s,%C,/var/cache,g; s,%L,/var/log,g; s,%h,/root,g; s,%[ug],root,g; s,%[UG],0,g; s,%-,%,g"
     done
 }
-# drop_ins NAME: prints them in the order of their names, one on each line. Of those with the same name, the first
-# folder's counts, even if it is a link to /dev/null. That of a move is left out. Those of the unit's template, of a
-# prefix of its name and of all services (systemd.unit(5)) are only printed if they change how etcd is started.
+# drop_ins NAME: prints the paths of a unit's drop-ins, one on each line, sorted by name. If several have the same name,
+# the one in the first folder counts, even if it is a link to /dev/null. moving.conf, which belongs to a change of
+# deploy mode, is skipped. Drop-ins for the unit's template, for a prefix of its name and for all services
+# (systemd.unit(5)) are only printed if they change how etcd is started.
 drop_ins() {
     for kind in '*.service' service; do
         for folder in /etc /run /usr/local/lib /usr/lib /lib; do
@@ -114,7 +115,7 @@ config_file() {
     esac
     printf '%s\n' "$path" | named "$name"
 }
-# each_file PATTERNS COMMAND...: runs a command on each file that one of the lines matches. They may have spaces.
+# each_file PATTERNS COMMAND...: runs a command on each matching file. Each line is a pattern, which may have spaces.
 each_file() (
     patterns=$1
     shift
@@ -125,8 +126,8 @@ each_file() (
 show_file() { heading "$1" cat "$1"; }
 # word_after PATTERN: prints the word behind the last match.
 word_after() { sed -nE "s/.*($1) *([^ ]+).*/\2/p" | tail -n 1; }
-# service UNIT: prints the unit with its drop-ins, the files with its environment, etcd's configuration file, and the
-# release of its program. A script is shown, and never run. Neither is a program that is not etcd.
+# service UNIT: prints the unit with its drop-ins, its environment files, etcd's configuration file, and the release of
+# its binary. Only an etcd binary is run to get the release. A script is printed instead.
 service() {
     name=${1##*/}
     spaces=$IFS

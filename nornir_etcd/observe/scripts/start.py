@@ -1,4 +1,4 @@
-"""The script that shows what a member was started from, and the parser for its output."""
+"""The script that shows the command and files with which a running member was started, and its parser."""
 
 import posixpath
 import re
@@ -12,7 +12,10 @@ from nornir_etcd.util.shell_scripts import load_scripts
 
 REQUIRED_UNITS = "observe/scripts/required_units.sh"
 PRECISION_SECONDS = 0.05
-"""The kernel reports uptime and the start of a process in hundredths of a second, and the clock is read before them."""
+"""The possible error of a computed start time.
+
+The kernel reports uptime and the start of a process in hundredths of a second, and the clock is read before them.
+"""
 
 _STARTED = r"(\S+) (\d{1,12}\.\d+) (\d{1,15}) ([1-9]\d{0,5})"
 _STAMP = r"(\d+:\d+)\|(\d{1,20})\|(\d{1,12})\|[^|.]*(\.\d+)?[^|]*\|(/.*)"
@@ -26,7 +29,7 @@ def start_script(paths: Layout) -> str:
 
 
 def parse_start(text: str) -> LastStart:
-    """Return the output of `read_start`. Raises ValueError if it does not show the member's process."""
+    """Parse the output of `read_start`. Raise ValueError if it does not show the member's process."""
     rows = Rows.parse(text)
     started = re.fullmatch(_STARTED, rows.first("started"))
     clock = clock_bounds(started[1]) if started else None
@@ -34,29 +37,29 @@ def parse_start(text: str) -> LastStart:
         raise ValueError("no process on the host is known to be the member")
     age_seconds = float(started[2]) - int(started[3]) / int(started[4])
     name, *arguments = rows.all("word")
-    # The first word may be a link, which can lead to another program by now.
-    program = name if name.startswith("/") or rows.first("contained") else rows.first("runs").removesuffix(" (deleted)")
+    # argv[0] may be a link that points to another binary by now.
+    binary = name if name.startswith("/") or rows.first("contained") else rows.first("runs").removesuffix(" (deleted)")
     config = "".join(f"{line}\n" for line in rows.all("config"))
-    invocation = Invocation((program, *arguments), tuple(rows.all("variable")), rows.first("directory"), config)
+    invocation = Invocation((binary, *arguments), tuple(rows.all("variable")), rows.first("directory"), config)
     started_at = clock[0] - age_seconds + PRECISION_SECONDS
-    return LastStart(int(rows.first("process")), started_at, invocation, _stamps(rows), rows)
+    return LastStart(int(rows.first("process")), started_at, invocation, _file_stamps(rows), rows)
 
 
-def _stamps(rows: Rows) -> dict[str, Stamp | None]:
-    """Return the stamp of each path. A link has changed if it has itself, or if its target has."""
+def _file_stamps(rows: Rows) -> dict[str, Stamp | None]:
+    """Return inode, size and change time by path; None if absent. A link also counts as changed if its target is."""
     absent = filter(None, (re.search(_ABSENT, error) for error in rows.all("stat:")))
-    stamps: dict[str, Stamp | None] = dict.fromkeys(_normal(match[1]) for match in absent)
-    targets = _listed(rows, "file")
-    for path, link in _listed(rows, "link").items():
+    stamps: dict[str, Stamp | None] = dict.fromkeys(_normalise_path(match[1]) for match in absent)
+    targets = _stamps_of_kind(rows, "file")
+    for path, link in _stamps_of_kind(rows, "link").items():
         target = targets.get(path, Stamp("", 0, 0.0))
         stamps[path] = target._replace(changed_at=max(link.changed_at, target.changed_at))
     return stamps
 
 
-def _listed(rows: Rows, kind: str) -> dict[str, Stamp]:
+def _stamps_of_kind(rows: Rows, kind: str) -> dict[str, Stamp]:
     matches = filter(None, (re.fullmatch(_STAMP, row) for row in rows.all(kind)))
-    return {_normal(match[5]): Stamp(match[1], int(match[2]), float(match[3] + (match[4] or ""))) for match in matches}
+    return {_normalise_path(match[5]): Stamp(match[1], int(match[2]), float(match[3] + (match[4] or ""))) for match in matches}
 
 
-def _normal(path: str) -> str:
+def _normalise_path(path: str) -> str:
     return posixpath.normpath(f"/{path.lstrip('/')}")

@@ -15,7 +15,7 @@
 #   pulls IMAGE: the image of its container is gone, or its name now means another one
 : "${unit?}" "${is_service?}" "${manifest?}" "${observed?}" "${guard?}"
 
-# paths_in DIRECTORY: prints all that may be a path in its input. The controller knows which of them count.
+# paths_in DIRECTORY: prints every word on stdin that may be a path. The controller picks the relevant ones.
 paths_in() {
     awk -v directory="$1" '/^(config )?[ \t]*[#;]/ { next }
         {
@@ -44,7 +44,7 @@ unit_rows() {
         name ~ /Paths?$/ { for (at = 1; at <= NF; at++) print "source " $at; next }
         name != "Environment" && $0 != "" { print name " " $0 }'
 }
-# script_sources PATH: if it is a script, prints it, and the files that it reads by their full paths.
+# script_sources PATH: for a script, prints its path, and the absolute paths of the files that it sources.
 script_sources() {
     [ -f "$1" ] && ! head -c 4 "$1" | grep -q ELF || return 0
     echo "source $1"
@@ -65,20 +65,22 @@ show_unit() {
         esac
         [ "$kind" != command ] || script_sources "$value"
     done
-    # systemd may not have loaded these yet. The time of a folder shows that a drop-in was deleted.
+    # systemd may not have loaded these files yet. The change time of a folder shows that a drop-in was deleted.
     for folder in /etc /run /usr/local/lib /usr/lib /lib; do
         set -- "$folder/systemd/system/${unit##*/}"
         for path in "$1" "$1.d" "$1.d"/*.conf "${1%/*}/service.d"/*.conf; do [ ! -e "$path" ] || echo "source $path"; done
     done
 }
-# show_image PID: compares the image if Docker runs the process, perhaps below an init process.
+# show_image PID: prints `pulls IMAGE` if Docker runs the process (perhaps below an init process), and the name of its
+# image no longer leads to the same image.
 # shellcheck disable=SC2046 # IDs, one argument each
 show_image() {
     parent=$(awk '$1 == "PPid:" { print $2 }' "/proc/$1/status")
     set -- $(docker inspect --format '{{.State.Pid}} {{.Image}} {{.Config.Image}}' $(docker ps -q) | sed -nE "s/^($1|$parent) //p")
     [ $# != 2 ] || [ "$(docker image inspect --format '{{.Id}}' "$2")" = "$1" ] || echo "pulls $2"
 }
-# show_access PID PATH...: a process that may override permissions (bits 1 and 2 of its capabilities) is not judged.
+# show_access PID PATH...: prints the paths that the process cannot read or write. It skips a process that may override
+# permissions (bits 1 and 2 of its capabilities).
 show_access() (
     pid=$1
     shift

@@ -1,8 +1,9 @@
 # shellcheck shell=sh
 # Shows which services start at boot. It needs identity.sh.
 
-# starts UNIT STATE DEPTH: whether a unit is enabled, or a unit that starts wants it. What a boot target wants only
-# counts for units that cannot be enabled: systemd also lists links that were removed, or that last until the next boot.
+# starts UNIT STATE DEPTH: whether a unit is enabled, or is wanted by a unit that starts at boot. Being wanted by a boot
+# target only counts for units that cannot be enabled, because systemd also lists links that were removed, or that only
+# last until the next boot.
 starts() (
     case $2 in enabled) exit 0 ;; masked*) exit 1 ;; esac
     for wanting in $(systemctl show --property=WantedBy,RequiredBy,TriggeredBy --value "$1"); do
@@ -15,7 +16,7 @@ starts() (
     exit 1
 )
 
-# starter UNIT: prints its state, and whether it starts at boot.
+# starter UNIT: prints the unit's state, and whether it starts at boot.
 starter() {
     enabled=$(systemctl is-enabled "$1" 2>/dev/null)
     if starts "$1" "$enabled" 0; then at_boot=yes; else at_boot=no; fi

@@ -1,4 +1,4 @@
-"""The command that reads a host, and the parser for its output.
+"""Builds the survey, the one script that reads a host, and parses its output.
 
 Script and parser share one format: parts between marker lines with a random token, each with its exit code and stderr.
 """
@@ -35,7 +35,7 @@ _KINDS: dict[str, Literal["file", "directory"]] = {
     "directory": "directory",
 }
 _YEAR_10000 = 253402300800
-"""Seconds since the epoch. Python does not support later dates."""
+"""The start of the year 10000 in seconds since the epoch. Python does not support dates from then on."""
 # GNU: stat: cannot statx '/x': No such ...; busybox: stat: can't stat '/x': No such ...
 _ABSENT = r"(?m) '(/[^']*)': (?:No such file or directory|Not a directory)$"
 
@@ -43,16 +43,16 @@ _FOLDER = r"(?m)^([^|\n]*)\|([0-7]{1,6})\|([^|\n]*)$"
 _SOURCE = r" src ([0-9a-fA-F.:]+)"
 _ADDRESS = r" inet6? ([0-9a-fA-F.:]+)"
 
-# A separate file system has lost+found, and the data of a member that has left. etcd accepts both: it only warns about
-# unknown names (identifyDataDirOrDie in server/etcdmain/etcd.go).
-_NOT_ETCDS = rf"lost\+found|member(?:{re.escape(REMOVED)}|{re.escape(PURGED)})\d{{8}}T\d{{6}}Z(?:-\d+)?"
-_OF_A_RESTORE = (
+# A data directory that is a mount point may contain lost+found, and the data of a removed member. etcd accepts both: it
+# only warns about unknown names (identifyDataDirOrDie in server/etcdmain/etcd.go).
+_IGNORED_ENTRIES = rf"lost\+found|member(?:{re.escape(REMOVED)}|{re.escape(PURGED)})\d{{8}}T\d{{6}}Z(?:-\d+)?"
+_RESTORE_ENTRIES = (
     rf"member({re.escape(RESTORED)}|{re.escape(REPLACED)})([\w.-]+)|\.(?:restoring|replay|rehearsal)-[\w.-]+"
 )
 
 
 class Survey(NamedTuple):
-    """The query to a host, and the parser for its output.
+    """The parameters for reading one host. `script` builds the shell script, and `parse` reads its output.
 
     Args:
         paths: paths of etcd's files. Settings allow no paths that a shell would split.
@@ -95,7 +95,7 @@ class Survey(NamedTuple):
             removed=REMOVED,
             replaced=REPLACED,
             wal_head=HEAD_BYTES,
-            # Our own manifests have all flags, and a kubelet applies them by itself.
+            # Our own manifests list all flags, and the kubelet applies them, so the process need not be read.
             processes="yes" if paths.foreign or not paths.form.is_watched else "",
             is_unlisted="yes" if paths.form.is_in_container else "",
             fifths=5 * min(len(self.peers) + 1, 10),
@@ -113,7 +113,7 @@ class Survey(NamedTuple):
         )
 
     def parse(self, host: str, stdout: bytes, times: tuple[float, float] | None = None) -> HostObservation:
-        """Return a host's observation. Missing parts are unknown.
+        """Parse the script's output into a host's observation. Missing parts become unknown values.
 
         Args:
             host: the host's name in the inventory.
@@ -129,7 +129,7 @@ class Survey(NamedTuple):
                 host=host, error=Unknown(f"{host}: the script that reads the host's state broke off")
             )
         text_parts = {path: output[f"text:{path}"] for path in (*paths.texts, paths.unit)}
-        files = _files(output, paths)
+        files = _file_states(output, paths)
         texts = {path: part.stdout for path, part in text_parts.items() if not part.code}
         uid = output["uid"].stdout.strip()
         sockets = _listeners(output)
@@ -140,7 +140,7 @@ class Survey(NamedTuple):
             process = processes.process_at(self.address, running, sockets)
         containers = output.read("containers", runtime.parse_containers, "containers of the runtime")
         if not isinstance(containers, Unknown):
-            containers = paths.form.runs(containers, self._run_of(process, sockets))
+            containers = paths.form.runs(containers, self._process_as_container(process, sockets))
         return HostObservation(
             host=host,
             uid=int(uid) if re.fullmatch("[0-9]{1,10}", uid) else -1,
@@ -151,24 +151,24 @@ class Survey(NamedTuple):
             texts=texts,
             containers=containers,
             images=output.read("images", runtime.parse_images, "images of the runtime"),
-            data=_data(output, files.get(paths.data), paths),
+            data=_data_directory(output, files.get(paths.data), paths),
             data_owners=output.read("owned", lambda text: frozenset(map(int, text.split())), "owners of the data"),
             beside={name: text.rpartition(" ")[2] for name, text in _pairs(output, "beside", "|")},
             packages=dict(_pairs(output, "packages", "|")),
             listeners=sockets,
             process=process,
-            sources=_sources(output, peers),
+            sources=_source_addresses(output, peers),
             has_address=_has_address(output),
             addresses=output.read("addresses", lambda text: frozenset(re.findall(_ADDRESS, text)), "addresses"),
-            apiserver=_apiserver(output, files, texts, paths, runtime),
+            apiserver=_apiserver_state(output, files, texts, paths, runtime),
             host_details=parse_host_details(output, paths, runtime, peers, times) if self.host_details else NOT_READ,
             boot=parse_boot(output),
             targets=targets.targets_at(self.address, sockets, output),
             last_start=output.read("start", parse_start) if self.host_details else None,
         )
 
-    def _run_of(self, process: Process | None, sockets: Maybe[tuple[Listener, ...]]) -> Maybe[Container | None]:
-        """Return a process in the form of a container, for a host on which nothing else lists it."""
+    def _process_as_container(self, process: Process | None, sockets: Maybe[tuple[Listener, ...]]) -> Maybe[Container | None]:
+        """Describe the member's process as a container, for a host on which no runtime lists it."""
         if isinstance(sockets, Unknown):
             return None
         if process is not None:
@@ -188,7 +188,7 @@ def _listeners(output: HostOutput) -> Maybe[tuple[Listener, ...]]:
     return listeners.without_ended_etcd(sockets, output["etcds"].stdout)
 
 
-def _sources(output: HostOutput, peers: Sequence[str]) -> Maybe[tuple[str, ...]]:
+def _source_addresses(output: HostOutput, peers: Sequence[str]) -> Maybe[tuple[str, ...]]:
     """Return the addresses that the host uses to connect to its peers, from `ip route get`."""
     text = output["routes"].stdout
     addresses = tuple(dict.fromkeys(re.findall(_SOURCE, text)))
@@ -200,35 +200,35 @@ def _has_address(output: HostOutput) -> Maybe[bool]:
     if "own" not in output:
         return NOT_READ
     route = output["own"]
-    if route.code and "RTNETLINK answers" not in route.stderr:  # "no route" is also a valid answer
+    if route.code and "RTNETLINK answers" not in route.stderr:  # "No route" is also a valid answer.
         return Unknown(f"ip route get: {route.stderr[:80]}")
     return route.stdout.startswith("local ")
 
 
-def _files(output: HostOutput, paths: Layout) -> dict[str, FileState]:
-    """Return the known state of each observed path. If a path is in neither list, it could not be read."""
+def _file_states(output: HostOutput, paths: Layout) -> dict[str, FileState]:
+    """Return the state of each observed path. Omit a path that stat neither describes nor reports as absent."""
     rows = [line.split("|", 5) for line in output["stat"].stdout.splitlines()]
     stat = {row[5]: row for row in rows if len(row) == 6}  # noqa: PLR2004 - the fields of the format
     absent = set(re.findall(_ABSENT, output["stat"].stderr))
     sums = {path: digest for digest, path in _pairs(output, "sums", "  ")}
     links = dict(_pairs(output, "links", "|"))
-    entering = _entering(output)
+    folder_owners = _private_folder_owners(output)
     states: dict[str, FileState] = {}
     for path in paths.observed:
         state = None
         if path in stat:
-            state = _state(stat[path], sums.get(path, ""), links.get(path))
-        elif path in links:  # the link is broken
+            state = _parse_stat_row(stat[path], sums.get(path, ""), links.get(path))
+        elif path in links:  # The link is broken.
             state = FileState(kind="link", target=links[path])
         elif path in absent:
             state = FileState(kind="absent")
         if state is not None:
-            states[path] = state._replace(closed=_closed(state, entering.get(path, set()), output))
+            states[path] = state._replace(closed=_harmless_mode_bits(state, folder_owners.get(path, set()), output))
     return states
 
 
-def _entering(output: HostOutput) -> dict[str, set[str]]:
-    """Return by path who owns a folder above it that lets nobody else in, as user IDs."""
+def _private_folder_owners(output: HostOutput) -> dict[str, set[str]]:
+    """Return, for each path, the user IDs of the owners of those parent folders that only their owner may enter."""
     rows = [line.split("|") for line in output["above"].stdout.splitlines()]
     modes = re.findall(_FOLDER, output["above"].stdout)
     folders = {folder: owner for folder, mode, owner in modes if not int(mode, 8) & 0o011}
@@ -239,15 +239,18 @@ def _entering(output: HostOutput) -> dict[str, set[str]]:
     }
 
 
-def _closed(state: FileState, entering: set[str], output: HostOutput) -> int:
-    """Return the bits of a mode that let in nobody but root, the owner and etcd's user."""
+def _harmless_mode_bits(state: FileState, folder_owners: set[str], output: HostOutput) -> int:
+    """Return the permission bits of a file that are harmless, because of a private parent folder or its group.
+
+    Even if these bits are set, only root, the file's owner and etcd's user get access.
+    """
     user, _, group = state.owner.partition(":")
-    if entering & {"0", user, output["user"].stdout.strip()}:
+    if folder_owners & {"0", user, output["user"].stdout.strip()}:
         return 0o077
     return 0o070 if group and group in {"0", output["group"].stdout.strip()} else 0
 
 
-def _state(row: list[str], sha256: str, target: str | None) -> FileState | None:
+def _parse_stat_row(row: list[str], sha256: str, target: str | None) -> FileState | None:
     """Return the state of a path from a row of stat and, for a link, its target; None if the row is invalid."""
     file_type, mode, owner, size, mtime, _ = row
     kind: Literal["file", "directory", "link", "other"] = _KINDS.get(file_type, "other") if target is None else "link"
@@ -263,7 +266,7 @@ def _pairs(output: HostOutput, name: str, separator: str) -> list[tuple[str, str
     return [(first, second) for first, _, second in (line.partition(separator) for line in lines)]
 
 
-def _apiserver(
+def _apiserver_state(
     output: HostOutput, files: dict[str, FileState], texts: dict[str, str], paths: Layout, runtime: Runtime
 ) -> Maybe[ApiServerState | None]:
     """Return the host's API server; None if it is certain that it has neither a manifest nor a running container."""
@@ -285,7 +288,7 @@ def _apiserver(
     return ApiServerState(None, containers) if any(container.running for container in containers) else None
 
 
-def _data(output: HostOutput, state: FileState | None, paths: Layout) -> Maybe[DataDirectory]:
+def _data_directory(output: HostOutput, state: FileState | None, paths: Layout) -> Maybe[DataDirectory]:
     if state is None:
         return Unknown(f"{paths.data} could not be read")
     if state.kind == "absent":
@@ -293,20 +296,20 @@ def _data(output: HostOutput, state: FileState | None, paths: Layout) -> Maybe[D
     if output["data"].code or "wal" not in output:
         return Unknown(f"{paths.data} could not be listed")
     names = output["data"].stdout.splitlines()
-    content = tuple(name for name in names if name and not re.fullmatch(rf"{_NOT_ETCDS}|{_OF_A_RESTORE}", name))
+    content = tuple(name for name in names if name and not re.fullmatch(rf"{_IGNORED_ENTRIES}|{_RESTORE_ENTRIES}", name))
     data = _present_data(output, paths, content)
     if isinstance(data, Unknown):
         return data
-    tokens = [match.groups() for name in names if (match := re.fullmatch(_OF_A_RESTORE, name))]
+    tokens = [match.groups() for name in names if (match := re.fullmatch(_RESTORE_ENTRIES, name))]
     return data._replace(
         restored=tuple(token for kind, token in tokens if kind == RESTORED),
         replaced=tuple(token for kind, token in tokens if kind == REPLACED),
-        former=tuple(_former(output["former"].stdout)),
+        former=tuple(_previous_data_ids(output["former"].stdout)),
     )
 
 
-def _former(text: str) -> Iterator[tuple[int, int]]:
-    """Yield the IDs in data that was set aside. Nothing depends on files that are not readable any more."""
+def _previous_data_ids(text: str) -> Iterator[tuple[int, int]]:
+    """Yield the member and cluster IDs of each data directory that was set aside. Skip unreadable WAL files."""
     for line in text.splitlines():
         with suppress(ValueError):
             yield identify(bytes.fromhex(line))
@@ -318,12 +321,12 @@ def _present_data(output: HostOutput, paths: Layout, content: tuple[str, ...]) -
         return Unknown(f"{paths.guard}/wal could not be read: {wal.stderr or 'no reason given'}")
     try:
         head = bytes.fromhex("".join(wal.stdout.split()))
-        return DataDirectory("member", *identify(head), content) if head else _without_wal(content, output["guard"])
+        return DataDirectory("member", *identify(head), content) if head else _directory_without_wal(content, output["guard"])
     except ValueError as error:
         return Unknown(f"{paths.guard}/wal could not be read: {error}")
 
 
-def _without_wal(content: tuple[str, ...], guard: CommandOutput) -> DataDirectory:
+def _directory_without_wal(content: tuple[str, ...], guard: CommandOutput) -> DataDirectory:
     if not content:
         return DataDirectory("empty")
     inside = tuple(f"member/{name}" for name in guard.stdout.splitlines() if name)

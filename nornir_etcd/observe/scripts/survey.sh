@@ -21,7 +21,7 @@ sums() {
     for path in $observed; do [ ! -f "$path" ] || set -- "$@" "$path"; done
     [ $# -eq 0 ] || sha256sum -- "$@"
 }
-# targets OPTION PATH...: prints a line for each path, with what readlink says. That of busybox takes only one path.
+# targets OPTION PATH...: prints one line of readlink's output for each path. busybox's readlink takes only one path.
 targets() {
     option=$1; shift
     found=$(readlink "$option" "$@" 2>/dev/null) || found=
@@ -36,7 +36,7 @@ links() {
     for path in $observed; do [ ! -L "$path" ] || set -- "$@" "$path"; done
     [ $# -eq 0 ] || targets -- "$@" | while IFS= read -r target; do printf '%s|%s\n' "$1" "$target"; shift; done
 }
-# Prints where each path really is, and the mode and owner of each folder above one.
+# Prints each observed path with its links resolved, and the mode and owner of all its parent folders.
 above() {
     for path in $observed; do [ ! -e "$path" ] || set -- "$@" "$path"; done
     [ $# -eq 0 ] || targets -f "$@" | folders_above "$@"
@@ -62,7 +62,8 @@ wal() {
         return
     done
 }
-# Prints one line for each data directory that was set aside. An interrupted restore has not renamed it yet.
+# Prints the start of the WAL of each data directory that was set aside, one on each line. This includes the replaced
+# data that an interrupted restore has not renamed yet.
 # shellcheck disable=SC2005,SC2046 # joins the lines
 former() {
     for folder in "$data$removed"*/member "$guard$removed"* "$guard$replaced"*; do
@@ -72,13 +73,13 @@ former() {
         done
     done
 }
-# Prints the other services that start the unit's program, as kubespray's etcd-events does, each with what it runs now.
+# Prints the other services that use the unit's binary, such as kubespray's etcd-events, with their running releases.
 beside() {
     program=$(program "$unit")
     [ -z "$program" ] || grep -lE "^ExecStart=[-@:+!]*$program( |\$)" "${unit%/*}"/*.service | while read -r file; do
         [ "$file" != "$unit" ] || continue
         pid=$(systemctl show --property=MainPID --value "${file##*/}")
-        # Only the member's own program is run, or the one that it has replaced.
+        # To get the release, only the member's own binary is run, or a deleted one that had the same path.
         real=$(readlink -f "$program")
         case $(readlink "/proc/$pid/exe") in "$real" | "$real (deleted)") runs=$(release_of "$pid" 2>/dev/null) ;; *) runs= ;; esac
         printf '%s|%s\n' "${file##*/}" "$runs"
@@ -96,7 +97,8 @@ begun() {
 }
 owned() { stat -c %u "$data" "$guard" "$guard"/* "$guard"/snap/* "$guard"/wal/* 2>/dev/null || :; }
 listed_ports() { printf '%s\n' "$on_ports"; return "$ports_code"; }
-# If no runtime lists the member's container, its data may be inside it. Then its port shows which of root's etcds it is.
+# If no runtime lists the member's container, the data may be inside the container. Then this prints all etcds that root
+# has started, and the controller recognises the member by its port.
 member_pids() { find_member || [ -z "$is_unlisted" ] || etcd_candidates | those is_started_by_root; }
 routes() {
     for peer in $peers; do

@@ -1,4 +1,4 @@
-"""The parser for all sockets of a member's process, which are then read without a certificate."""
+"""Parses the list of a member's listening sockets, which `observe.exposure` then reads without a certificate."""
 
 from nornir_etcd.model.exposure import Target
 from nornir_etcd.model.observation import Listener
@@ -21,7 +21,7 @@ def targets_at(address: str, listeners: Maybe[tuple[Listener, ...]], output: Hos
 
 
 def parse_targets(text: str) -> list[Target]:
-    """Return the targets in the output of `show_sockets`; none for a container with a network of its own."""
+    """Parse the sockets in the output of `show_sockets`. Return none for a container with its own network."""
     running = processes.parse_processes(text)
     if len(running) != 1 or running[0].is_published:
         return []
