@@ -1,4 +1,4 @@
-"""Adds members that others have added to a cluster to its existing workspace. Keeps all that the workspace has."""
+"""Adds members that have joined a cluster by other means to its existing workspace. Files are only appended to."""
 
 import os
 import socket
@@ -36,17 +36,17 @@ from nornir_etcd.ssh.sudo import VARIABLE
 from nornir_etcd.util import textfile, yaml_writer
 
 OF_ONE_HOST = {"etcd_address", "etcd_extra_sans", "etcd_member", "etcd_name"}
-"""Variables that a new host does not get from the others."""
+"""The variables that are specific to one host, and so are not copied from the existing hosts to a new one."""
 
 
 class Additions(NamedTuple):
-    """What a workspace lacks.
+    """The members that a workspace lacks, and the changes to its files that add them.
 
     Attributes:
         hosts: the new members, by the names of their hosts.
-        texts: what to append to files, by path.
-        notes: what else differs, one line each.
-        unread: new members whose hosts cannot be read, with the reason.
+        texts: the text to append to each file, by path.
+        notes: other differences between the cluster and the inventory, one line each.
+        unread: the hosts that cannot be added, each with the reason.
     """
 
     hosts: Mapping[str, ClusterMember]
@@ -56,7 +56,7 @@ class Additions(NamedTuple):
 
 
 def has_member(nr: Nornir, connections: Mapping[str, Connection]) -> bool:
-    """Whether one of these hosts has the address of a member of a cluster in an inventory, or of one that joined it.
+    """Return whether any of these hosts is a member of a cluster in the inventory, even an unlisted member.
 
     Raises:
         InventoryError: the inventory is invalid, or has no cluster.
@@ -68,7 +68,7 @@ def has_member(nr: Nornir, connections: Mapping[str, Connection]) -> bool:
     for cluster in clusters_in(nr.inventory)[0]:
         members = {member.address for member in cluster.hosts}
         members |= {str(nr.inventory.hosts[member.name].hostname) for member in cluster.hosts}
-        with suppress(NornirEtcdError):  # if it does not answer, the inventory decides
+        with suppress(NornirEtcdError):  # If the cluster does not answer, only the addresses in the inventory count.
             members |= {str(urlsplit(url).hostname) for info in _live(nr, cluster) for url in info.peer_urls}
         if addresses & members:
             return True
@@ -104,7 +104,7 @@ def find_additions(  # noqa: PLR0913 - one for each option of adopt
     notes = list[str]()
     unread = list[str]()
     for cluster in clusters_in(nr.inventory)[0]:
-        infos, differences = _compared(cluster, _live(nr, cluster))
+        infos, differences = _compare_with_inventory(cluster, _live(nr, cluster))
         notes += differences
         if not infos:
             continue
@@ -115,18 +115,20 @@ def find_additions(  # noqa: PLR0913 - one for each option of adopt
             TemporaryDirectory(prefix="nornir-etcd-") as folder,
             closing(Sessions(Path(folder), trust, timeout)) as sessions,
         ):
-            members = hosts_of(sessions, infos, read_hosts(sessions, connections), ansible_hosts, _connection(first))
+            members = hosts_of(
+                sessions, infos, read_hosts(sessions, connections), ansible_hosts, _reusable_connection(first)
+            )
             keys = sessions.known_hosts.read_text(encoding="utf-8")
         unread += [f"{member.info.label}: not added: {member.problem}" for member in members if member.problem]
         new_hosts = by_host_name([member for member in members if not member.problem], {*nr.inventory.hosts, *hosts})
         hosts |= new_hosts
         known_hosts = Path((merged_options(first).extras or {}).get("alt_key_file") or OWN).expanduser()
-        for path, text in (_texts(new_hosts, cluster, first, file) | {known_hosts: keys}).items():
+        for path, text in (_texts_to_append(new_hosts, cluster, first, file) | {known_hosts: keys}).items():
             texts[path] = texts.get(path, "") + text
     names = {member.session for member in hosts.values()} | {host.hostname for host in nr.inventory.hosts.values()}
     reason = "is not a new member of a cluster in this workspace; to adopt another cluster, pass a new --directory"
-    strangers = [name for name, connection in connections.items() if names.isdisjoint({name, connection.hostname})]
-    return Additions(hosts, texts, notes, [*unread, *(f"{name}: {reason}" for name in strangers)])
+    non_members = [name for name, connection in connections.items() if names.isdisjoint({name, connection.hostname})]
+    return Additions(hosts, texts, notes, [*unread, *(f"{name}: {reason}" for name in non_members)])
 
 
 def append_hosts(additions: Additions) -> None:
@@ -138,10 +140,12 @@ def append_hosts(additions: Additions) -> None:
     for path, text in reversed([*additions.texts.items()]):
         with textfile.errors_named(path):
             present = textfile.read_bytes(path) if path.exists() else b""
-        content = present + b"\n" * (present[-1:] not in {b"", b"\n"}) + text.encode()
+        separator = b"" if present[-1:] in {b"", b"\n"} else b"\n"
+        content = present + separator + text.encode()
         if path.suffix == ".yaml" and not _adds_only(present, content, additions.hosts):
             raise InventoryError(f"{path}: expected hosts as keys without indentation; add this by hand:", text)
-        state = path.stat() if present else None  # root may do this for another user
+        # Keep the file's owner and mode, because root may run this in another user's workspace.
+        state = path.stat() if present else None
         owner = (state.st_uid, state.st_gid) if state else None
         try:
             textfile.write(path, content, S_IMODE(state.st_mode) if state else None, owner)
@@ -150,7 +154,7 @@ def append_hosts(additions: Additions) -> None:
 
 
 def _adds_only(present: bytes, content: bytes, new_hosts: Mapping[str, ClusterMember]) -> bool:
-    """Whether an inventory keeps all its hosts as they are, and gets the new ones."""
+    """Return whether the new content of an inventory file keeps all existing hosts, and adds exactly the new ones."""
     try:
         present_hosts, hosts = (YAML(typ="safe", pure=True).load(text) for text in (present, content))
     except YAMLError:
@@ -159,10 +163,10 @@ def _adds_only(present: bytes, content: bytes, new_hosts: Mapping[str, ClusterMe
 
 
 def _live(nr: Nornir, cluster: Cluster) -> Sequence[MemberInfo]:
-    """Return the members of a cluster, from the first one that answers.
+    """Return a cluster's member list, from the first member that answers.
 
     Raises:
-        NornirEtcdError: none answers.
+        NornirEtcdError: no member answers.
     """
     for member in cluster.members:
         host = nr.inventory.hosts[member.name]
@@ -175,8 +179,8 @@ def _live(nr: Nornir, cluster: Cluster) -> Sequence[MemberInfo]:
     raise failure
 
 
-def _compared(cluster: Cluster, live: Sequence[MemberInfo]) -> tuple[list[MemberInfo], list[str]]:
-    """Return the members that others have added, and what else differs from the inventory."""
+def _compare_with_inventory(cluster: Cluster, live: Sequence[MemberInfo]) -> tuple[list[MemberInfo], list[str]]:
+    """Return the members that the inventory lacks, and notes about members that moved, left or are still joining."""
     live_urls = {url for info in live for url in info.peer_urls}
     listed_urls = {host.peer_url for host in cluster.hosts}
     absent = {member.etcd_name: member.name for member in cluster.members if member.peer_url not in live_urls}
@@ -197,21 +201,24 @@ def _compared(cluster: Cluster, live: Sequence[MemberInfo]) -> tuple[list[Member
     return new, [*notes, *(f"{name}: {removed}" for name in absent.values())]
 
 
-def _connection(host: Host) -> Connection:
-    """Return how a run logs in to a host."""
+def _reusable_connection(host: Host) -> Connection:
+    """Return the SSH connection settings of an inventory host, in a form that a new host can reuse."""
     options = merged_options(host)
     extras = dict(options.extras or {})
     proxy = ""
     if variable := host.get(VARIABLE):
         extras.setdefault("secret", os.environ.get(variable, ""))
-    if options.hostname != host.hostname:  # a name in its ssh config, which a new host does not have yet
+    # The name is an alias in the ssh config, which has no entry for a new host yet.
+    if options.hostname != host.hostname:
         config = extras.pop("ssh_config_file", None)
         proxy = general_proxy(look_up_destination(str(options.hostname), options.port, options.username, config))
     return Connection(str(host.hostname), options.port, options.username or "", options.password, extras, proxy)
 
 
-def _texts(members: Mapping[str, ClusterMember], cluster: Cluster, first: Host, host_file: Path) -> dict[Path, str]:
-    """Return what to append to the inventory and, for sessions through a jump host, to its ssh config."""
+def _texts_to_append(
+    members: Mapping[str, ClusterMember], cluster: Cluster, first: Host, host_file: Path
+) -> dict[Path, str]:
+    """Return the text to append, by path: to the inventory and, if there is a jump host, to the ssh config."""
     present: dict[str, Any] = textfile.read_yaml(host_file)
     shared = common_items([present[member.name].get("data") or {} for member in cluster.members])
     shared = {name: value for name, value in shared.items() if name not in OF_ONE_HOST}
@@ -220,7 +227,7 @@ def _texts(members: Mapping[str, ClusterMember], cluster: Cluster, first: Host, 
     for name, member in members.items():
         entry = deepcopy(present[first.name])
         entry |= {"hostname": member.connection.hostname, "data": shared | name_and_address(name, member)}
-        if member.connection.username != _connection(first).username:
+        if member.connection.username != _reusable_connection(first).username:
             entry["username"] = member.connection.username
         if member.connection.proxy:
             entry["connection_options"][OPTIONS_NAME]["hostname"] = name

@@ -23,10 +23,10 @@ from nornir_etcd.settings.layers import HostVariables
 from nornir_etcd.workspace import lay_out
 
 TOKEN = "etcd-"  # noqa: S105 - no secret
-"""Begins the default of etcd_initial_cluster_token, before the cluster's name."""
+"""The prefix of the default etcd_initial_cluster_token. The cluster's name follows it."""
 PREFIX = ".nornir-etcd-"
-"""Begins the name of the folder in which a workspace is prepared."""
-_STAGES: set[str] = set()
+"""The prefix of the name of the temporary folder in which a workspace is prepared."""
+_STAGING_FOLDERS: set[str] = set()
 
 
 class Adopted(NamedTuple):
@@ -35,9 +35,9 @@ class Adopted(NamedTuple):
     Attributes:
         directory: the workspace.
         name: the cluster's name.
-        origin: who built it, and what shows that.
-        members: its members by the names of their hosts.
-        credentials: what was copied to the workspace.
+        origin: the tool that built the cluster, and the evidence for that.
+        members: the cluster's members by the names of their hosts.
+        credentials: the certificates and keys that were copied to the workspace.
         notes: what else the operator should know, one line each.
     """
 
@@ -78,7 +78,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         NornirEtcdError: no host can be reached, or etcd does not answer.
     """
     directory = Path(directory)
-    with _staged(directory) as stage:
+    with _staging_folder(directory) as stage:
         ansible_hosts = read_ansible_hosts(inventories, group)
         targets = hosts or [host.name for host in ansible_hosts if host.is_etcd]
         if inventories and not targets:
@@ -95,13 +95,13 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
             doubts += _refusal_notes(sessions, members, credentials, stage)
         name = _name(directory, origin, members)
         inventory = inventory_of(name, members, origin)
-        _check(inventory)
+        _validate_inventory(inventory)
         workspace = stage / "workspace"
         lay_out(
             workspace, inventory_files(inventory) | {"known_hosts": sessions.known_hosts.read_text(encoding="utf-8")}
         )
         credentials = credentials if ca_key else credentials._replace(ca_key=b"")
-        credentials.write(workspace / "certs" / name, _issued(members) if origin.preset == "cfssl" else {})
+        credentials.write(workspace / "certs" / name, _issued_certificates(members) if origin.preset == "cfssl" else {})
         _publish(workspace, directory)
     differences = adoption_notes(name, members, origin, inventory, ca_key=bool(credentials.ca_key))
     return Adopted(directory, name, origin, members, credentials, (*doubts, *differences, *left_out(inventory)))
@@ -110,42 +110,46 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
 def _refusal_notes(
     sessions: Sessions, members: Mapping[str, ClusterMember], credentials: Credentials, folder: Path
 ) -> list[str]:
-    """Return what to do if etcd's authentication refuses the workspace's certificate. All members answer the same."""
+    """Return a note if etcd's authentication refuses the workspace's certificate. Asking one member is enough."""
     member = next(member for member in members.values() if member.host.flags)
     refusal = read_refusal(sessions, member.session, member.host, credentials, folder)
     return [str(refusal.fault)] if refusal else []
 
 
 def _name(directory: Path, origin: Origin, members: Mapping[str, ClusterMember]) -> str:
-    """Return the cluster's name: that of the directory. Our own clusters have theirs in their token."""
+    """Return the cluster's name: from its token if this program has deployed it, or else from the directory's name."""
     host = next(host for host, member in members.items() if not member.problem)
     token = members[host].host.flags.get("initial-cluster-token", "")
     if origin.preset == "cfssl" and token.startswith(TOKEN):
         name = token.removeprefix(TOKEN)
-        check_name(host, "the cluster's name in --initial-cluster-token", name)  # it names a folder on the controller
+        # The name becomes part of a path on the controller.
+        check_name(host, "the cluster's name in --initial-cluster-token", name)
         return name
     return re.sub(r"[^A-Za-z0-9._-]+", "-", directory.resolve().name).strip("-._") or "etcd"
 
 
-def _issued(members: Mapping[str, ClusterMember]) -> dict[str, bytes]:
-    """Return the certificates of the members of our own clusters. The controller compares them with the hosts'."""
+def _issued_certificates(members: Mapping[str, ClusterMember]) -> dict[str, bytes]:
+    """Return the members' certificates by host name, for a cluster that this program has deployed.
+
+    The workspace keeps them as the issued certificates, and later runs compare them with those on the hosts.
+    """
     hosts = {name: member.host for name, member in members.items() if member.host.flags}
     return {name: only_certificates(host.certificates[host.flags["cert-file"]]) for name, host in hosts.items()}
 
 
 def connections(targets: Sequence[str], ansible_hosts: Sequence[AnsibleHost], login: SshLogin) -> dict[str, Connection]:
-    """Return how to connect to hosts, by name: as Ansible's inventory has them, otherwise as ssh does."""
+    """Return the connection settings by host name: from the Ansible inventory, or else those that ssh would use."""
     if not targets:
         raise InventoryError("no host was passed; pass a host of the cluster as [USER@]HOST")
     by_name = {name: host.connection for host in reversed(ansible_hosts) for name in (*host.addresses, host.name)}
     return {target.rpartition("@")[2]: by_name.get(target) or connection_of(target, login) for target in targets}
 
 
-def _check(inventory: ConvertedInventory) -> None:
-    """Check the variables, as every run with the workspace does.
+def _validate_inventory(inventory: ConvertedInventory) -> None:
+    """Validate the new inventory's variables, as every later run with the workspace will.
 
     Raises:
-        InventoryError: with every problem.
+        InventoryError: a variable is invalid. The error lists all problems.
     """
     groups = tuple((f"group {name}", data) for name, data in inventory.groups.items())
     load_clusters(
@@ -157,8 +161,8 @@ def _check(inventory: ConvertedInventory) -> None:
 
 
 @contextmanager
-def _staged(directory: Path) -> Iterator[Path]:
-    """Yield a private folder beside a workspace's final place, so that an interrupted run leaves nothing half-written.
+def _staging_folder(directory: Path) -> Iterator[Path]:
+    """Yield a private temporary folder for preparing a workspace, so that an interruption leaves no partial one.
 
     Raises:
         InventoryError: the workspace is in use, or cannot be written.
@@ -169,10 +173,10 @@ def _staged(directory: Path) -> Iterator[Path]:
             raise InventoryError(f"{directory}: {problem}; pass another one with --directory")
         parent = directory if directory.is_dir() else directory.absolute().parent
         parent.mkdir(parents=True, exist_ok=True)
-        stage = tempfile.mkdtemp(prefix=PREFIX, dir=parent)  # 0700
+        stage = tempfile.mkdtemp(prefix=PREFIX, dir=parent)  # The folder gets mode 0700.
     except OSError as error:
         raise InventoryError(f"{directory}: cannot be written: {error.strerror}") from error
-    _STAGES.add(stage)
+    _STAGING_FOLDERS.add(stage)
     try:
         yield Path(stage)
     finally:
@@ -180,18 +184,18 @@ def _staged(directory: Path) -> Iterator[Path]:
 
 
 def discard_stages() -> str:
-    """Remove what an interrupted run has prepared."""
-    for stage in list(_STAGES):
+    """Delete the temporary folders in which this process has prepared workspaces, and return an empty string."""
+    for stage in list(_STAGING_FOLDERS):
         shutil.rmtree(stage, ignore_errors=True)
-        _STAGES.discard(stage)
+        _STAGING_FOLDERS.discard(stage)
     return ""
 
 
 def _publish(workspace: Path, directory: Path) -> None:
-    """Put a complete workspace in its place, on the same file system, which is free or an empty directory.
+    """Move a complete workspace to `directory`, which is on the same file system, and is absent or empty.
 
     Raises:
-        InventoryError: the place is no longer free.
+        InventoryError: the directory is no longer free.
     """
     try:
         if not directory.is_dir():

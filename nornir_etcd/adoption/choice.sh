@@ -1,9 +1,10 @@
 # shellcheck shell=sh
-# Chooses the etcd of a host to adopt. No inventory names its database or unit yet, so the usual ones count, with the
-# proofs of identity.sh. `manifest` is the usual path of the static Pod, and `port` the client port in hexadecimal.
+# Chooses which etcd process of a host to adopt. No inventory names its database or unit yet, so the usual paths are
+# assumed, and identity.sh verifies the process. `manifest` is the usual path of the static Pod, and `port` is the
+# client port in hexadecimal.
 : "${manifest?}" "${usual_unit?}" "${port?}"
 
-# client_addresses PID: prints the addresses, as /proc/net/tcp has them, at which a process has the client port.
+# client_addresses PID: prints the addresses at which a process listens on the client port, as in /proc/net/tcp.
 client_addresses() {
     {
         list_links "/proc/$1/fd" | sed -nE 's/^[^/]* -> socket:\[([0-9]+)\]$/\1/p'
@@ -19,8 +20,8 @@ manifest_etcd() {
     sed 's/#.*//' "$manifest" 2>/dev/null | grep -oE '/[A-Za-z0-9_./-]+' | sort -u |
         while read -r folder; do database_holder "$folder/member/snap/db"; done | sort -u | only
 }
-# is_expected_elsewhere: whether a manifest or a unit is to run the host's etcd. While that one is stopped, any user can
-# take its port.
+# is_expected_elsewhere: whether a manifest or an enabled unit should run the host's etcd. Other processes are then not
+# trusted, because any user can take the port while that etcd is stopped.
 is_expected_elsewhere() { [ -f "$manifest" ] || systemctl --quiet is-enabled "${usual_unit##*/}" 2>/dev/null; }
 
 # chosen_etcd PIDS: prints which of these processes on the client port is the host's member; nothing if that is unclear.

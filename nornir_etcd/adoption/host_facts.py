@@ -1,4 +1,4 @@
-"""What a host shows about its etcd, and the scripts that read it."""
+"""The facts that adoption reads from a host, with the script that prints them and its parser."""
 
 import base64
 import posixpath
@@ -26,18 +26,18 @@ TEXTS = (POD, APISERVER, UNIT, KUBELET)
 
 
 class EtcdProcess(NamedTuple):
-    """A running etcd.
+    """An etcd process that adoption has found on a host.
 
     Attributes:
         flags: its flags by name without dashes, from its command, its environment or its configuration file. Paths are
             those on the host.
         user: the name of its user on the host.
         unit: the path of its unit; empty if it runs in a container, or if something else has started it.
-        release: the release of its program; empty if it cannot be run.
-        packages: the package of its unit and its program by path, if they belong to one.
-        text: the manifest or the unit that starts it, as `nornir_etcd.deployment.modes` reads it; empty if there is none.
-        problem: why its configuration file cannot be read.
-        is_chosen: whether choice.sh has found it to be the host's member. Of any other, only the name is kept.
+        release: the release of its binary; empty if the binary cannot be run.
+        packages: the packages that its unit and its binary belong to, if any, by path.
+        text: its definition (manifest or unit), as `nornir_etcd.deployment.modes` reads it; empty if there is none.
+        problem: the reason why its configuration file cannot be read.
+        is_chosen: whether choice.sh has identified it as the host's member. For other processes, only the name is kept.
     """
 
     flags: Mapping[str, str]
@@ -51,12 +51,12 @@ class EtcdProcess(NamedTuple):
 
     @property
     def is_main(self) -> bool:
-        """Whether it is the member on etcd's usual port. Kubespray runs a second etcd for events on another one."""
+        """Whether this is the host's member on the usual client port, unlike Kubespray's second etcd for events."""
         return self.is_chosen and any(f":{CLIENT_PORT}" in url for url in listen_urls(self.flags, "client"))
 
 
 class HostFacts(NamedTuple):
-    """What a host shows. Without values, it is a host that cannot be read.
+    """The facts that adoption has read from a host. If the host cannot be read, all fields are empty.
 
     Attributes:
         places: those of the requested files and folders that exist.
@@ -79,25 +79,25 @@ class HostFacts(NamedTuple):
 
     @property
     def etcd(self) -> EtcdProcess:
-        """The running etcd that Kubernetes uses for all but events; without flags if there is none."""
+        """The host's main etcd process (see `is_main`), or a placeholder without flags if none runs."""
         return next((process for process in self.processes if process.is_main), EtcdProcess({}))
 
     @property
     def flags(self) -> Mapping[str, str]:
-        """The flags of this etcd; none if there is none."""
+        """The flags of the host's main etcd; empty if none runs."""
         return self.etcd.flags
 
 
 Rows = Mapping[str, Mapping[str, bytes]]
-"""Values by kind and name."""
+"""The decoded output of host_facts.sh: the value of each row, by the row's kind and name."""
 
 
 def host_script(function: str, *arguments: str, places: Sequence[str] = ()) -> str:
-    """Return a script that calls one of the functions in host.sh.
+    """Return a script that calls one of the functions in host_facts.sh.
 
     Args:
-        function: its name.
-        arguments: its arguments.
+        function: the name of the shell function.
+        arguments: the function's arguments.
         places: files and folders to look for.
     """
     shared = (f"observe/scripts/{name}.sh" for name in ("packages", "service"))
@@ -108,7 +108,7 @@ def host_script(function: str, *arguments: str, places: Sequence[str] = ()) -> s
 
 
 def parse_rows(output: bytes) -> Rows:
-    """Return the rows that a script has printed. Others, for example of a program's own, are ignored."""
+    """Parse the rows `KIND NAME BASE64` that a script has printed. Ignore other lines, such as a program's messages."""
     rows: defaultdict[str, dict[str, bytes]] = defaultdict(dict)
     for kind, name, value in re.findall(r"(?m)^([a-z]+) (\S+) ([A-Za-z0-9+/=]*)$", output.decode(errors="replace")):
         rows[kind][name] = base64.b64decode(value)
@@ -116,7 +116,7 @@ def parse_rows(output: bytes) -> Rows:
 
 
 def parse_facts(rows: Rows) -> HostFacts:
-    """Return what a host shows, from the rows of `describe`."""
+    """Return a host's facts from the rows that the shell function `describe` has printed."""
 
     def text(kind: str, name: str) -> str:
         return rows.get(kind, {}).get(name, b"").decode(errors="replace").strip()
@@ -126,22 +126,24 @@ def parse_facts(rows: Rows) -> HostFacts:
     processes = []
     for process in parse_processes(b"".join(rows.get("process", {}).values()).decode(errors="replace")):
         pid = str(process.pid)
-        unit = text("unit", pid) if _is_of_etcd(text("unit", pid), services) else ""
+        unit = text("unit", pid) if _is_etcd_unit(text("unit", pid), services) else ""
         is_contained = process.mounts != ON_THE_HOST
-        starting = services.get(unit, "") or (_of_container(process.flags, texts, services) if is_contained else "")
+        definition = services.get(unit, "") or (
+            _container_definition(process.flags, texts, services) if is_contained else ""
+        )
         processes.append(
             EtcdProcess(
-                with_host_paths(process.flags, known_mounts(starting, process.mounts)),
+                with_host_paths(process.flags, known_mounts(definition, process.mounts)),
                 user=text("user", pid),
                 unit=unit,
                 release="".join(re.findall(r"etcd Version: (\S+)", text("release", pid))[:1]),
                 packages=dict(line.partition("|")[::2] for line in text("package", pid).splitlines()) if unit else {},
-                text=starting,
+                text=definition,
                 problem=process.problem,
             )
         )
-    others = parse_processes(b"\n".join(rows.get("other", {}).values()).decode(errors="replace"))
-    processes += [EtcdProcess({"name": other.flags.get("name", "default")}, is_chosen=False) for other in others]
+    unchosen = parse_processes(b"\n".join(rows.get("other", {}).values()).decode(errors="replace"))
+    processes += [EtcdProcess({"name": other.flags.get("name", "default")}, is_chosen=False) for other in unchosen]
     return HostFacts(
         hostname=text("fact", "hostname"),
         addresses=frozenset(text("fact", "addresses").split()),
@@ -153,17 +155,17 @@ def parse_facts(rows: Rows) -> HostFacts:
     )
 
 
-def _is_of_etcd(unit: str, services: Mapping[str, str]) -> bool:
-    """Whether a unit is etcd's own, so that stopping it stops nothing else: not that of cron, sshd or a supervisor.
+def _is_etcd_unit(unit: str, services: Mapping[str, str]) -> bool:
+    """Return whether a unit is etcd's own, so that stopping it stops nothing else, such as cron or a supervisor.
 
-    A unit below /run is gone after a boot, or is made from another file.
+    A unit below /run does not count: it is gone after a boot, or is generated from another file.
     """
     has_etcd = "etcd" in posixpath.basename(unit) or bool(release_of(services.get(unit, "")))
     return has_etcd and not unit.startswith("/run/")
 
 
-def _of_container(flags: Mapping[str, str], texts: Mapping[str, str], services: Mapping[str, str]) -> str:
-    """Return the manifest, or the unit with `docker run`, that has started an etcd in a container; or nothing."""
+def _container_definition(flags: Mapping[str, str], texts: Mapping[str, str], services: Mapping[str, str]) -> str:
+    """Return the manifest, or the unit with `docker run`, that started an etcd container; empty if there is none."""
     manifest = texts.get(POD, "")
     with suppress(ValueError):
         written = flags if hidden_by(manifest) else command_flags(manifest)

@@ -18,14 +18,15 @@ describe() {
     done
     if [ -n "$chosen" ]; then describe_member "$chosen"; else echo "$serving" | row fact unproven; fi
 }
-# describe_member PID: only the chosen etcd is a source of paths, and only its program is run.
+# describe_member PID: prints the details of the chosen etcd. No other process is trusted to name paths, and no other
+# process's binary is run.
 describe_member() {
     show_members "$1" | row process "$1"
     stat -c %U "/proc/$1" | row user "$1"
     has_host_files "$1" || docker_container_of "$1" 2>/dev/null | row fact docker
     unit=$(unit_of "$1")
     path=$([ -z "$unit" ] || systemctl show --property=FragmentPath --value "$unit" 2>/dev/null)
-    # The file of an instance, such as etcd@main.service, is that of all instances.
+    # Skip an instance such as etcd@main.service, because all instances share one template file.
     if [ -n "$path" ] && [ "${path##*/}" = "$unit" ]; then
         echo "$path" | row unit "$1"
         service "$path" 2>/dev/null | row service "$path"

@@ -1,4 +1,4 @@
-"""The members of a cluster, each with its host: names, connections and variables for the inventory."""
+"""Builds the inventory of an adopted cluster: the name, connection and variables of each member's host."""
 
 import posixpath
 import re
@@ -30,16 +30,16 @@ REPLACED = ("etcd_preset", "etcd_pki_dir", "etcd_general_ca", "etcd_client_certi
 
 
 class ClusterMember(NamedTuple):
-    """A member of the cluster.
+    """A member of the cluster that is being adopted, with its host.
 
     Attributes:
-        session: the name of its host in the sessions.
+        session: the name of its host in `Sessions`.
         info: its entry in the live member list.
-        connection: how to log in to its host.
-        host: what its host shows; without values if it cannot be reached.
-        problem: why it cannot be reached.
+        connection: the SSH settings of its host.
+        host: the facts of its host; empty if the host cannot be read.
+        problem: the reason why its host cannot be read.
         name: the name of its host in an Ansible inventory, if there is one.
-        near: an address in the network that all members share, if some have only one.
+        near: the address of a member that has only one peer URL, which shows the network that all members share.
     """
 
     session: str
@@ -52,38 +52,38 @@ class ClusterMember(NamedTuple):
 
     @property
     def address(self) -> str:
-        """Its address in the member list. Of several, one at which it also serves clients."""
+        """The address in the member's peer URL. If there are several, one that also serves clients is preferred."""
         clients = set(map(host_in, self.info.client_urls))
         addresses = addresses_of(self.info, self.near or self.connection.hostname)
         return min(addresses, key=lambda address: address not in clients)
 
     @property
     def tls_variables(self) -> dict[str, Any]:
-        """The variables for its ports that lack mutual TLS."""
+        """The inventory variables that describe the member's ports without mutual TLS."""
         return tls_variables(self.host) if self.host.flags else listed_tls_variables(self.info)
 
     @property
     def version(self) -> str:
-        """The version of its etcd as a tag; empty if it is unknown."""
+        """The member's etcd version as an image tag; empty if it is unknown."""
         return version_and_image(self.host)[0]
 
     @property
     def started_by(self) -> str:
-        """The file that starts its etcd; empty if it is unknown, or if there is none."""
+        """The path of the manifest or unit that starts the member; empty if it is unknown, or if there is none."""
         return starting_file(self.host)
 
 
 def addresses_of(info: MemberInfo, near: str = "") -> list[str]:
-    """Return the addresses in a member's peer URLs that settings can describe, the most similar to `near` first."""
+    """Return the valid addresses of a member's peer URLs on the standard port, the most similar to `near` first."""
     expected = rf"https?://(\[[^\]]+\]|[^:/]+):{PEER_PORT}/?"
     addresses = [address_of(url) for url in info.peer_urls if re.fullmatch(expected, url)]
-    # An address gets into an ssh config, a ProxyCommand and known_hosts before any setting is checked.
+    # Validate here: an address reaches an ssh config, a ProxyCommand and known_hosts before settings are checked.
     addresses = [address for address in addresses if _is_valid(member_address, address)]
     return sorted(addresses, key=lambda address: _distance(address, near))
 
 
 def _distance(address: str, near: str) -> tuple[bool, int]:
-    """Return whether two addresses are of different kinds (IPv4, IPv6, name), and in how many last bits they differ."""
+    """Return a sort key: whether two addresses differ in kind (IPv4, IPv6, name), and in how many trailing bits."""
     first = ip(address)
     second = ip(near)
     if first and second and first.version == second.version:
@@ -92,10 +92,10 @@ def _distance(address: str, near: str) -> tuple[bool, int]:
 
 
 def check_urls(members: Iterable[MemberInfo]) -> None:
-    """Check that every member has a peer URL that settings can describe.
+    """Check that every member has a peer URL with a valid address and the standard port.
 
     Raises:
-        InventoryError: with every other one.
+        InventoryError: a member has no such URL. The error lists all these members.
     """
     if invalid := {member.label: ", ".join(member.peer_urls) for member in members if not addresses_of(member)}:
         text = f"expected a peer URL https://ADDRESS:{PEER_PORT}"
@@ -117,7 +117,7 @@ def by_host_name(members: Sequence[ClusterMember], taken: Collection[str] = ()) 
     """
     named: dict[str, ClusterMember] = {}
     for member in members:
-        names = (*_names(member), re.sub(r"[^\w-]", "-", member.address), f"member-{member.info.id:x}")
+        names = (*_candidate_names(member), re.sub(r"[^\w-]", "-", member.address), f"member-{member.info.id:x}")
         named[next(name for name in names if _is_valid(member_name, name) and name not in {*named, *taken})] = member
     return dict(sorted(named.items(), key=lambda item: _natural_sort_key(item[0])))
 
@@ -127,8 +127,8 @@ def _natural_sort_key(name: str) -> list[tuple[int, str]]:
     return [(int(part), "") if part.isdigit() else (-1, part) for part in re.split(r"(\d+)", name)]
 
 
-def _names(member: ClusterMember) -> Iterable[str]:
-    """Yield the names that a host has elsewhere: in Ansible, in its certificate's file (kubespray), and its own."""
+def _candidate_names(member: ClusterMember) -> Iterable[str]:
+    """Yield possible inventory names: from Ansible, kubespray's certificate file, the hostname, and the member."""
     yield member.name
     file = posixpath.basename(member.host.flags.get("cert-file", ""))
     yield file.removeprefix("member-").removesuffix(".pem") if file.startswith("member-") else ""
@@ -147,9 +147,9 @@ def inventory_of(cluster: str, members: Mapping[str, ClusterMember], origin: Ori
     """Return the inventory of a cluster.
 
     Args:
-        cluster: its name.
-        members: its members by name.
-        origin: who built it.
+        cluster: the cluster's name.
+        members: the cluster's members by name.
+        origin: how the cluster was built.
 
     Raises:
         InventoryError: the release of a member is unknown, or its host reports a value that no variable may have.
@@ -172,24 +172,24 @@ def inventory_of(cluster: str, members: Mapping[str, ClusterMember], origin: Ori
 
 
 def name_and_address(host: str, member: ClusterMember) -> dict[str, Any]:
-    """Return the variables for a member's name and address, unless they are those of its host.
+    """Return the variables for a member's name and address, if these differ from those of its host.
 
     Raises:
-        InventoryError: its name is invalid.
+        InventoryError: the member's name is invalid.
     """
     if member.info.name:
         check_name(host, "the member's name", member.info.name)
     data = {"etcd_name": member.info.name} if member.info.name not in {host, ""} else {}
-    if is_loopback(member.address):  # on the controller, another etcd may have that address
+    if is_loopback(member.address):  # On the controller, a loopback address may lead to another etcd.
         data["etcd_via"] = "ssh"
     return data | ({"etcd_address": member.address} if member.address != member.connection.hostname else {})
 
 
 def check_name(host: str, subject: str, name: str) -> None:
-    """Check a name that a host has reported. The settings would only check what Jinja makes of it.
+    """Validate a name that a host has reported. The settings would only validate it after Jinja has rendered it.
 
     Raises:
-        InventoryError: it is invalid.
+        InventoryError: the name is invalid.
     """
     try:
         simple_name(name)
@@ -203,9 +203,9 @@ def adoption_notes(
     """Yield what an operator should know about a cluster that was taken over, one line each.
 
     Args:
-        cluster: its name.
-        members: its members by the names of their hosts.
-        origin: who built it.
+        cluster: the cluster's name.
+        members: the cluster's members by the names of their hosts.
+        origin: how the cluster was built.
         inventory: the inventory of the workspace.
         ca_key: whether the controller has the key of etcd's CA.
     """
@@ -251,6 +251,6 @@ def _member_notes(host: str, member: ClusterMember, *, kubeadm: bool) -> Iterato
         and not hidden_by(member.host.etcd.text)
         and f"--data-dir={data}" not in member.host.texts.get(POD, "")
     ):
-        # It renders the manifest with etcd.local.dataDir for both paths (cmd/kubeadm/app/phases/etcd/local.go).
+        # kubeadm writes etcd.local.dataDir for both the flag and the mount (cmd/kubeadm/app/phases/etcd/local.go).
         remedy = "pass --etcd-upgrade=false to `kubeadm upgrade`, or it starts etcd without this data"
         yield f"{host}: its data is in {data}, which kubeadm does not know; {remedy}"

@@ -1,4 +1,4 @@
-"""Recognises who built a cluster, from what one of its hosts shows."""
+"""Recognises which tool has built a cluster, from the facts of one of its hosts."""
 
 import posixpath
 import re
@@ -15,9 +15,9 @@ from nornir_etcd.settings.defaults import Preset
 KUBEADM = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 """The annotation by which kubeadm finds members (cmd/kubeadm/app/constants)."""
 KUBESPRAY = r"/(member|admin|node)-[^/]+\.pem$"
-"""Its certificates have the names of their hosts (roles/etcd/templates/etcd.env.j2)."""
+"""The pattern of Kubespray's certificate files, which are named after hosts (roles/etcd/templates/etcd.env.j2)."""
 PROGRAMS = "quay.io/coreos/etcd"
-"""The image with the programs of each release of etcd (https://github.com/etcd-io/etcd/releases)."""
+"""The official image with the binaries of each etcd release (https://github.com/etcd-io/etcd/releases)."""
 ROLE = "the Ansible role etcd"
 BY_HAND = "hand, or by another tool"
 
@@ -26,7 +26,7 @@ class Platform(NamedTuple):
     """A distribution of Kubernetes that runs etcd, or another store, by itself."""
 
     name: str
-    place: str  # a file or folder that only it has
+    place: str  # a file or folder that only this distribution has
     remedy: str
 
 
@@ -48,8 +48,8 @@ class Origin(NamedTuple):
     """How a cluster was built.
 
     Attributes:
-        builder: who built it, for the report.
-        evidence: what shows it.
+        builder: the tool that built the cluster, for the report.
+        evidence: the file, annotation or flag by which that tool was recognised.
         preset: value of etcd_preset.
         mode: value of etcd_deploy_mode.
     """
@@ -61,19 +61,19 @@ class Origin(NamedTuple):
 
 
 def recognised(name: str, host: HostFacts) -> Origin:
-    """Return how the cluster of a host was built.
+    """Recognise how a host's cluster was built.
 
     Args:
         name: the host's name, for errors.
-        host: what it shows.
+        host: the host's facts.
 
     Raises:
-        InventoryError: its etcd cannot be taken over, or it has none; with what to do instead.
+        InventoryError: the host has no etcd that can be taken over. The error says what to do instead.
     """
     if platform := _platform(host):
         raise InventoryError(f"{name}: this is {platform.name}, which runs its etcd itself; {platform.remedy}")
     if not host.flags:
-        raise InventoryError(f"{name}: {_without_etcd(host)}")
+        raise InventoryError(f"{name}: {_explain_missing_etcd(host)}")
     etcd = host.etcd
     if not etcd.text:
         return Origin(BY_HAND, "its process, which no unit or static Pod of its own starts", "found", "process")
@@ -81,13 +81,13 @@ def recognised(name: str, host: HostFacts) -> Origin:
         origin = _origin_of_pod(etcd.text, host.flags.get("cert-file", ""))
     else:
         origin = _origin_of_service(etcd)
-    if origin.preset == "cfssl" and tls_variables(host):  # ours have mutual TLS
+    if origin.preset == "cfssl" and tls_variables(host):  # A cluster that this program deploys always has mutual TLS.
         return Origin(BY_HAND, starting_file(host), "found", origin.mode)
     return origin
 
 
 def _platform(host: HostFacts) -> Platform | None:
-    """Return the distribution that runs a host's etcd. Its files may be left from before, if another etcd runs now."""
+    """Return the distribution that runs a host's etcd, if any. Ignore its leftover files if another etcd runs now."""
     for platform in PLATFORMS:
         is_used = any(f"{platform.place}/" in value for value in host.flags.values())
         if is_used or (not host.flags and platform.place in host.places):
@@ -95,7 +95,7 @@ def _platform(host: HostFacts) -> Platform | None:
     return None
 
 
-def _without_etcd(host: HostFacts) -> str:
+def _explain_missing_etcd(host: HostFacts) -> str:
     if host.unproven:
         problem = f"no etcd on the client port (pid {', '.join(host.unproven)}) is known to be this host's member"
         remedy = f"pass another member, or start this one from {POD} or etcd.service; remove these if they are unused"
@@ -147,7 +147,11 @@ def starting_file(host: HostFacts) -> str:
 def version_and_image(host: HostFacts) -> tuple[str, str]:
     """Return the version of a host's etcd as a tag, and the image that has it; empty if they are unknown."""
     etcd = host.etcd
-    image = image_of(etcd.text) if starting_file(host) == POD else "" if etcd.unit else _docker_image(host)
+    image = ""
+    if starting_file(host) == POD:
+        image = image_of(etcd.text)
+    elif not etcd.unit:
+        image = _docker_image(host)
     if not image and etcd.release:
         return f"v{etcd.release}", f"{PROGRAMS}:v{etcd.release}"
     return image.partition("@")[0].rpartition(":")[2], image

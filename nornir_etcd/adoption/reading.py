@@ -1,4 +1,4 @@
-"""Reads from hosts how etcd runs on them, its CA with a client certificate, and the list of its members."""
+"""Reads what adoption needs from a host: how etcd runs, its CA, a client certificate, and the member list."""
 
 from __future__ import annotations
 
@@ -37,13 +37,13 @@ if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
 TIMEOUT = 5.0
-"""Seconds for an answer of etcd."""
+"""Time limit for one request to etcd."""
 LIST_TIMEOUT = 60.0
-"""Seconds for a host to list a data directory."""
+"""Time limit for listing a data directory on a host."""
 
 
 class Credentials(NamedTuple):
-    """What the controller needs.
+    """The CA, certificate and keys that the controller needs for an adopted cluster.
 
     Attributes:
         ca: PEM of the CA that etcd trusts.
@@ -60,14 +60,14 @@ class Credentials(NamedTuple):
     is_anonymous: bool = False
 
     def write(self, folder: Path, members: Mapping[str, bytes]) -> None:
-        """Write them into the cluster's folder on the controller, readable only by this user.
+        """Write the credentials into the cluster's folder on the controller, readable only by this user.
 
         Args:
             folder: the folder.
             members: the certificates of members by name, if this program has issued them.
 
         Raises:
-            PkiError: they cannot be written.
+            PkiError: the files cannot be written.
         """
         if self.is_anonymous:
             if self.ca:
@@ -87,11 +87,11 @@ class Credentials(NamedTuple):
 
 
 def read_host(sessions: Sessions, name: str) -> HostFacts:
-    """Return what a host shows. Its private keys are not read.
+    """Read a host's facts, including its certificates. Key files are listed, but not read.
 
     Args:
-        sessions: with an open session for the host.
-        name: the host's name there.
+        sessions: the SSH sessions, including an open one to the host.
+        name: the host's name in `sessions`.
 
     Raises:
         RemoteError: see `run_script`.
@@ -109,7 +109,7 @@ def read_host(sessions: Sessions, name: str) -> HostFacts:
     return host._replace(certificates=rows.get("certificate", {}), keys=frozenset(rows.get("key", {})))
 
 
-def _file(sessions: Sessions, name: str, path: str, purpose: str) -> bytes:
+def _read_file(sessions: Sessions, name: str, path: str, purpose: str) -> bytes:
     """Return the content of a file on a host; empty if there is none."""
     return sessions.run(name, hosts.host_script("show", path), purpose).get("text", {}).get(path, b"")
 
@@ -120,7 +120,7 @@ def read_private_key(sessions: Sessions, name: str, path: str) -> bytes:
     Raises:
         RemoteError: see `run_script`.
     """
-    return keys.first_key(pem.text(_file(sessions, name, path, "read a private key"), path))
+    return keys.first_key(pem.text(_read_file(sessions, name, path, "read a private key"), path))
 
 
 def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credentials:
@@ -145,7 +145,7 @@ def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credenti
 
 
 def for_all_members(credentials: Credentials, sessions: Sessions, members: Mapping[str, ClusterMember]) -> Credentials:
-    """Return the credentials of one host with what the others need, if members protect their client ports differently.
+    """Extend the credentials from one host so that they work for members with a different TLS mode too.
 
     Raises:
         PkiError: a host has no CA.
@@ -161,7 +161,7 @@ def for_all_members(credentials: Credentials, sessions: Sessions, members: Mappi
 
 
 def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
-    """Return the paths of a certificate with which etcd accepts a client, and of its key; None if the host has none."""
+    """Return the paths of a client certificate that etcd accepts and of its key; None if the host has none."""
     trusted = host.flags["trusted-ca-file"]
     files = apiserver_files(host)
     now = datetime.now(tz=timezone.utc)
@@ -179,8 +179,8 @@ def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
         except PkiError:
             continue
         if signed and info.allows("clientAuth") and not info.is_ca and info.not_before <= now < info.not_after:
-            # First those with a name that etcd requires, then those that only clients use, then those beside the CA:
-            # admin-*, healthcheck-client.
+            # Prefer a certificate with a name that etcd requires, then one that is only for clients, then one in the
+            # CA's folder (admin-*, healthcheck-client).
             is_elsewhere = posixpath.dirname(path) != posixpath.dirname(trusted)
             lacks_name = not any(map(info.names, _allowed_names(host)))
             accepted.append((lacks_name, "serverAuth" in info.usages, is_elsewhere, path, key))
@@ -188,16 +188,16 @@ def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
 
 
 def _allowed_names(host: HostFacts) -> list[str]:
-    """Return the names of which a client's certificate needs one; none if etcd accepts any."""
+    """Return the names in --client-cert-allowed-hostname. If there are any, a client certificate needs one of them."""
     return [name for name in host.flags.get("client-cert-allowed-hostname", "").split(",") if name]
 
 
 def with_ca_key(credentials: Credentials, sessions: Sessions, members: Mapping[str, ClusterMember]) -> Credentials:
-    """Return credentials with the CA's key, if a host has it, and with a new client certificate.
+    """Fetch the CA's key and issue a new client certificate. If no host has the key, return `credentials`.
 
     Args:
-        credentials: those from a host.
-        sessions: with an open session for each host that can be reached.
+        credentials: the credentials that were read from one host.
+        sessions: the SSH sessions, with an open one to each reachable host.
         members: the members by name.
 
     Raises:
@@ -213,18 +213,18 @@ def with_ca_key(credentials: Credentials, sessions: Sessions, members: Mapping[s
         try:
             request = client_request("nornir-etcd").with_names(required)
             client = issue(load_authority(credentials.ca, key, now=now), request, now=now)
-        except PkiError:  # the key of another CA, or one with a passphrase
+        except PkiError:  # The key belongs to another CA, or has a passphrase.
             continue
         return Credentials(credentials.ca, client, f"{name}:{path}", key)
     return credentials
 
 
 def members_on_disk(sessions: Sessions, name: str, host: HostFacts) -> tuple[MemberInfo, ...]:
-    """Return the members that the database of a host's etcd names. etcd need not answer for that.
+    """Read the member list from the data directory on a host. This works even if etcd does not answer.
 
     Raises:
         RemoteError: the database cannot be read.
-        ValueError: it is no database.
+        ValueError: the file is not an etcd database.
     """
     folder = f"{host.flags.get('data-dir', '').rstrip('/')}/member"
     return members_at(sessions[name], sessions.config, folder, LIST_TIMEOUT, {})
@@ -233,12 +233,12 @@ def members_on_disk(sessions: Sessions, name: str, host: HostFacts) -> tuple[Mem
 def read_members(
     sessions: Sessions, name: str, host: HostFacts, credentials: Credentials, folder: Path
 ) -> tuple[MemberInfo, ...]:
-    """Return the live members, asked through a host's SSH session.
+    """Ask etcd for its member list, through a host's SSH session.
 
     Args:
-        sessions: with an open session for the host.
-        name: the host's name there.
-        host: what it shows.
+        sessions: the SSH sessions, including an open one to the host.
+        name: the host's name in `sessions`.
+        host: the host's facts.
         credentials: the CA and a client certificate.
         folder: a private folder for these files, which gRPC needs.
 
@@ -247,7 +247,7 @@ def read_members(
         EtcdError: etcd does not answer, or has no quorum.
         RemoteError: there is no tunnel to it.
     """
-    with _connected(sessions, name, host, credentials, folder) as client:
+    with _connect(sessions, name, host, credentials, folder) as client:
         return live_members(client, timeout=TIMEOUT).members
 
 
@@ -258,7 +258,7 @@ def read_refusal(
 
     The arguments are those of `read_members`.
     """
-    with suppress(NornirEtcdError), _connected(sessions, name, host, credentials, folder) as client:
+    with suppress(NornirEtcdError), _connect(sessions, name, host, credentials, folder) as client:
         return root_refusal(client, str(folder / "cert.pem") if _is_mutual(host) else None, timeout=TIMEOUT)
     return None
 
@@ -268,7 +268,7 @@ def _is_mutual(host: HostFacts) -> bool:
 
 
 @contextmanager
-def _connected(
+def _connect(
     sessions: Sessions, name: str, host: HostFacts, credentials: Credentials, folder: Path
 ) -> Iterator[MultiEndpointEtcd3Client]:
     """Yield a connection to a host's etcd through its SSH session."""

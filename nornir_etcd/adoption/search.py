@@ -1,4 +1,4 @@
-"""Finds all members of a cluster, from one of its hosts or more, and from an Ansible inventory if there is one."""
+"""Finds all members of a cluster, starting from one or more of its hosts and an optional Ansible inventory."""
 
 import socket
 from collections.abc import Mapping, Sequence
@@ -37,7 +37,7 @@ class AnsibleHost(NamedTuple):
     """A host of an Ansible inventory.
 
     Attributes:
-        addresses: where SSH goes, and where etcd listens if that differs (`ip` in Kubespray).
+        addresses: the host's SSH address, and etcd's address if that differs (`ip` in Kubespray).
         is_etcd: whether it is in the group `etcd`.
     """
 
@@ -48,32 +48,34 @@ class AnsibleHost(NamedTuple):
 
 
 class ReadHost(NamedTuple):
-    """A host, with what it shows or why it cannot be read."""
+    """The result of reading a host: its facts, or the error."""
 
     connection: Connection
     facts: HostFacts = HostFacts()
     error: NornirEtcdError | None = None
 
     def is_at(self, address: str) -> bool:
-        """Whether this is the host with an address."""
-        # Without that flag, as after the installation of a package, etcd advertises localhost.
+        """Return whether the given address belongs to this host."""
+        # Without --initial-advertise-peer-urls, as after the installation of a package, etcd advertises localhost.
         is_default = address == "localhost" and bool(self.facts.flags)
         return is_default or address in {*self.facts.addresses, self.connection.hostname}
 
 
 def read_ansible_hosts(inventories: Sequence[Path], group: str = "") -> list[AnsibleHost]:
-    """Return the hosts of a group; by default of `etcd`, or all hosts if there is none; none without inventories.
+    """Read the hosts of a group from Ansible inventories. Without inventories, return an empty list.
 
-    Only their names, addresses and SSH settings are used.
+    The default is the group `etcd`, or all hosts if there is no such group. Only the hosts' names, addresses and SSH
+    settings are used.
 
     Raises:
-        InventoryError: Ansible cannot read them.
+        InventoryError: Ansible cannot read the inventories.
     """
     if not inventories:
         return []
     is_etcd = bool(group or Ansible(inventories).inventory("all")[0].get(GROUP))
     inventory = load_members(inventories, group=(group or GROUP) if is_etcd else "all", secrets=False)
-    shared = inventory.groups.get(GROUP, {})  # an inventory with a single host has its address there
+    # If the inventory has a single host, its address is among the group's variables.
+    shared = inventory.groups.get(GROUP, {})
     hosts = []
     for name, member in inventory.members.items():
         addresses = frozenset({member.connection.hostname, str((shared | member.data).get("etcd_address", ""))})
@@ -84,41 +86,41 @@ def read_ansible_hosts(inventories: Sequence[Path], group: str = "") -> list[Ans
 def search(
     sessions: Sessions, connections: Mapping[str, Connection], ansible_hosts: Sequence[AnsibleHost], folder: Path
 ) -> tuple[Origin, dict[str, ClusterMember], reading.Credentials, list[str]]:
-    """Return the cluster of some hosts.
+    """Find the cluster that the given hosts belong to, and read the hosts of all its members.
 
     Args:
-        sessions: opens the sessions.
-        connections: how to connect to the hosts, by name; one that can be reached is enough.
-        ansible_hosts: hosts of an Ansible inventory.
-        folder: a private folder.
+        sessions: the SSH sessions, to which new ones are added.
+        connections: the SSH settings of the given hosts, by name. One reachable host is enough.
+        ansible_hosts: the hosts of an Ansible inventory.
+        folder: a private folder for temporary copies of the credentials.
 
     Returns:
-        Who built it. Its members by the names of their hosts. Its CA, and a client certificate from a host. Why given
-        hosts that may not be members cannot be reached, or why etcd did not answer.
+        The cluster's origin, its members by host name, the credentials from one host, and notes. The notes say why etcd
+        did not answer, and why given hosts that may not be members could not be reached.
 
     Raises:
-        InventoryError: this is no cluster that can be taken over, or these are several.
+        InventoryError: the cluster cannot be taken over, or the hosts belong to several clusters.
         NornirEtcdError: no host can be reached, or etcd does not answer.
     """
     hosts = read_hosts(sessions, connections)
     origins = {name: recognised(name, host.facts) for name, host in hosts.items() if not host.error}
     if not origins:
-        raise InventoryError(*map(_unreachable, hosts.values()))
+        raise InventoryError(*map(_diagnose_unreachable, hosts.values()))
     first, origin = next(iter(origins.items()))
     credentials = reading.read_credentials(sessions, first, hosts[first].facts)
-    infos, doubts = _member_list(sessions, first, hosts[first].facts, credentials, folder)
+    infos, doubts = _read_member_list(sessions, first, hosts[first].facts, credentials, folder)
     check_urls(infos)
     addresses = [address for info in infos for address in addresses_of(info)]
-    strangers = {name: host.error for name, host in hosts.items() if not any(map(host.is_at, addresses))}
-    if names := sorted(name for name, error in strangers.items() if not error):
+    non_members = {name: host.error for name, host in hosts.items() if not any(map(host.is_at, addresses))}
+    if names := sorted(name for name, error in non_members.items() if not error):
         problem = f"it is not in the same cluster as {first}; adopt one cluster at a time"
         raise InventoryError(*(f"{name}: {problem}" for name in names))
     members = hosts_of(sessions, infos, hosts, ansible_hosts, connections[first])
-    return origin, by_host_name(members), credentials, [*doubts, *map(str, strangers.values())]
+    return origin, by_host_name(members), credentials, [*doubts, *map(str, non_members.values())]
 
 
 def read_hosts(sessions: Sessions, connections: Mapping[str, Connection]) -> dict[str, ReadHost]:
-    """Return hosts by name. Those that cannot be read come last."""
+    """Log in to hosts and read them in parallel. Return the results by name, with the failed hosts last."""
     failures = sessions.open(connections)
     reached = [name for name in connections if name not in failures]
     facts, unread = in_parallel(lambda name: reading.read_host(sessions, name), reached)
@@ -133,17 +135,24 @@ def hosts_of(
     ansible_hosts: Sequence[AnsibleHost],
     first: Connection,
 ) -> list[ClusterMember]:
-    """Return live members with their hosts: those that were read, others as Ansible has them or like the first host."""
+    """Return each member with its host, and read the hosts that are not in `hosts` yet.
+
+    These hosts get their SSH settings from the Ansible inventory, or else from the connection `first`.
+    """
     by_address = {address: host for host in ansible_hosts for address in host.addresses}
     hosts = dict(hosts)
     near = next((host_in(info.peer_urls[0]) for info in infos if len(info.peer_urls) == 1), "")
-    candidates = [sorted(addresses_of(info, first.hostname), key=lambda own: own not in by_address) for info in infos]
+    candidates = [
+        sorted(addresses_of(info, first.hostname), key=lambda candidate: candidate not in by_address) for info in infos
+    ]
     # The controller may reach only one of the members' networks.
     for attempt in range(max(map(len, candidates), default=0)):
         connections: dict[str, Connection] = {}
         for addresses in candidates:
-            known = _host_at(addresses, hosts)
-            if attempt < len(addresses) and (not known or (known in addresses[:attempt] and _is_away(hosts[known]))):
+            tried = _host_at(addresses, hosts)
+            if attempt < len(addresses) and (
+                not tried or (tried in addresses[:attempt] and _may_answer_elsewhere(hosts[tried]))
+            ):
                 address = addresses[attempt]
                 ansible_host = by_address.get(address)
                 connections[address] = ansible_host.connection if ansible_host else replace(first, hostname=address)
@@ -159,20 +168,23 @@ def hosts_of(
 
 
 def _host_at(addresses: Sequence[str], hosts: Mapping[str, ReadHost]) -> str:
-    """Return the name of the host with one of these addresses, if possible of one that was read; empty without one."""
+    """Return the name of a host with one of these addresses, preferably a readable host; empty if there is none."""
     names = [name for name, host in hosts.items() if name in addresses or any(map(host.is_at, addresses))]
     return min(names, key=lambda name: (hosts[name].error is not None, name not in addresses), default="")
 
 
-def _is_away(host: ReadHost) -> bool:
-    """Whether a host may answer at another address. One that has refused a login or shown a wrong key would again."""
+def _may_answer_elsewhere(host: ReadHost) -> bool:
+    """Return whether a failed host is worth trying at another address. A rejected login or host key would recur."""
     return host.error is not None and not isinstance(host.error, (AuthenticationFailed, HostKeyUnknown))
 
 
-def _member_list(
+def _read_member_list(
     sessions: Sessions, name: str, host: HostFacts, credentials: reading.Credentials, folder: Path
 ) -> tuple[Sequence[MemberInfo], list[str]]:
-    """Return the members, and a note if etcd did not answer: its certificates may have expired, or it has no quorum."""
+    """Read the member list from etcd, or else from the host's disk. In that case, also return a note that says why.
+
+    etcd may fail to answer because its certificates have expired, or because it has no quorum.
+    """
     try:
         return reading.read_members(sessions, name, host, credentials, folder), []
     except (PkiError, EtcdError) as error:
@@ -187,8 +199,8 @@ def _member_list(
         return infos, [f"{note}; if its certificates have expired, run `nornir-etcd certs renew`"]
 
 
-def _unreachable(host: ReadHost) -> str:
-    """Return why a host cannot be reached. Hosts of Talos have no SSH server, but an API."""
+def _diagnose_unreachable(host: ReadHost) -> str:
+    """Return why a host cannot be reached. If it refuses SSH, try the API port of Talos, which has no SSH server."""
     if isinstance(host.error, HostRefused):
         with suppress(OSError):
             socket.create_connection((host.connection.hostname, TALOS), timeout=1).close()

@@ -28,9 +28,9 @@ from nornir_etcd.util.threads import ThreadPool
 
 T = TypeVar("T")
 HOST_TIMEOUT = 30
-"""Seconds for a script. On a healthy host it takes well under one."""
+"""The default time limit for a script. On a healthy host, a script takes well under a second."""
 Trust = Callable[[Mapping[str, Sequence[HostKey]]], bool]
-"""Decides whether to trust new host keys, which it gets by host."""
+"""A function that gets the new host keys by host name, and returns whether to trust them."""
 
 
 class SshLogin(NamedTuple):
@@ -50,11 +50,11 @@ class SshLogin(NamedTuple):
 
 
 Login = SshLogin
-"""Its earlier name."""
+"""The earlier name of `SshLogin`."""
 
 
 def connection_of(target: str, login: SshLogin) -> Connection:
-    """Return how `ssh TARGET` connects, with the user's own configuration of ssh.
+    """Return the settings with which `ssh TARGET` would connect, including those in the user's ssh config.
 
     Args:
         target: [USER@]HOST.
@@ -79,18 +79,18 @@ def connection_of(target: str, login: SshLogin) -> Connection:
 
 
 def general_proxy(destination: Destination) -> str:
-    """Return the ProxyCommand of a host in a form for any host, without a password; empty if there is none."""
+    """Return a host's ProxyCommand with %h and %p for its address, and without a password; empty if it has none."""
     command, _ = proxy_command.without_password(destination.proxy_command.replace("%", "%%"))
     return re.sub(rf"{re.escape(destination.hostname)}(\]?[: ]+)\d+\b", r"%h\1%p", command)
 
 
 class Sessions:
-    """Sessions with hosts.
+    """The SSH sessions of an adoption, by host name.
 
     Args:
-        folder: a private folder, which gets the keys of trusted hosts.
-        trust: decides about new host keys.
-        timeout: seconds for a script.
+        folder: a private folder for the known_hosts file with the trusted host keys.
+        trust: the function that decides whether to trust new host keys.
+        timeout: the time limit for a script, in seconds.
     """
 
     def __init__(self, folder: Path, trust: Trust, timeout: float = HOST_TIMEOUT) -> None:
@@ -106,23 +106,23 @@ class Sessions:
         return self._hosts[name]
 
     def open(self, connections: Mapping[str, Connection]) -> dict[str, NornirEtcdError]:
-        """Log in to hosts, in parallel. Asks once about all new host keys.
+        """Log in to hosts in parallel. `trust` is called once, for all new host keys together.
 
         Args:
-            connections: how to connect, by name. The key that a host has accepted is added.
+            connections: the SSH settings, by host name. Each is updated with the login key that its host has accepted.
 
         Returns:
-            Why a host cannot be reached, by name.
+            The error of each host that cannot be reached, by name.
         """
         for name, connection in connections.items():
             connection.extras |= {"alt_host_keys": True, "alt_key_file": str(self.known_hosts)}
             self._set_host(name, connection)
         entries = known_hosts.parse_known_hosts(known_hosts.read_known_hosts(OWN.expanduser()))
 
-        def standings(name: str) -> dict[HostKey, known_hosts.KeyStatus]:
+        def fetch_key_statuses(name: str) -> dict[HostKey, known_hosts.KeyStatus]:
             return known_hosts.compare_host_keys(name, fetch_keys(self[name], self.config), entries, OWN)
 
-        keys, failures = in_parallel(standings, connections)
+        keys, failures = in_parallel(fetch_key_statuses, connections)
         new = {name: [key for key in keys[name] if keys[name][key] == "new"] for name in keys}
         new = {name: host_keys for name, host_keys in new.items() if host_keys}
         if new and not self._trust(new):
@@ -172,7 +172,7 @@ class Sessions:
 
 
 def in_parallel(work: Callable[[str], T], names: Collection[str]) -> tuple[dict[str, T], dict[str, NornirEtcdError]]:
-    """Return the results of a function for all names, and its errors."""
+    """Call a function for all names in parallel. Return its results and its `NornirEtcdError`s, both by name."""
     with ThreadPool(max(1, len(names))) as pool:
         futures = {name: pool.submit(work, name) for name in names}
     errors = {name: error for name in names if isinstance(error := futures[name].exception(), NornirEtcdError)}
@@ -180,6 +180,6 @@ def in_parallel(work: Callable[[str], T], names: Collection[str]) -> tuple[dict[
 
 
 def _default_logins() -> list[dict[str, Any]]:
-    """Return how ssh logs in without further options: with the keys of its agent, then with the user's own."""
+    """Return the login options in the order that ssh tries them: the agent, then the user's default key files."""
     agent = [{"allow_agent": True}] if os.environ.get("SSH_AUTH_SOCK") else []
     return [*agent, *({"use_keys": True, "key_file": str(path)} for path in default_keys())]

@@ -1,4 +1,4 @@
-"""What a workspace needs for a cluster whose ports do not all have mutual TLS."""
+"""Derives the variables and the CA for an adopted cluster whose ports do not all have mutual TLS."""
 
 from contextlib import suppress
 
@@ -16,25 +16,25 @@ def tls_variables(host: HostFacts) -> dict[str, Tls]:
 
 
 def listed_tls_variables(info: MemberInfo) -> dict[str, Tls]:
-    """Return the variables for a member whose host shows nothing: the ports that it advertises without TLS."""
+    """Return the TLS variables for a member whose flags are unknown, from the http:// URLs that it advertises."""
     urls = {"etcd_client_tls": info.client_urls, "etcd_peer_tls": info.peer_urls}
     return {name: "none" for name, listed in urls.items() if listed and all(map(is_plain, listed))}
 
 
 def server_ca(name: str, host: HostFacts) -> bytes:
-    """Return what verifies the client port of an etcd that has no trusted CA.
+    """Return the CA with which to verify the client port of an etcd that has no --trusted-ca-file.
 
-    That is a CA beside its certificate. If there is none, it is the end of the chain in the certificate's own file.
+    This is a CA on the host that has signed etcd's certificate, or else the last certificate in --cert-file.
 
     Raises:
-        PkiError: that file cannot be read.
+        PkiError: the file in --cert-file cannot be read.
     """
     path = host.flags["cert-file"]
     if path not in host.certificates:
         raise PkiError("etcd's --cert-file has no certificate", host=name, found=path)
     chain = host.certificates[path]
     for content in host.certificates.values():
-        with suppress(PkiError):  # not every .pem has a certificate
+        with suppress(PkiError):  # Not every .pem file contains a certificate.
             if anchors := trust_anchors(chain, content):
                 return anchors[-1]
     return split_certificates(chain)[-1]

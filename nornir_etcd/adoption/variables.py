@@ -1,4 +1,4 @@
-"""Returns the settings of a cluster as it was found, without those that have the same value by default. Pure."""
+"""Derives the inventory variables that describe a running member, and omits those that equal their defaults."""
 
 import posixpath
 import re
@@ -28,7 +28,7 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
 
     Args:
         name: the host's name in the inventory. Paths with it get a template, so that they are equal on all hosts.
-        host: what the host shows; its etcd runs.
+        host: the facts of the host, whose etcd must be running.
         origin: who built the cluster.
 
     Raises:
@@ -37,12 +37,12 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
     (tag, image) = version_and_image(host)
     etcd = host.etcd
     chosen: dict[str, Any] = {"etcd_preset": origin.preset, **tls_variables(host)}
-    # Others change theirs with their own tools, so it is left out, unless no file shows it while etcd is down.
+    # Another tool may upgrade its cluster, so its version is only pinned if no file shows it while etcd is down.
     if origin.preset == "cfssl" or origin.builder == ROLE or not image_of(etcd.text):
         chosen["etcd_version"] = tag
     if "@" not in image:
         chosen["etcd_image"] = image.replace(f":{tag}", ":{{ etcd_version }}")
-    expected = _files(host, origin)
+    expected = _pki_variables(host, origin)
     flags = {key: etcd.flags[flag] for key, flag in FLAGS.items() if etcd.flags.get(flag)}
     expected |= {key: int(value) if value.isdecimal() else value for key, value in flags.items()}
     expected |= {"etcd_data_dir": etcd.flags.get("data-dir", ""), "etcd_deploy_mode": origin.mode}
@@ -52,7 +52,7 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
         expected |= {"etcd_unit_path": etcd.unit, "etcd_user": etcd.user}
     _refuse_templates(name, {"etcd_image": image, **expected})
     for key, value in expected.items():
-        if value and _default(name, chosen, key) != _comparable(value):
+        if value and _default_value(name, chosen, key) != _comparable(value):
             chosen[key] = _with_template(value, name)
     return {key: value for key, value in chosen.items() if value and (key, value) != ("etcd_preset", "cfssl")}
 
@@ -65,11 +65,11 @@ def _refuse_templates(name: str, values: Mapping[str, Any]) -> None:
             raise InventoryError(f"{name}: {problem}; correct how etcd is started on the host")
 
 
-def _files(host: HostFacts, origin: Origin) -> dict[str, Any]:
-    """Return the paths of certificates and keys. Folders come first, because other defaults follow from them."""
+def _pki_variables(host: HostFacts, origin: Origin) -> dict[str, Any]:
+    """Return the variables for certificate and key paths. Folders come first: other defaults depend on them."""
     flags = host.flags
     folder = posixpath.dirname(host.flags.get("cert-file") or host.flags.get("peer-cert-file", ""))
-    if origin.preset == "cfssl":  # all paths of our own certificates follow from this folder
+    if origin.preset == "cfssl":  # The paths of all certificates that this program issues follow from this folder.
         return {"ca_dir": posixpath.dirname(folder)}
     files: dict[str, Any] = {
         "ca_dir": posixpath.dirname(folder) if folder.endswith("/etcd") else folder,
@@ -85,7 +85,8 @@ def _files(host: HostFacts, origin: Origin) -> dict[str, Any]:
     apiserver_flags = apiserver_files(host)
     if certificate := apiserver_flags.get("etcd-certfile"):
         if origin.preset == "kubeadm" and posixpath.dirname(certificate) != folder:
-            files["ca_dir"] = posixpath.dirname(certificate)  # has the CAs of Kubernetes, also if etcd's were moved
+            # This folder has the CAs of Kubernetes, even if those of etcd were moved.
+            files["ca_dir"] = posixpath.dirname(certificate)
         files |= {"etcd_apiserver_certificate": certificate, "etcd_apiserver_key": apiserver_flags["etcd-keyfile"]}
         used.add(certificate)
     if origin.preset == "found":
@@ -94,7 +95,7 @@ def _files(host: HostFacts, origin: Origin) -> dict[str, Any]:
 
 
 def _client_certificates(host: HostFacts, used: set[str]) -> list[str]:
-    """Return the other certificates beside those of etcd. Each run finds kubespray's by itself."""
+    """Return the paths for `etcd_client_certificates`. Kubespray's are omitted, because each run finds them itself."""
     authorities = {host.flags.get("trusted-ca-file"), host.flags.get("peer-trusted-ca-file")}
     paths = [path for path in sorted(host.certificates.keys() - authorities) if key_beside(path) in host.keys]
     paths = [path for path in paths if not host_of(path, host.flags.get("cert-file", ""))]
@@ -110,8 +111,8 @@ def apiserver_files(host: HostFacts) -> dict[str, str]:
         return {}
 
 
-def _default(name: str, chosen: Mapping[str, Any], key: str) -> str:
-    """Return the value that a variable has if an inventory only sets the chosen ones."""
+def _default_value(name: str, chosen: Mapping[str, Any], key: str) -> str:
+    """Return the value that the variable `key` gets if an inventory sets only the variables in `chosen`."""
     hosts, _ = check_hosts([HostVariables(name, "192.0.2.1", (("found", chosen),))], {})
     return _comparable(getattr(hosts[name].settings, key))
 
@@ -121,7 +122,7 @@ def _comparable(value: object) -> str:
 
 
 def _with_template(value: Any, name: str) -> Any:
-    """Return a path, or a list of them, with a template for the host's name in the name of the file."""
+    """Return a path or a list of paths, with the host's name in each file name replaced by a Jinja template."""
     if isinstance(value, list):
         templates = [_with_template(path, name) for path in value]
         return value if set(templates) & set(value) else templates

@@ -1,4 +1,15 @@
-"""Pure checks: they turn an observation into findings. One module per subject."""
+"""Turns an observation of a cluster into findings: what is wrong, how severe it is, and what to do about it.
+
+Checks often run on a cluster that could only be read in part, and missing information must not look like health. So a
+check that lacks a value that it needs reports `unknown`, not `ok`.
+
+For example, `member.db.size` compares a member's database with its quota. At 10 % the finding is ok, and at 96 % it is
+critical and has a remedy. If the member's host is down, the finding is unknown, and its cause is the finding about the
+host.
+
+Begin with `kinds`, which shows how a check is declared and run. The checks are in the subpackages, one module for each
+topic. `causes`, `waivers`, `onset` and `advice` add to their findings, and `selection` filters them.
+"""
 
 from __future__ import annotations
 
@@ -38,6 +49,6 @@ SUBJECTS = (
     plugins.check,
 )
 VERIFY_KINDS: tuple[Kind, ...] = (*(kind for subject in SUBJECTS for kind in subject.kinds), waivers.KIND)
-"""All kinds of findings of verify, without those of other packages (`own.check.kinds`)."""
+"""All kinds of findings that `verify` reports, except those of other packages (`plugins.check.kinds`)."""
 KINDS: tuple[Kind, ...] = (*VERIFY_KINDS, *preflight.KINDS)
-"""All kinds of findings, without those of other packages."""
+"""All kinds of findings of `verify` and of preflight, except those of other packages."""

@@ -1,4 +1,4 @@
-"""Completes the remedies for a cluster that this program cannot change."""
+"""Rewrites remedies as manual steps, for a cluster that this program cannot change."""
 
 import re
 
@@ -10,54 +10,58 @@ from nornir_etcd.plan.instructions.etcdctl import on_controller
 from nornir_etcd.plan.instructions.members import change_members, replace_member, with_move
 from nornir_etcd.report.model import Finding
 
-_STARTING = "deploy|members (?:apply|plan)|recover|restore|upgrade"
-_WITH_TLS = f"{_STARTING}|apiservers|certs(?! status)"
-_AT_ONCE = r"((?:if the inventory is right, |remove this host from the inventory, or )?)run `nornir-etcd {}"
-"""The beginning of a remedy that needs no change of the inventory first, so its steps are known now."""
-_MEMBERS = _AT_ONCE.format(r"members apply(?: --hosts ([^ `]+))?[^`]*`: it (?!disarms)[^;]*")
-_DEPLOY = _AT_ONCE.format(r"deploy(?:`(?=;|$)| --dry-run`[^;]*)")
+_STARTING_COMMANDS = "deploy|members (?:apply|plan)|recover|restore|upgrade"
+_COMMANDS_NEEDING_TLS = f"{_STARTING_COMMANDS}|apiservers|certs(?! status)"
+_IMMEDIATE_REMEDY = r"((?:if the inventory is right, |remove this host from the inventory, or )?)run `nornir-etcd {}"
+"""The pattern for the start of a remedy whose steps are known now, because the inventory need not change first."""
+_MEMBERS_REMEDY = _IMMEDIATE_REMEDY.format(r"members apply(?: --hosts ([^ `]+))?[^`]*`: it (?!disarms)[^;]*")
+_DEPLOY_REMEDY = _IMMEDIATE_REMEDY.format(r"deploy(?:`(?=;|$)| --dry-run`[^;]*)")
 
 
 def with_commands(finding: Finding, desired: Desired, state: ClusterState) -> Finding:
-    """Return a finding whose remedy has the commands to type, or names the command that prints them."""
-    complete = _for_hosts if state.cluster.declared else _for_endpoints
+    """Return a copy of a finding whose remedy lists the commands to type, or names the command that prints them."""
+    complete = _remedy_for_inventory if state.cluster.declared else _remedy_for_endpoints
     return finding.model_copy(update={"remedy": complete(finding, desired, state)})
 
 
-def _for_hosts(finding: Finding, desired: Desired, state: ClusterState) -> str:
+def _remedy_for_inventory(finding: Finding, desired: Desired, state: ClusterState) -> str:
     remedy = with_move(finding.remedy, finding.subject, state)
-    command = re.search(rf"`nornir-etcd ({_STARTING if state.cluster.has_mutual_tls else _WITH_TLS})\b", remedy)
+    command = re.search(
+        rf"`nornir-etcd ({_STARTING_COMMANDS if state.cluster.has_mutual_tls else _COMMANDS_NEEDING_TLS})\b", remedy
+    )
     if command is None:
         return remedy
     names = frozenset(member.name for member in state.members)
     subject = desired._replace(scope=names & {finding.subject} or names)
-    if finding.code == "cluster.split" and (others := outsiders(state)):
-        return change_members(desired._replace(scope=frozenset(member.name for member in others)), state)
+    if finding.code == "cluster.split" and (outside_members := outsiders(state)):
+        return change_members(desired._replace(scope=frozenset(member.name for member in outside_members)), state)
     # The steps for one host depend on those for another, so each finding has the steps for all of them.
-    if (match := re.match(_MEMBERS, remedy)) and not state.cluster.leaving:
+    if (match := re.match(_MEMBERS_REMEDY, remedy)) and not state.cluster.leaving:
         return f"{match[1]}{change_members(desired._replace(scope=names), state)}{remedy[match.end() :]}"
-    if match := re.match(_DEPLOY, remedy):
+    if match := re.match(_DEPLOY_REMEDY, remedy):
         return f"{change_flags(subject, state)}{remedy[match.end() :]}"
     if "`nornir-etcd certs rotate-ca" in remedy:
         return f"{remedy}; that command cannot change this cluster, so use the tool that has issued its certificates"
     return f"{remedy}; on this cluster, {command[1]} changes nothing, and prints the steps for you to take"
 
 
-def _for_endpoints(finding: Finding, desired: Desired, state: ClusterState) -> str:
+def _remedy_for_endpoints(finding: Finding, desired: Desired, state: ClusterState) -> str:
     remedy = re.sub(
-        r"(?<=run `)etcdctl [^`]+", lambda match: _addressed(match[0], finding, desired, state), finding.remedy
+        r"(?<=run `)etcdctl [^`]+",
+        lambda match: _with_connection_options(match[0], finding, desired, state),
+        finding.remedy,
     )
-    match = re.match(_MEMBERS, remedy)
+    match = re.match(_MEMBERS_REMEDY, remedy)
     if match and (named := state.on([match[2]])) and (steps := replace_member(named[0], desired, state)):
         return steps
-    if re.search(rf"`nornir-etcd ({_WITH_TLS})\b", remedy):
+    if re.search(rf"`nornir-etcd ({_COMMANDS_NEEDING_TLS})\b", remedy):
         member = (state.on(state.healthy) or state.members)[0]
         return f"{remedy}; that needs a workspace, which `nornir-etcd adopt {quoted(member.address)}` writes"
     return remedy
 
 
-def _addressed(commands: str, finding: Finding, desired: Desired, state: ClusterState) -> str:
-    """Return commands of etcdctl with their options. Only a defragmentation concerns each member by itself."""
+def _with_connection_options(commands: str, finding: Finding, desired: Desired, state: ClusterState) -> str:
+    """Return etcdctl commands with connection options: `defrag` for each affected member, the rest for one member."""
     answering = state.on(state.healthy) or list(state.members)
     lines = []
     for command in commands.split("; "):

@@ -1,8 +1,16 @@
-"""Which findings follow from others? One fault, such as a host that is down, has many.
+"""Links each finding to the finding that causes it, so that a report can show one fault as one problem.
 
-A finding follows from another one if both are about the same member, and `FOLLOWS` names it. If they are about
-different members, or about the cluster, the checks run again without the member that may be the cause. Only if the
-finding is then gone, it follows from that member's.
+One fault produces many findings. If master-3 is switched off, it gets `host.unreachable`, `client.unreachable` and
+`member.unhealthy`, and the other members get `peer.mesh`. The operator only needs to act on the first of these.
+
+A link must not hide a second fault. So a cause is at least as severe as its effect, and links never form a cycle.
+`POSSIBLE_CAUSES` lists the candidates for each code. A candidate is accepted at once if it is about the same member, or
+about the whole cluster. Otherwise, the checks run again as if the candidate's member did not exist, and the candidate
+is only accepted if the finding is then gone.
+
+In the example, `client.unreachable` is linked at once, because it is also about master-3. The `peer.mesh` of master-1
+is linked because it disappears without master-3. If a firewall also kept master-1 from reaching master-2, that finding
+would remain, and master-3 would not count as its cause.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -21,17 +29,20 @@ from nornir_etcd.unknown import Unknown
 
 
 class Key(NamedTuple):
-    """What identifies a finding."""
+    """The identity of a finding: its code, and the member or cluster that it is about."""
 
     code: str
     subject: str
 
 
 RANKS = {Severity.WARNING: 1, Severity.UNKNOWN: 2, Severity.CRITICAL: 3}
-"""A finding is never explained by a less severe one, so the exit code does not depend on causes."""
+"""The order of severities. A cause never ranks below its effect, so the exit code does not depend on causes."""
 BAD_CERTIFICATES = ("cert.expiring", "cert.chain", "cert.sans", "cert.usages")
 STOPPED = ("manifest.drift", "member.data", "member.missing")
-"""Why a container may not run. A manifest that only differs is a warning, and explains no container that is down."""
+"""The codes that may explain why a container does not run.
+
+`manifest.drift` only does if the definition is missing: a mere difference is a warning, which ranks too low.
+"""
 FOLLOWS: dict[str, tuple[str, ...]] = {
     "member.missing": ("cluster.split", "tls.peer_scheme"),
     "member.unexpected": ("tls.peer_scheme",),
@@ -40,7 +51,7 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
     "container.image": ("container.down", "manifest.drift", "member.version"),
     "container.restarts": ("container.down",),
     "member.unstarted": ("member.data", "container.down", "host.unreachable"),
-    # Between two restarts nothing listens, while the container may be there.
+    # Between two restarts, nothing listens on the ports, although the container may exist.
     "client.unreachable": ("container.down", "host.unreachable", *STOPPED),
     "peer.unreachable": ("container.down", "host.unreachable", *STOPPED),
     "peer.mesh": ("peer.unreachable", "container.down", "host.unreachable", "member.missing", "peer.mesh"),
@@ -63,7 +74,8 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
     "member.next_start": ("version.program", "manifests.leftover", "member.data", "manifest.drift", *BAD_CERTIFICATES),
     "member.client_urls": ("manifest.drift",),
     "ca.unequal": ("cert.chain",),
-    "cert.sans": ("cert.usages", "member.missing"),  # one certificate, issued for something else, or another address
+    # The certificate was issued for another purpose, or the member's address has changed.
+    "cert.sans": ("cert.usages", "member.missing"),
     "manifest.drift": ("member.missing",),
     "cert.placed": BAD_CERTIFICATES,
     "cert.shared": BAD_CERTIFICATES,
@@ -82,7 +94,7 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
     "image.digest": ("container.image", "container.down"),
     "version.skew": ("member.version",),
 }
-"""The codes that may explain a finding, the most likely first."""
+"""For each code, the codes of the findings that may cause it, the most likely first."""
 MENTIONS = {
     ("manifest.drift", "container.image"): "image:",
     ("manifest.drift", "member.version"): "image:",
@@ -90,14 +102,14 @@ MENTIONS = {
     ("cluster.alarm", "member.db.size"): "NOSPACE",
     ("cluster.alarm", "member.db.fragmentation"): "NOSPACE",
 }
-"""What the evidence of a finding must contain to explain another one, by both codes."""
+"""The text that a cause's evidence must contain, by the codes of the cause and of its effect."""
 SILENT = ("member.unhealthy", "client.unreachable", "peer.unreachable", "host.unreachable")
-"""Why a member or a host does not answer. Other findings that are unknown explain nothing."""
+"""The codes that say that a member or host does not answer. Only these can be a cause while they are unknown."""
 UNREAD = {
     "host": ("host.unreachable",),
     "endpoint": ("cluster.split", *SILENT, "cluster.quorum", "member.missing", "member.unstarted"),
 }
-"""The codes that may explain why a check could not run, by what it reads."""
+"""The codes that may explain why a check's result is unknown, by the source that the check reads."""
 
 
 def explained(
@@ -106,44 +118,47 @@ def explained(
     kinds: Iterable[Kind],
     check: Callable[[ClusterFacts], Iterable[Finding]],
 ) -> list[Finding]:
-    """Return the findings. Those that follow from another one get it as their cause.
+    """Return the findings, with `cause` set on each finding that follows from another.
 
-    If a host is unreachable, this is added, even if the findings are only from some checks.
+    If an unreachable host is a cause, its finding is added even if the check `host.unreachable` was not selected.
 
     Args:
-        findings: findings of one cluster.
-        facts: the facts that they are based on.
-        kinds: the kinds of findings, which show what a check reads.
-        check: returns all findings for some facts. It is called several times.
+        findings: the findings of one cluster.
+        facts: the facts that the findings are based on.
+        kinds: the kinds of findings, which show what each check reads.
+        check: a function that returns all findings for the given facts. It is called several times.
     """
 
-    @cache  # and only if it is needed: most warnings have no possible cause
-    def repeated() -> dict[Key, Finding]:
+    @cache  # This runs only on demand, because most warnings have no possible cause.
+    def all_findings() -> dict[Key, Finding]:
         return {_key(finding): finding for finding in check(facts)}
 
     reported = set(map(_key, findings))
     has_unread_host = any(member.host.error for member in facts.state.members)
-    unreported = (finding for key, finding in repeated().items() if key not in reported) if has_unread_host else ()
-    hosts = [finding for finding in unreported if finding.code == "host.unreachable"]
-    problems = {_key(finding): finding for finding in (*findings, *hosts) if finding.severity in RANKS}
+    unreported = (finding for key, finding in all_findings().items() if key not in reported) if has_unread_host else ()
+    host_findings = [finding for finding in unreported if finding.code == "host.unreachable"]
+    problems = {_key(finding): finding for finding in (*findings, *host_findings) if finding.severity in RANKS}
 
     @cache
     def problems_without(*members: str) -> set[Key]:
-        remaining = _without(facts, members)
+        remaining = _facts_without_members(facts, members)
         findings = check(remaining) if remaining.state.members else ()
         return {_key(finding) for finding in findings if finding.severity in RANKS}
 
     def vanishes(key: Key, *members: str) -> bool:
-        """Whether a finding is gone if these members do not exist. If it cannot be checked again, it must name them."""
-        if key in repeated():
+        """Return whether a finding disappears without these members.
+
+        If `check` does not reproduce the finding, return whether its message names all of them.
+        """
+        if key in all_findings():
             return key not in problems_without(*members)
         return all(name in problems[key].message for name in members)
 
-    causes = _causes(problems, facts, {kind.code: kind.reads for kind in kinds}, vanishes)
+    causes = _find_causes(problems, facts, {kind.code: kind.reads for kind in kinds}, vanishes)
     accepted = waive(problems.values(), facts.state.cluster, facts.now.date())
     waived = {_key(finding) for finding in accepted if finding.waiver and finding.subject != facts.state.name}
-    causes = _beside_waived(causes, problems, waived, vanishes)
-    needed = [finding for finding in hosts if _key(finding) in causes.values()]
+    causes = _correct_for_waivers(causes, problems, waived, vanishes)
+    needed = [finding for finding in host_findings if _key(finding) in causes.values()]
     return [
         finding.model_copy(update={"cause": Cause(**causes[_key(finding)]._asdict())})
         if finding.severity in RANKS and _key(finding) in causes
@@ -152,7 +167,7 @@ def explained(
     ]
 
 
-def _causes(
+def _find_causes(
     problems: Mapping[Key, Finding], facts: ClusterFacts, reads: Mapping[str, Sources], vanishes: Callable[..., bool]
 ) -> dict[Key, Key]:
     """Return the cause of each finding that has one."""
@@ -161,108 +176,109 @@ def _causes(
         codes = [*FOLLOWS.get(finding.code, ())]
         if finding.severity is Severity.UNKNOWN and EXCEPTION not in finding.evidence:
             codes += [code for source in UNREAD if source in reads.get(finding.code, ()) for code in UNREAD[source]]
-        likely = [
-            other
+        candidates = [
+            candidate
             for code in codes
-            for other, cause in problems.items()
-            if other.code == code
-            and _explains(cause, finding)
-            and _root(other, causes) != key
+            for candidate, cause in problems.items()
+            if candidate.code == code
+            and _can_explain(cause, finding)
+            and _root_cause(candidate, causes) != key
             # A host that does not reach a member that is down can still reach the others.
-            and (code != "peer.mesh" or finding.code == "peer.mesh" or other not in causes)
+            and (code != "peer.mesh" or finding.code == "peer.mesh" or candidate not in causes)
         ]
-        cause = _most_likely(key, likely, facts.state.name, vanishes)
+        cause = _most_likely_cause(key, candidates, facts.state.name, vanishes)
         if cause is not None:
             causes[key] = cause
     return causes
 
 
-def _beside_waived(
+def _correct_for_waivers(
     causes: Mapping[Key, Key], problems: Mapping[Key, Finding], waived: Collection[Key], vanishes: Callable[..., bool]
 ) -> dict[Key, Key]:
-    """Return the causes. What follows from waived members and from others gets one of the others as its cause.
+    """Return the causes, corrected so that a waiver does not cover a finding that has an unwaived cause too.
 
-    If one host is known to be down and another one fails, the lost quorum must count.
+    For example, if one host is known to be down and a second one fails, the lost quorum must count. Such a finding is
+    linked to the worst unwaived problem, or to nothing if that is less severe.
     """
-    roots = {key: _root(key, causes) for key in causes}
-    accepted = sorted({root.subject for root in roots.values() if root in waived})
-    counted = [key for key in problems if key not in causes and key not in waived]
-    worst = max(counted, key=lambda key: RANKS[problems[key].severity], default=None)
+    roots = {key: _root_cause(key, causes) for key in causes}
+    waived_members = sorted({root.subject for root in roots.values() if root in waived})
+    unwaived_roots = [key for key in problems if key not in causes and key not in waived]
+    worst = max(unwaived_roots, key=lambda key: RANKS[problems[key].severity], default=None)
     corrected = dict(causes)
     for key, root in roots.items():
-        if root in waived and key.subject not in accepted and not vanishes(key, *accepted):
+        if root in waived and key.subject not in waived_members and not vanishes(key, *waived_members):
             del corrected[key]
             if worst is not None and RANKS[problems[worst].severity] >= RANKS[problems[key].severity]:
                 corrected[key] = worst
     return corrected
 
 
-def _root(key: Key, causes: Mapping[Key, Key]) -> Key:
-    """Return the first cause of a finding; the finding itself if it has none."""
-    return _root(causes[key], causes) if key in causes else key
+def _root_cause(key: Key, causes: Mapping[Key, Key]) -> Key:
+    """Follow the chain of causes from a finding, and return its end: the finding itself if it has no cause."""
+    return _root_cause(causes[key], causes) if key in causes else key
 
 
 def _key(finding: Finding) -> Key:
     return Key(finding.code, finding.subject)
 
 
-def _explains(cause: Finding, finding: Finding) -> bool:
-    """Whether a finding may explain another one: it is as severe, and known, or the reason why nothing is known."""
+def _can_explain(cause: Finding, finding: Finding) -> bool:
+    """Return whether `cause` is severe enough, certain enough and has the right evidence to explain `finding`."""
     if CONTROLLER_FOLDER in finding.evidence and finding.severity is Severity.UNKNOWN:
-        return False  # the controller lacks a file, whatever the hosts do
+        return False  # The controller lacks a file, which no fault of a host explains.
     is_same_member = cause.subject == finding.subject and cause.code != "member.missing"
     if finding.code == "peer.mesh" and finding.severity is Severity.CRITICAL and is_same_member:
-        return False  # it is about the other members
+        return False  # This finding is about the member's peers, not about the member.
     is_valid = cause.code == "cert.expiring" and int(cause.evidence.get("days_left", 0)) >= 0
     if finding.code == "member.unhealthy" and is_valid:
         return False
     lines = [line for text in cause.evidence.values() for line in text.splitlines() if line[:1] != " "]
     words = [MENTIONS.get((cause.code, finding.code), "")]
     if finding.code == "flags.unequal" and cause.severity is Severity.WARNING:
-        words = list(finding.evidence)  # the flags that differ
+        words = list(finding.evidence)  # The keys of the evidence are the flags that differ.
     if lines and not any(word in line for word in words for line in lines):
         return False
     is_known = cause.severity is not Severity.UNKNOWN or cause.code in SILENT
     return is_known and RANKS[cause.severity] >= RANKS[finding.severity]
 
 
-def _most_likely(key: Key, likely: Sequence[Key], cluster: str, vanishes: Callable[..., bool]) -> Key | None:
-    """Return the finding that explains another one, if there is one.
+def _most_likely_cause(key: Key, candidates: Sequence[Key], cluster: str, vanishes: Callable[..., bool]) -> Key | None:
+    """Return the candidate that best explains a finding, or None if none does.
 
     Args:
-        key: the other one.
-        likely: what may explain it, the most likely first.
+        key: the finding to explain.
+        candidates: the possible causes, the most likely first.
         cluster: the cluster's name, which is the subject of findings about the whole cluster.
-        vanishes: whether a finding is gone without some members.
+        vanishes: a function that returns whether a finding disappears without the given members.
     """
-    for cause in likely:
+    for cause in candidates:
         if cause.subject in (key.subject, cluster):
             return cause
-    for cause in likely:
+    for cause in candidates:
         if vanishes(key, cause.subject) and not (cause.code == key.code and vanishes(cause, key.subject)):
             return cause
-    # For example the hashes of two members are unknown, each for a reason of its own.
-    causes = [cause for cause in likely if cause.code != key.code]
+    # Several members together may be the cause, as when the hashes of two are unknown for different reasons.
+    causes = [cause for cause in candidates if cause.code != key.code]
     subjects = sorted({cause.subject for cause in causes})
     return causes[0] if len(subjects) > 1 and vanishes(key, *subjects) else None
 
 
-def _without(facts: ClusterFacts, names: Collection[str]) -> ClusterFacts:
-    """Return the facts as if some members did not exist."""
+def _facts_without_members(facts: ClusterFacts, names: Collection[str]) -> ClusterFacts:
+    """Return a copy of the facts as if the named members did not exist."""
     observation = facts.state.observation
     cluster = facts.state.cluster
     entries = [member.entry or facts.state.owner_of_data(member) for member in facts.state.on(names)]
     urls = {url for entry in entries if entry for url in entry.peer_urls}
     hosts = {name: host for name, host in observation.hosts.items() if name not in names}
     remaining = {name: endpoint for name, endpoint in observation.endpoints.items() if name not in names}
-    endpoints = {name: _not_listing(endpoint, urls) for name, endpoint in remaining.items()}
+    endpoints = {name: _without_list_entries(endpoint, urls) for name, endpoint in remaining.items()}
     members = tuple(member for member in cluster.members if member.name not in names)
     observation = replace(observation, hosts=hosts, endpoints=endpoints)
     return replace(facts, state=cluster_state(replace(cluster, members=members), observation))
 
 
-def _not_listing(endpoint: EndpointObservation, urls: set[str]) -> EndpointObservation:
-    """Return a member's answers without the list's entries that have one of these peer URLs."""
+def _without_list_entries(endpoint: EndpointObservation, urls: set[str]) -> EndpointObservation:
+    """Return a copy of a member's observation whose member list lacks the entries with these peer URLs."""
     if isinstance(endpoint.members, Unknown):
         return endpoint
     remaining = tuple(info for info in endpoint.members.members if not urls & set(info.peer_urls))

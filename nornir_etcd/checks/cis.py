@@ -1,13 +1,16 @@
-"""Which checks answer the recommendations of the CIS Kubernetes Benchmark for etcd."""
+"""Maps the etcd recommendations of the CIS Kubernetes Benchmark to the checks that cover them."""
 
 from typing import NamedTuple
 
 VERSION = "2.0.1"
-"""It has the same recommendations as 1.12 (aquasecurity/kube-bench#2126), which kube-bench has in cfg/cis-1.12."""
+"""The version of the benchmark.
+
+It has the same recommendations as 1.12 (aquasecurity/kube-bench#2126), which kube-bench has in cfg/cis-1.12.
+"""
 
 
 class Recommendation(NamedTuple):
-    """What the benchmark asks for, and the codes of the checks that answer it."""
+    """A recommendation of the benchmark, and the codes of the checks that cover it."""
 
     subject: str
     codes: tuple[str, ...]
@@ -38,7 +41,7 @@ RECOMMENDATIONS = {
 
 
 def numbers_of(code: str) -> list[str]:
-    """Return the numbers of the recommendations that a check answers."""
+    """Return the numbers of the CIS recommendations that a check covers."""
     return [number for number, recommendation in RECOMMENDATIONS.items() if code in recommendation.codes]
 
 

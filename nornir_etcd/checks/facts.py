@@ -22,13 +22,13 @@ if TYPE_CHECKING:
 class Concern(NamedTuple):
     """The hosts that a plan changes, by name."""
 
-    written: frozenset[str] = frozenset()  # the plan writes files there, or does more
-    started: frozenset[str] = frozenset()  # the plan prepares or starts a member there, or waits for it
+    written: frozenset[str] = frozenset()  # The hosts on which the plan writes files, including all in `started`.
+    started: frozenset[str] = frozenset()  # The hosts on which the plan prepares or starts a member, or waits for it.
 
 
 @dataclass(frozen=True)
 class ClusterFacts:
-    """An observation of a cluster, and the certificates that the controller has issued for it."""
+    """Everything that checks may look at: a cluster's observed state, and what the controller knows about it."""
 
     state: ClusterState
     issued: Mapping[str, bytes]  # PEM of the certificate that the controller issued, by host name
@@ -37,8 +37,8 @@ class ClusterFacts:
     authority: AuthorityReport | None = None  # the CAs in the controller's folder; None if there are none
     client: bytes | None = None  # PEM of the controller's client certificate for etcd
     concern: Concern = field(default_factory=Concern)  # the planned changes (preflight)
-    backups: Maybe[Newest] | None = None  # in the store; None if it was not read
-    uneditable: Mapping[str, Fault] = field(default_factory=dict)  # why deploy could not write a text, by host name
+    backups: Maybe[Newest] | None = None  # the newest backups in the store; None if the store was not read
+    uneditable: Mapping[str, Fault] = field(default_factory=dict)  # why deploy cannot edit a definition, by host name
     left_out: Collection[str] = ()  # codes of the checks that do not run, because the hosts were not read
     is_maintained: bool = False  # whether this run has just done all the maintenance that it can
     has_selection: bool = False  # whether the user has named the checks to run
@@ -51,7 +51,7 @@ class ClusterFacts:
 
     @cached_property
     def last_start(self) -> float:
-        """The seconds since a member last started, of those that report it."""
+        """The seconds since the most recent start of a member, among the members that report their start time."""
         scrapes = [member.endpoint.metrics for member in self.state.members]
         starts = [scrape.started_at for scrape in scrapes if not isinstance(scrape, Unknown)]
         latest = max((start for start in starts if not isinstance(start, Unknown)), default=0)

@@ -1,21 +1,26 @@
-"""The kinds of findings, and the decorators that declare checks.
+"""Defines how checks are declared and run.
 
-A check is a function. The first line of its docstring is the question that it answers:
+A check runs on an observation in which any value may be unknown, and a user's check may have bugs. Neither must end the
+run or pass as ok. So `Check.require` ends a check with an unknown finding if a value is missing, `Check.maybe` records
+the gap so that `Check.ok` reports unknown, and an exception also becomes an unknown finding.
 
-    check = Checks()
+A check is a function. `Checks` is the registry whose decorators declare it, `Kind` is its description, and `Check` is
+the argument with which it builds its findings. The first line of its docstring is the question that it answers:
 
-    @check.member("member.errors", ENDPOINT, "critical")
-    def _errors(check: Check, member: MemberState) -> Finding:
-        '''Does the member report no errors?
+>>> from nornir_etcd.checks.kinds import ENDPOINT, Checks
+>>> check = Checks()
+>>> @check.member("member.errors", ENDPOINT, "critical")
+... def check_errors(check, member):
+...     '''Does the member report no errors?'''
+...     if check.status(member).errors:
+...         return check.critical("reports errors", "see the member's log")
+...     return check.ok("reports no errors")
+>>> check.kinds[0].asks
+'Does the member report no errors?'
 
-        Cause: etcd lists its alarms, and a missing leader, as errors in its status.
-
-        Remedy: See `cluster.alarm` and `cluster.leader`, and the member's log.
-        '''
-
-The reference of findings is made from the docstrings of this package's checks. Each has the paragraphs "Cause:" and
-"Remedy:", and "Severity:" if it has a threshold to explain or several severities.
-
+The reference of findings is generated from the docstrings of this package's checks. Each has the paragraphs "Cause:"
+and "Remedy:", and "Severity:" if it has a threshold to explain or several severities. A predicate that is passed as
+`only=` limits a check to some members or clusters. The reference shows its docstring ("Only ...") under "Runs for".
 `nornir-etcd checks` prints all kinds. `checks/plugins.py` has the checks of users and of other packages.
 """
 
@@ -40,17 +45,18 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 
-__all__ = ["ClusterState", "Finding", "MemberState"]  # checks import them from here, because every signature uses them
+# Checks import these types from here, because nearly every signature uses them.
+__all__ = ["ClusterState", "Finding", "MemberState"]
 logger = logging.getLogger(__name__)
 EXCEPTION = "exception"
-"""The evidence of a finding if its check has a bug: the type of the exception."""
+"""The evidence key under which a finding has the type of the exception that its check has raised."""
 
 T = TypeVar("T")
 Source = Literal["host", "endpoint"]
 Sources = frozenset[Source]
 Worst = Literal["advice", "warning", "critical"]
 Only = Callable[[ClusterFacts, str], bool]
-"""Whether a check applies to a subject, which is a member or the cluster."""
+"""A predicate that decides whether a check applies to a subject, which is the name of a member or of the cluster."""
 
 
 def always(_facts: ClusterFacts, _subject: str) -> bool:
@@ -59,18 +65,18 @@ def always(_facts: ClusterFacts, _subject: str) -> bool:
 
 
 class Kind(NamedTuple):
-    """One kind of finding.
+    """The description of a check, and so of the kind of finding that it reports.
 
     Attributes:
-        code: stable, such as `member.unstarted`.
-        asks: the question that it answers, in one line.
-        reads: what it needs: the host (over SSH), the member's endpoint, or both. Without SSH (`--no-ssh`), checks that
-            read the host are skipped.
-        worst: the highest severity that it can have, besides unknown.
-        settings: the variables with its thresholds.
+        code: the stable identifier, such as `member.unstarted`.
+        asks: the question that the check answers, in one line.
+        reads: the sources that the check needs: the host (over SSH), the member's endpoint, or both. Without SSH
+            (`--no-ssh`), checks that read the host are skipped.
+        worst: the highest severity that a finding can have, besides unknown.
+        settings: the variables that hold the check's thresholds.
         rule: the source of the rule; empty if the rule is obvious.
-        only: decides which subjects it applies to.
-        of_member: whether its subject is a member, and not the cluster.
+        only: the predicate that decides which subjects the check applies to.
+        of_member: whether the subject is a member, and not the cluster.
         description: the rest of the check's docstring.
     """
 
@@ -124,7 +130,7 @@ def started_hosts(facts: ClusterFacts, member: str) -> bool:
 
 
 def with_programs(facts: ClusterFacts, member: str) -> bool:
-    """Only members whose programs are installed on the host."""
+    """Only members whose etcd binaries are installed on the host."""
     return facts.state.member(member).form.has_programs
 
 
@@ -162,11 +168,11 @@ HOST: Sources = frozenset({"host"})
 ENDPOINT: Sources = frozenset({"endpoint"})
 BOTH: Sources = HOST | ENDPOINT
 NOTHING: Sources = frozenset()
-"""For example the size of a cluster, which is in the inventory."""
+"""The sources of a check that needs neither host nor endpoint, such as one that only looks at the inventory."""
 
 
 class Unanswered(Exception):
-    """A check needs a value that could not be read. It ends with this finding."""
+    """The exception that ends a check because a value that it needs is unknown. It carries the finding to report."""
 
     def __init__(self, finding: Finding) -> None:
         super().__init__(finding.message)
@@ -175,18 +181,18 @@ class Unanswered(Exception):
 
 @dataclass(frozen=True)
 class Check:
-    """A question about a subject. The answer is ok, advice, warning, critical or unknown.
+    """One run of a check on a member or cluster. It builds the finding: ok, advice, warning, critical or unknown.
 
-    Evidence is passed by name, and any name is allowed: a host may be called `message`.
+    Evidence is passed as keyword arguments. Any name is allowed, even `message`, because a host may have that name.
     """
 
     code: str
     subject: str
     facts: ClusterFacts
-    evidence: Mapping[str, object] = field(default_factory=dict)  # of its findings
-    doubts: list[Unknown] = field(default_factory=list)  # unknown values: with any, the answer is not ok
-    plural_verb: str = ""  # of its findings
-    measure: str = ""  # of its findings
+    evidence: Mapping[str, object] = field(default_factory=dict)  # the values that every finding includes
+    doubts: list[Unknown] = field(default_factory=list)  # values that could not be read; they turn ok into unknown
+    plural_verb: str = ""  # the verb with which messages begin; see `plural`
+    measure: str = ""  # the quantity that messages report; see `measuring`
 
     @property
     def state(self) -> ClusterState:
@@ -194,22 +200,22 @@ class Check:
         return self.facts.state
 
     def showing(self, /, **evidence: object) -> Check:
-        """Return this check with more evidence, which all its findings include."""
+        """Return a copy of this check with more evidence, which all its findings include."""
         return replace(self, evidence={**self.evidence, **evidence}) if evidence else self
 
     def plural(self, verb: str) -> Check:
-        """Return this check for a message that begins with a verb, given in the plural: "are" for "is down".
+        """Return a copy for a message that begins with a verb. Pass the verb's plural: "are" for "is down".
 
         Reports then show "node-1 is down" or "node-1, node-2 are down". Other messages follow the names and a colon.
         """
         return replace(self, plural_verb=verb)
 
     def measuring(self, measure: str) -> Check:
-        """Return this check for a message with figures. Reports show members with the same measure in one line."""
+        """Return a copy for a message with figures. Reports show members with the same measure in one line."""
         return replace(self, measure=measure)
 
     def ok(self, message: str, /, **evidence: object) -> Finding:
-        """There is no problem. If something could not be read, the answer is unknown."""
+        """Return an ok finding, or an unknown one if a value could not be read (see `maybe`)."""
         check = self.showing(**evidence)
         return (
             check.plural("").measuring("").unknown(self.doubts[0])
@@ -218,29 +224,29 @@ class Check:
         )
 
     def advice(self, message: str, remedy: str, /, **evidence: object) -> Finding:
-        """There is no problem, but something could be better."""
+        """Return an advice finding: there is no problem, but something could be better."""
         return self.showing(**evidence).finding(Severity.ADVICE, message, remedy)
 
     def warning(self, message: str, remedy: str, /, **evidence: object) -> Finding:
-        """Something may cause a problem later, or is not as expected."""
+        """Return a warning: something may cause a problem later, or is not as expected."""
         return self.showing(**evidence).finding(Severity.WARNING, message, remedy)
 
     def critical(self, message: str, remedy: str, /, **evidence: object) -> Finding:
-        """There is a problem now."""
+        """Return a critical finding: there is a problem now."""
         return self.showing(**evidence).finding(Severity.CRITICAL, message, remedy)
 
     def at_most(self, limit: str, message: str, remedy: str, *, exceeded: bool) -> Finding:
-        """Compare a measured value with its limit. Above the limit, this is a warning."""
+        """Return a warning that names the limit if a measured value has exceeded it, and otherwise an ok finding."""
         check = self.measuring(self.measure or self.code)
         return check.warning(f"{message}; expected at most {limit}", remedy) if exceeded else check.ok(message)
 
     def unknown(self, why: Unknown | str, remedy: str = "", /, **evidence: object) -> Finding:
-        """The question cannot be answered."""
+        """Return an unknown finding: the check's question cannot be answered."""
         reason = why.reason if isinstance(why, Unknown) else why
         return self.showing(**evidence).finding(Severity.UNKNOWN, reason, remedy)
 
     def maybe(self, value: Maybe[T]) -> T | None:
-        """Return a value that was read. If it is unknown, return None and add a doubt; the check continues."""
+        """Return a value that was read, or None if it is unknown. The check continues, but can then no longer be ok."""
         if isinstance(value, Unknown):
             self.doubts.append(value)
             return None
@@ -261,7 +267,7 @@ class Check:
             raise Unanswered(self.unknown(f"{problem}: {value.reason}" if problem else value, remedy))
         return value
 
-    # Their names up to release 45a4f7b:
+    # Up to release 45a4f7b, `require` and `facts` had these names.
     known = require
     seen = property(lambda self: self.facts)
 
@@ -290,7 +296,7 @@ Function = TypeVar("Function", OfMember, OfCluster)
 
 
 class Checks:
-    """The checks for one subject. Calling it runs them all: first those for each member, then those for the cluster."""
+    """A registry of checks. Calling it runs them all: first those for each member, then those for the cluster."""
 
     def __init__(self) -> None:
         self.kinds: list[Kind] = []
@@ -318,27 +324,27 @@ class Checks:
 
     def __call__(self, facts: ClusterFacts) -> Iterator[Finding]:
         """Run all checks in the order of their declaration."""
-        of_members = [kind for kind in self.kinds if kind.of_member]
-        runs = [(kind, member.name, [member]) for member in facts.state.members for kind in of_members]
+        member_kinds = [kind for kind in self.kinds if kind.of_member]
+        runs = [(kind, member.name, [member]) for member in facts.state.members for kind in member_kinds]
         runs += [(kind, facts.state.name, []) for kind in self.kinds if not kind.of_member]
         for kind, subject, members in runs:
             if kind.code not in facts.left_out and kind.only(facts, subject):
                 check = Check(kind.code, subject, facts)
-                yield from _findings(check, partial(self._functions[kind.code], check, *members))
+                yield from _run_check(check, partial(self._functions[kind.code], check, *members))
 
 
 def _sources(reads: Sources | Source) -> Sources:
     return frozenset({reads}) if isinstance(reads, str) else reads
 
 
-def _findings(check: Check, function: Callable[[], Findings]) -> Iterator[Finding]:
-    """Run one check. It ends early if it needs a value that could not be read, or if it fails."""
+def _run_check(check: Check, function: Callable[[], Findings]) -> Iterator[Finding]:
+    """Run one check and yield its findings. A missing value or an exception ends it with an unknown finding."""
     try:
         findings = function()
         yield from (findings,) if isinstance(findings, Finding) else findings
     except Unanswered as end:
         yield end.finding
-    except Exception as error:  # a bug in one check must not end the run
+    except Exception as error:  # A bug in one check must not end the run.
         logger.exception("check %s of %s", check.code, check.subject)
         name = type(error).__name__
         yield check.unknown(f"the check failed: {name}: {one_line(error)}; see the log", **{EXCEPTION: name})

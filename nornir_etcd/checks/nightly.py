@@ -11,12 +11,12 @@ from nornir_etcd.settings import Settings
 
 
 class Decision(NamedTuple):
-    """Whether a part runs.
+    """The decision whether a part of the nightly job (maintenance or renewal) runs.
 
     Attributes:
-        runs: whether it does.
-        only_repairs: whether it leaves out what can wait, because something is wrong.
-        note: why it does not run although it is due.
+        runs: whether the part runs.
+        only_repairs: whether the part skips all work that can wait, because the cluster has a problem.
+        note: the reason why the part does not run although it is due.
     """
 
     runs: bool
@@ -25,7 +25,7 @@ class Decision(NamedTuple):
 
 
 def maintenance(state: ClusterReport, problem: str) -> Decision:
-    """Maintain a cluster that is well. Otherwise, only repair a full database or finish an interrupted step."""
+    """Decide whether maintenance runs. With a `problem`, it only repairs a full database or an interrupted step."""
     if not problem:
         return Decision(runs=True)
     if _is_full(state) or _has_stopped_member(state):
@@ -34,7 +34,7 @@ def maintenance(state: ClusterReport, problem: str) -> Decision:
 
 
 def renewal(state: ClusterReport, problem: str, settings: Settings, now: datetime) -> Decision:
-    """Renew what is due. If something is wrong, wait until certificates are about to expire."""
+    """Decide whether certificates are renewed. With a `problem`, renewal waits until they are about to expire."""
     days = min(settings.etcd_renew_days, settings.etcd_cert_critical_days) if problem else settings.etcd_renew_days
     if _expires_within(state, days, now):
         return Decision(runs=True)
@@ -45,13 +45,13 @@ def renewal(state: ClusterReport, problem: str, settings: Settings, now: datetim
 
 
 def reason_not_to_change(state: ClusterReport, parts: Sequence[ClusterReport]) -> str:
-    """Return why a cluster should not be changed; empty if it is well.
+    """Return why the nightly job should not change a cluster, or an empty string if it may.
 
-    Warnings, waived findings, open ports and missing keys are no reason.
+    Warnings, waived findings, open ports and missing encryption keys do not count.
 
     Args:
-        state: the report of its verification.
-        parts: the reports of other parts.
+        state: the report of the cluster's verification.
+        parts: the reports of the job's earlier parts.
     """
     state = without_security(state)
     if state.stopped or state.exit_code:
@@ -61,17 +61,17 @@ def reason_not_to_change(state: ClusterReport, parts: Sequence[ClusterReport]) -
 
 
 def _is_full(state: ClusterReport) -> bool:
-    """Whether a verification has found the alarm NOSPACE, or a database that is about to raise it."""
+    """Return whether a verification has found the alarm NOSPACE, or a database that is about to raise it."""
     critical = (finding for finding in state.findings if finding.severity is Severity.CRITICAL and not finding.waiver)
     return any(finding.code == "member.db.size" or finding.evidence.get("alarm") == "NOSPACE" for finding in critical)
 
 
 def _expires_within(state: ClusterReport, days: int, now: datetime) -> bool:
-    """Whether a certificate other than a CA has fewer days left."""
+    """Return whether any certificate other than a CA expires in fewer than `days` days."""
     leaves = (certificate for _, certificate in state.owned if not certificate.is_ca)
     return any(certificate.not_after - now < timedelta(days=days) for certificate in leaves)
 
 
 def _has_stopped_member(state: ClusterReport) -> bool:
-    """Whether a verification has found a member that an interrupted defragmentation has stopped."""
+    """Return whether a verification has found a member that an interrupted defragmentation has stopped."""
     return any(finding.evidence.get("interrupted") == "defragmentation" for finding in state.findings)

@@ -1,4 +1,4 @@
-"""Since when is a member gone, or an alarm raised? The logs of the members show it."""
+"""Finds in the members' logs since when a member has been unreachable, or an alarm has been raised."""
 
 from nornir_etcd.etcd.log_entries import lost_at, raised_at
 from nornir_etcd.model.ids import hexadecimal
@@ -8,11 +8,11 @@ from nornir_etcd.report.model import Finding, Severity
 from nornir_etcd.unknown import Unknown
 
 GONE = ("host.unreachable", "container.down", "peer.unreachable")
-"""Codes that, if critical, mean that the other members have lost this one."""
+"""The codes of the findings that, if critical, mean that a member's peers have lost contact with it."""
 
 
 def with_onset(finding: Finding, state: ClusterState) -> Finding:
-    """Return a finding with the time at which it began, if that is known."""
+    """Return the finding with `since` set to the time at which its problem began, if the logs show that."""
     logs = state.observation.milestones
     hosts = state.observation.hosts
     if not logs or finding.severity is not Severity.CRITICAL:
@@ -27,7 +27,7 @@ def with_onset(finding: Finding, state: ClusterState) -> Finding:
 
 
 def _member_id(member: MemberState, state: ClusterState) -> str:
-    """Return the ID of a member that does not answer. Without a quorum, the others still have their own lists."""
+    """Return the ID of a member that does not answer. Without a quorum, take it from another member's local list."""
     lists = (endpoint.members for endpoint in state.observation.endpoints.values())
     listed = (info for answer in lists if not isinstance(answer, Unknown) for info in answer.members)
     entry = member.entry or next((info for info in listed if member.peer_url in info.peer_urls), None)

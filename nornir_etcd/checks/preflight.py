@@ -1,10 +1,10 @@
-"""Preflight: can the hosts handle the plan's changes? Pure: turns an observation and a plan into findings.
+"""Runs the preflight checks, which decide whether the hosts are ready for a plan's changes.
 
-It only creates findings; the run turns critical ones into refusals. It only checks hosts that the plan changes. To
-write files, a host needs tools, space and a writable file system; to start a member, it must pass all checks. So a
-healthy cluster without differences is never refused for something irrelevant. Clocks are always checked, but are
-critical only if the plan changes something. A refused plan has no hosts. Then all hosts that may change are checked, so
-that one run reports all problems.
+The run turns critical findings into refusals. Only the hosts that the plan changes are checked, so a cluster that needs
+no change is never refused for something irrelevant. To get files, a host needs tools, space and a writable file system.
+To start a member, it must pass all checks. Clocks are always checked, but are critical only if the plan changes
+something. A refused plan names no hosts. Then all hosts that might change are checked, so that one run reports all
+problems.
 """
 
 from __future__ import annotations
@@ -25,27 +25,28 @@ if TYPE_CHECKING:
 
 CHECKS = (fitness.check, kubelet.check, network.check)
 KINDS = tuple(kind for checks in CHECKS for kind in checks.kinds)
-"""All of them run before a change, and only on hosts that the plan changes."""
+"""The kinds of findings of the preflight checks, which run before a change."""
 
 
 def concern(desired: Desired, plan: Plan, *, starts_members: bool = True) -> Concern:
-    """Return the hosts that the plan changes; if it is refused, those that it might have changed, or started."""
+    """Return the hosts that a plan writes to or starts a member on. For a refused plan, assume all hosts in scope."""
     if plan.refusals:
         return Concern(desired.scope, desired.scope if starts_members else frozenset())
-    # A problem with a host is no reason to leave etcd on it. Its data is still renamed.
+    # Steps that remove etcd from a host do not count: a problem with the host must not keep etcd on it, or keep its
+    # data from being renamed.
     written = {step for step in plan.steps if step.action.touches in {"nothing", "image", "files", "manifest"}}
     started = {step for step in written if step.action.touches != "files" or step.action is Action.PREPARE_MEMBER}
     return Concern(frozenset(step.host for step in written), frozenset(step.host for step in started))
 
 
 def preflight(facts: ClusterFacts, concerned: Concern) -> list[Finding]:
-    """Return the findings in a fixed order: by the check's subject, then by member."""
+    """Run the preflight checks, and return their findings in a fixed order: by topic, then by member."""
     facts = replace(facts, concern=concerned)
     return [finding for checks in CHECKS for finding in checks(facts)]
 
 
 def preflight_refusals(findings: Iterable[Finding]) -> tuple[Refusal, ...]:
-    """Return why the hosts must not be changed: one line for each critical finding."""
+    """Return one refusal for each critical finding."""
     return tuple(
         Refusal(finding.code, finding.subject, f"{finding.message} ({finding.code})", remedy=finding.remedy)
         for finding in findings

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 MinSeverity = Literal["warning", "critical"]
 
-_HIDDEN = {
+_HIDDEN_SEVERITIES = {
     None: frozenset[Severity](),
     "warning": frozenset({Severity.OK, Severity.ADVICE}),
     "critical": frozenset({Severity.OK, Severity.ADVICE, Severity.WARNING}),
@@ -25,7 +25,7 @@ _HIDDEN = {
 
 
 class Selection(NamedTuple):
-    """The selected findings.
+    """The user's choice of which checks run and which findings are reported.
 
     Attributes:
         check: patterns for the selected codes; if empty, all are selected.
@@ -40,20 +40,20 @@ class Selection(NamedTuple):
     left_out: tuple[str, ...] = ()
 
     def selects(self, code: str) -> bool:
-        """Whether findings of this code are selected."""
+        """Return whether findings of this code are selected."""
         return not self.skips(code) and (not self.check or any(matches(pattern, code) for pattern in self.check))
 
     def skips(self, code: str) -> bool:
-        """Whether findings of this code are deliberately left out."""
+        """Return whether findings of this code are skipped, by `--skip` or because the hosts are not read."""
         return code in self.left_out or any(matches(pattern, code) for pattern in self.skip)
 
     def shows(self, finding: Finding) -> bool:
-        """Whether a finding is severe enough to be reported."""
-        return finding.severity not in _HIDDEN[self.min_severity]
+        """Return whether a finding is severe enough to be reported."""
+        return finding.severity not in _HIDDEN_SEVERITIES[self.min_severity]
 
 
 def matches(pattern: str, code: str) -> bool:
-    """Whether a pattern is a code, the beginning of one (`cert` for `cert.expiring`), or a glob that matches it."""
+    """Return whether a pattern is a code, a prefix of it (`cert` for `cert.expiring`), or a glob that matches it."""
     return code == pattern or code.startswith(f"{pattern}.") or fnmatchcase(code, pattern)
 
 
@@ -66,10 +66,10 @@ def unmatched_pattern(pattern: str, kinds: Iterable[Kind]) -> str:
     return f"no check has the code '{pattern}'; the nearest is {nearest}"
 
 
-def _with_benchmark(patterns: Sequence[str], kinds: Sequence[Kind]) -> list[str]:
-    """Return patterns with codes in place of numbers of the CIS benchmark. A user's own codes `cis.*` come first."""
-    own = {pattern for pattern in patterns if any(matches(pattern, kind.code) for kind in kinds)}
-    return [code for pattern in patterns for code in (pattern not in own and cis.codes_for(pattern)) or [pattern]]
+def _expand_cis_numbers(patterns: Sequence[str], kinds: Sequence[Kind]) -> list[str]:
+    """Return the patterns with CIS numbers replaced by check codes, unless they match a user's own `cis.*` codes."""
+    matching = {pattern for pattern in patterns if any(matches(pattern, kind.code) for kind in kinds)}
+    return [code for pattern in patterns for code in (pattern not in matching and cis.codes_for(pattern)) or [pattern]]
 
 
 def select(
@@ -92,8 +92,8 @@ def select(
     Raises:
         InventoryError: a pattern matches nothing, or no check is left.
     """
-    check = _with_benchmark(check, kinds)
-    skip = _with_benchmark(skip, kinds)
+    check = _expand_cis_numbers(check, kinds)
+    skip = _expand_cis_numbers(skip, kinds)
     problems = [
         f"{argument(name)}: {problem}, and `nornir-etcd checks` prints them all"
         for name, patterns in (("check", check), ("skip", skip))
@@ -107,8 +107,8 @@ def select(
         raise InventoryError(*problems)
     selection = Selection(tuple(check), tuple(skip), min_severity)
     selected = [kind for kind in kinds if selection.selects(kind.code)]
-    left_out = () if ssh else tuple(kind.code for kind in selected if "host" in kind.reads)
-    if len(selected) == len(left_out):
-        without = f" without SSH ({', '.join(left_out)} need it)" if left_out else ""
+    skipped = () if ssh else tuple(kind.code for kind in selected if "host" in kind.reads)
+    if len(selected) == len(skipped):
+        without = f" without SSH ({', '.join(skipped)} need it)" if skipped else ""
         raise InventoryError(f"the selection matches no check{without}; `nornir-etcd checks` prints them all")
-    return selection._replace(left_out=left_out)
+    return selection._replace(left_out=skipped)

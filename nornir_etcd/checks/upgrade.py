@@ -1,4 +1,4 @@
-"""Is the cluster ready for an upgrade? Members, consensus, data and alarms must be in order.
+"""Checks that a cluster is ready for an upgrade: its members, consensus, data and alarms must be in order.
 
 etcd's guides require a healthy cluster before and after each member's upgrade
 (https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/, "Before upgrading"). The upgrade itself handles members with an
@@ -28,21 +28,21 @@ REQUIRED = {
     "cluster.alarm",
     "cluster.hash",
 }
-"""The findings that must be ok."""
+"""The codes of the findings that must be ok before an upgrade."""
 OF_THE_WHOLE = {"cluster.quorum", "cluster.leader", "cluster.hash", "member.data"}
-"""Findings about the whole cluster that may be unknown because a member is down."""
+"""The codes of the findings that depend on the whole cluster, and may be unknown just because a member is down."""
 
 
 def upgrade_findings(facts: ClusterFacts, unfinished: Collection[str], *, started: bool) -> Iterator[Finding]:
     """Yield the findings that prevent an upgrade.
 
     Args:
-        facts: those of a deep observation.
+        facts: the facts from a deep observation.
         unfinished: members with an unfinished upgrade.
         started: whether some members already run the expected release.
     """
     if {member.name for member in facts.state.members} <= set(unfinished):
-        return  # in a single-member cluster, no other member shows the cluster's state
+        return  # No other member can show the cluster's state, as in a single-member cluster.
     # A member that has just started knows no leader yet.
     endpoints = facts.state.observation.endpoints | dict.fromkeys(unfinished, NOT_QUERIED)
     state = cluster_state(facts.state.cluster, replace(facts.state.observation, endpoints=endpoints))
@@ -51,13 +51,13 @@ def upgrade_findings(facts: ClusterFacts, unfinished: Collection[str], *, starte
         for finding in findings:
             if finding.code not in REQUIRED or finding.severity is Severity.OK:
                 continue
-            follows = finding.code in OF_THE_WHOLE and finding.severity is not Severity.CRITICAL
-            if finding.subject not in unfinished and not (follows and (unfinished or started)):
+            may_be_side_effect = finding.code in OF_THE_WHOLE and finding.severity is not Severity.CRITICAL
+            if finding.subject not in unfinished and not (may_be_side_effect and (unfinished or started)):
                 yield finding
 
 
 def upgrade_refusals(findings: Collection[Finding]) -> tuple[Refusal, ...]:
-    """Return why the upgrade does not start: one line for each finding."""
+    """Return one refusal for each finding that prevents the upgrade."""
     return tuple(
         Refusal(
             finding.code,

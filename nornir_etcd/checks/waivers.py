@@ -1,7 +1,8 @@
-"""Is a finding known and accepted (etcd_waivers)? Then it does not count until its waiver expires.
+"""Applies `etcd_waivers`: a finding that the user has accepted does not count until its waiver expires.
 
-A waiver with an end also covers what follows from its finding: a host that is repaired until Friday needs only one.
-Without an end, it covers only the finding itself: a host without SSH access must not hide forever that it is down.
+A waiver with an end date also covers the findings that its finding causes, so a host that is under repair until Friday
+needs only one waiver. A waiver without an end date covers only the finding itself. Otherwise, waiving a host's missing
+SSH access would hide forever that the host is down.
 """
 
 import difflib
@@ -34,17 +35,17 @@ def rules(cluster: Cluster) -> tuple[WaiverRule, ...]:
 
 
 def waive(findings: Iterable[Finding], cluster: Cluster, today: date) -> list[Finding]:
-    """Return the findings. Findings that are not ok get their waiver, if there is one.
+    """Return the findings, with the matching waiver attached to each finding that is not ok.
 
-    A finding whose cause is waived without an end still counts.
+    A finding still counts if only its cause is waived, and that waiver has no end date.
 
     Args:
-        findings: findings for this cluster.
+        findings: the findings for this cluster.
         cluster: the cluster with the waivers.
         today: the controller's date, in UTC.
     """
     valid = [rule for rule in rules(cluster) if not _has_expired(rule, today)]
-    waived = [_waived(finding, valid) for finding in findings]
+    waived = [_with_waiver(finding, valid) for finding in findings]
     endless = {(finding.code, finding.subject) for finding in waived if finding.waiver and not finding.waiver.until}
     for position, finding in enumerate(waived):
         cause = finding.cause
@@ -107,7 +108,7 @@ def _has_expired(rule: WaiverRule, today: date) -> bool:
     return rule.until is not None and rule.until < today
 
 
-def _waived(finding: Finding, valid: Sequence[WaiverRule]) -> Finding:
+def _with_waiver(finding: Finding, valid: Sequence[WaiverRule]) -> Finding:
     for rule in valid if finding.severity is not Severity.OK else ():
         if rule.subject in (EVERY, finding.subject) and selection.matches(rule.code, finding.code):
             return finding.model_copy(update={"waiver": Waiver(reason=rule.reason, until=rule.until)})

@@ -40,7 +40,9 @@ def with_attempts(task: Task, member: Member, read_host: Callable[[], HostObserv
     mutual_ports = [number for port in PORTS if (number := ports[port]) and member.tls(port) == "mutual"]
     connect(task.host, task.nornir.config)  # Log in before the threads start, so that a failed login is not repeated.
     with closing(Tunnel(task.host, task.nornir.config)) as tunnel, ThreadPool(max_workers=len(PORTS)) as pool:
-        attempts = {number: pool.submit(_connect_without_certificate, tunnel, member, number) for number in mutual_ports}
+        attempts = {
+            number: pool.submit(_connect_without_certificate, tunnel, member, number) for number in mutual_ports
+        }
         host = read_host()
     results = {number: attempt.result() for number, attempt in attempts.items()}
     return replace(host, targets=with_answers(host.targets, member.address, results))

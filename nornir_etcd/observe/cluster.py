@@ -109,11 +109,20 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
         kept = {name: stack.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
         with ThreadPool(max_workers=1) as pool:
             reading = pool.submit(read_hosts, nr.inventory.hosts)
-            endpoints = run_on_hosts(nr, observe_endpoint, _unqueried_endpoint, cluster=cluster, tunnel=False, kept=kept)
+            endpoints = run_on_hosts(
+                nr, observe_endpoint, _unqueried_endpoint, cluster=cluster, tunnel=False, kept=kept
+            )
             direct = dict(endpoints)
             examined = None
-            if deep and measure and ssh and (first_scrapes := _take_first_scrapes(nr, cluster, endpoints, scrapes, kept)):
-                scrapes |= first_scrapes  # The second scrapes follow after the hosts are read, so that some time passes.
+            if (
+                deep
+                and measure
+                and ssh
+                and (first_scrapes := _take_first_scrapes(nr, cluster, endpoints, scrapes, kept))
+            ):
+                scrapes |= (
+                    first_scrapes  # The second scrapes follow after the hosts are read, so that some time passes.
+                )
             elif deep and all(map(_is_clearly_healthy, direct.values())):
                 examined = _query_deeper(nr, cluster, direct, scrapes if measure else None, kept)
         hosts = reading.result()
@@ -276,7 +285,9 @@ def _take_first_scrapes(
     distort the measured disk latency.
     """
     measured = [member.name for member in cluster.members if member.settings.etcd_metrics_window != 0]
-    names = [name for name in measured if name not in already_scraped and not isinstance(endpoints[name].status, Unknown)]
+    names = [
+        name for name in measured if name not in already_scraped and not isinstance(endpoints[name].status, Unknown)
+    ]
     scrapes = run_on_hosts(nr, observe_metrics, hosts=names, cluster=cluster, kept=kept)
     return {name: scrape for name, scrape in scrapes.items() if not isinstance(scrape, Unknown)}
 

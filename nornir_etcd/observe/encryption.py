@@ -56,7 +56,9 @@ def observe_encryption(nr: Nornir, state: ClusterState, counts: Sequence[Encrypt
     if not servers:
         return None
     sample = _read_sample(nr, state, servers, counts)
-    secrets_by_host = {} if isinstance(sample, Unknown) else {server.host: _secrets_to_request(server, sample) for server in servers}
+    secrets_by_host = (
+        {} if isinstance(sample, Unknown) else {server.host: _secrets_to_request(server, sample) for server in servers}
+    )
 
     def ask(task: Task) -> dict[str, bool]:
         return _request_secrets(task, state.member(task.host.name), secrets_by_host[task.host.name])

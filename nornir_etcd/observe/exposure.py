@@ -85,7 +85,9 @@ def _probe_access(task: Task, member: MemberState, target: Target, *, has_host: 
     return Access(target, target.port, target.schemes[-1], CUT_OFF)
 
 
-def _read_via_host_or_directly(task: Task, member: MemberState, target: Target, scheme: Scheme, *, has_host: bool) -> Access | None:
+def _read_via_host_or_directly(
+    task: Task, member: MemberState, target: Target, scheme: Scheme, *, has_host: bool
+) -> Access | None:
     """Read from a socket through SSH, which avoids firewalls, or from the controller if sshd does not forward.
 
     The controller only connects to the member's own address, because any other may lead to another machine.

@@ -85,7 +85,9 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
 
 def _read_host(task: Task, survey: Survey) -> HostObservation:
     timeout = survey.paths.form.settings.etcd_host_timeout
-    done = run_compressed(partial(_run_reading_script, task, purpose="inspect the host", timeout=timeout), searching_script(survey))
+    done = run_compressed(
+        partial(_run_reading_script, task, purpose="inspect the host", timeout=timeout), searching_script(survey)
+    )
     times = (time.time() - done.seconds, time.time())
     host = replace(parse_search(survey, task.host.name, done.stdout, times), sudo_seconds=done.sudo_seconds)
     details = host.host_details

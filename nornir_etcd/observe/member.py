@@ -178,7 +178,9 @@ def _detect_wrong_scheme(route: Route) -> Denial | None:
         remedy = "write https:// in the endpoint, and pass --cacert, --cert and --key"
     if member.peer_port is not None:  # The member comes from an inventory, not from a list of endpoints.
         actual_scheme = "https://" if expects_plain else "http://"
-        remedy = f"if {actual_scheme} is intended, run `nornir-etcd adopt` with a new --directory: it sets etcd_client_tls"
+        remedy = (
+            f"if {actual_scheme} is intended, run `nornir-etcd adopt` with a new --directory: it sets etcd_client_tls"
+        )
     return Denial("scheme", error=fault, remedy=remedy)
 
 

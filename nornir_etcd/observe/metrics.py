@@ -58,7 +58,9 @@ def measured(route: Route, last: Maybe[Scrape], first: Scrape | None, *, measure
     first = first if first and continues(last, first) else None
     limits = {WAL_FSYNC: settings.etcd_wal_fsync_warning_ms, BACKEND_COMMIT: settings.etcd_backend_commit_warning_ms}
     if min_seconds is None:
-        min_seconds = MEASURE_SECONDS if any(may_be_slow(name, ms / 1000, last, first) for name, ms in limits.items()) else 0
+        min_seconds = (
+            MEASURE_SECONDS if any(may_be_slow(name, ms / 1000, last, first) for name, ms in limits.items()) else 0
+        )
     window = last.at - first.at if first else 0.0
     if window >= min_seconds:
         return read_metrics(last, first, window=max(0.1, round(window, 1)))

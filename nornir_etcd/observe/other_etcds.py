@@ -53,7 +53,8 @@ def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[Oth
     return tuple(
         OtherEtcd(process.label, _query_members(task, process, remote), process.starter)
         for process in processes
-        if process.peer_urls != [TEMPORARY_PEER_URL] and not any(_is_member_process(member, process) for member in members)
+        if process.peer_urls != [TEMPORARY_PEER_URL]
+        and not any(_is_member_process(member, process) for member in members)
     )
 
 

@@ -69,7 +69,9 @@ def _query_at(nr: Nornir, cluster: Cluster, info: MemberInfo, url: str) -> Endpo
     extras = {**(template_host.get_connection_parameters(CONNECTION_NAME).extras or {}), "port": port}
     extras = {name: value for name, value in extras.items() if name not in {"server_name", "target"}}
     options = template_host.connection_options | {CONNECTION_NAME: ConnectionOptions(extras=extras)}
-    host = Host(member.name, address, groups=template_host.groups, connection_options=options, defaults=template_host.defaults)
+    host = Host(
+        member.name, address, groups=template_host.groups, connection_options=options, defaults=template_host.defaults
+    )
     try:
         return query_member(Route(host, nr.config, member, None))
     finally:

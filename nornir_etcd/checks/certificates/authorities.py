@@ -1,4 +1,4 @@
-"""Which CAs do the members trust, are they the same, who else uses them, and how long are they valid?"""
+"""Checks the CAs that members trust: their lifetime, whether all members agree, and who else uses them."""
 
 from dataclasses import replace
 from functools import partial
@@ -43,17 +43,18 @@ def _mutual_ports(state: ClusterState) -> list[Port]:
 
 
 def _server_ca(state: ClusterState, member: MemberState, port: Port) -> bytes | None:
-    """Return the CA of a port that trusts none itself. The controller may only have the port's own certificate."""
+    """Return the controller's CA for a client port without mutual TLS; None if it only has the port's certificate."""
     ca = state.cluster.ca if port == "client" else None
     leaves = (pem.certificate_on_port(member, port), pem.certificate_on_disk(member, port))
-    marks = {leaf.info.fingerprint for leaf in leaves if not isinstance(leaf, Unknown)}
-    return None if ca is None or marks & fingerprints(ca) else ca
+    leaf_fingerprints = {leaf.info.fingerprint for leaf in leaves if not isinstance(leaf, Unknown)}
+    return None if ca is None or leaf_fingerprints & fingerprints(ca) else ca
 
 
 def trusted(check: Check, member: MemberState, port: Port) -> dict[str, bytes]:
-    """Return the CAs that must have signed a port's certificate, by path or name. If one is unknown, add a doubt.
+    """Return the CAs that must have signed a port's certificate, by path or name.
 
-    The controller connects to the client port. So its CA does not matter for a peer port with a different CA.
+    A CA file that could not be read is added to `check.doubts`. The controller only connects to the client port, so its
+    CA does not matter for a peer port with a different CA.
     """
     if member.tls(port) != "mutual":
         ca = _server_ca(check.state, member, port)
@@ -76,7 +77,7 @@ def _ca_path(member: MemberState, port: Port) -> str:
 @check.cluster(
     "ca.expiring", NOTHING, "critical", only=_any_with_ca, settings=("etcd_ca_warning_days", "etcd_ca_critical_days")
 )
-def _expiring(check: Check) -> Finding:
+def _check_expiring(check: Check) -> Finding:
     """How long are the CAs valid?
 
     The CA that expires first counts. In a bundle, only the CAs that have signed a certificate in use count.
@@ -95,7 +96,7 @@ def _expiring(check: Check) -> Finding:
         for port in pem.checked_ports(member):
             for place, ca in trusted(check, member, port).items():
                 full_place = place if place == CONTROLLER else f"{place} on {member.name}"
-                in_use = check.maybe(pem.parsed_pem(ca, partial(_in_use, check, member, port), full_place))
+                in_use = check.maybe(pem.parsed_pem(ca, partial(_signing_cas, check, member, port), full_place))
                 cas += [(info, full_place) for info in in_use or ()]
     if not cas:
         return check.unknown(next(iter(check.doubts), "no CA is known"))
@@ -110,13 +111,13 @@ def _expiring(check: Check) -> Finding:
 
 
 def _rotation_command(state: ClusterState) -> str:
-    """Return how to replace the CA. etcd gets one of its own if it has shared the general one."""
+    """Return the instruction for rotating the CA. If etcd shares the general CA, it is to get a dedicated one."""
     rotate = "run `nornir-etcd certs rotate-ca`"
     is_general = state.members[0].settings.etcd_ca == "cluster"
     return f"set etcd_ca to dedicated in the inventory, and {rotate}" if is_general else rotate
 
 
-def _in_use(check: Check, member: MemberState, port: Port, ca: bytes) -> list[CertificateInfo]:
+def _signing_cas(check: Check, member: MemberState, port: Port, ca: bytes) -> list[CertificateInfo]:
     """Return the CAs in a bundle that have signed a port's certificates; all of them if none has."""
     leaves = [leaf.pem for leaf in pem.port_certificates(replace(check, doubts=[]), member, port)]
     used = [signer for leaf in leaves for signer in trust_anchors(leaf, ca, leaves)]
@@ -124,7 +125,7 @@ def _in_use(check: Check, member: MemberState, port: Port, ca: bytes) -> list[Ce
 
 
 @check.cluster("ca.shared", HOST, "advice", only=_trusts_a_ca, rule=OWN_CA)
-def _shared(check: Check) -> Finding:
+def _check_shared(check: Check) -> Finding:
     """Does etcd have its own CA?
 
     etcd accepts every client whose certificate chains to its CA. So this should not be a CA that also signs for others.
@@ -135,14 +136,14 @@ def _shared(check: Check) -> Finding:
     Remedy: Set `etcd_ca` to `dedicated` and run `nornir-etcd certs rotate-ca`. If another tool manages the
     certificates, give etcd its own CA with that tool.
     """
-    shared: dict[str, str] = {}  # path of the general CA by member
+    shared: dict[str, str] = {}  # This has the path of the general CA, by member name.
     for member in check.state.members:
         path = member.paths.ca
-        # Others may keep etcd's own CA elsewhere, and then no general one is known.
+        # Another tool may keep etcd's own CA elsewhere. Then the path of the general CA is unknown.
         is_general = not member.paths.foreign or path.startswith(f"{member.paths.kube_base_dir}/pki/")
         general = check.maybe(_fingerprints(member, path)) if is_general and not member.host.lacks(path) else None
-        etcds = check.maybe(_trust(member, check.state))
-        if general and etcds and general & etcds:
+        trusted_by_etcd = check.maybe(_trusted_fingerprints(member, check.state))
+        if general and trusted_by_etcd and general & trusted_by_etcd:
             shared[member.name] = path
     if shared:
         remedy = _rotation_command(check.state) if check.state.cluster.managed else "give etcd its own CA"
@@ -153,7 +154,7 @@ def _shared(check: Check) -> Finding:
 
 
 @check.cluster("ca.unequal", HOST, "critical", only=_trusts_a_ca)
-def _unequal(check: Check) -> Finding:
+def _check_unequal(check: Check) -> Finding:
     """Do all members trust the same CA?
 
     Severity: critical if the members have no CA in common; otherwise warning.
@@ -163,9 +164,11 @@ def _unequal(check: Check) -> Finding:
     Remedy: If `ca.rotation` is reported too, run `nornir-etcd certs rotate-ca`. Otherwise put the same CA file on every
     member. Restart one member at a time, and wait until it is healthy.
     """
-    trust = {member.name: check.maybe(_trust(member, check.state)) for member in check.state.members}
-    bundles = {name: marks for name, marks in trust.items() if marks is not None}
-    check = check.showing(**{name: ", ".join(sorted(mark[:16] for mark in marks)) for name, marks in bundles.items()})
+    trust = {member.name: check.maybe(_trusted_fingerprints(member, check.state)) for member in check.state.members}
+    bundles = {name: digests for name, digests in trust.items() if digests is not None}
+    check = check.showing(
+        **{name: ", ".join(sorted(digest[:16] for digest in digests)) for name, digests in bundles.items()}
+    )
     different = set(bundles.values())
     if len(different) > 1 and not frozenset.intersection(*different):
         remedy = "put the same CA on every member, and restart them one at a time, each healthy before the next"
@@ -177,7 +180,7 @@ def _unequal(check: Check) -> Finding:
 
 
 @check.cluster("ca.rotation", HOST, "warning", only=managed)
-def _rotation(check: Check) -> Finding:
+def _check_rotation(check: Check) -> Finding:
     """Is every CA rotation finished?
 
     During a rotation, members correctly trust two CAs, but only until it ends.
@@ -194,19 +197,19 @@ def _rotation(check: Check) -> Finding:
         remedy = "run `nornir-etcd certs rotate-ca`: it continues, or reports what it waits for"
         return check.warning(f"the CA is in a {PHASES[authority.phase]}", remedy)
     for member in check.state.members:
-        check.maybe(_trust(member, check.state))
+        check.maybe(_trusted_fingerprints(member, check.state))
     return check.ok("no rotation of the CA is running")
 
 
-def _trust(member: MemberState, state: ClusterState) -> Maybe[frozenset[str]]:
+def _trusted_fingerprints(member: MemberState, state: ClusterState) -> Maybe[frozenset[str]]:
     """Return the fingerprints of all CAs that the member trusts, for clients and for peers."""
-    marks = frozenset[str]()
+    all_fingerprints = frozenset[str]()
     for port in _mutual_ports(state):
-        of_port = _fingerprints(member, _ca_path(member, port))
-        if isinstance(of_port, Unknown):
-            return of_port
-        marks |= of_port
-    return marks
+        port_fingerprints = _fingerprints(member, _ca_path(member, port))
+        if isinstance(port_fingerprints, Unknown):
+            return port_fingerprints
+        all_fingerprints |= port_fingerprints
+    return all_fingerprints
 
 
 def _fingerprints(member: MemberState, path: str) -> Maybe[frozenset[str]]:

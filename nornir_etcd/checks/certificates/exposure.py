@@ -1,4 +1,4 @@
-"""Does a member serve clients or peers that have no certificate?"""
+"""Checks whether a member serves clients or peers that have no certificate."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ IN_TURNS = "one member at a time, each healthy before the next"
 check = Checks()
 
 
-def _has_clients_read(facts: ClusterFacts, member: str) -> bool:
+def _was_client_port_tried(facts: ClusterFacts, member: str) -> bool:
     """Only in `verify` and `nightly`."""
-    return _is_read(facts, member, "client")
+    return _was_port_tried(facts, member, "client")
 
 
-def _has_peers_read(facts: ClusterFacts, member: str) -> bool:
+def _was_peer_port_tried(facts: ClusterFacts, member: str) -> bool:
     """Only in `verify` and `nightly`. Without SSH, only if this machine reaches the peer port."""
-    return _is_read(facts, member, "peer")
+    return _was_port_tried(facts, member, "peer")
 
 
-def _is_read(facts: ClusterFacts, member: str, port: Port) -> bool:
+def _was_port_tried(facts: ClusterFacts, member: str, port: Port) -> bool:
     exposure = facts.state.observation.exposures.get(member)
     if exposure is None:
         return False
@@ -39,8 +39,8 @@ def _is_read(facts: ClusterFacts, member: str, port: Port) -> bool:
     return has_answer or exposure.is_complete is not False
 
 
-@check.member("tls.open.client", ENDPOINT, "critical", only=_has_clients_read, rule=RULES)
-def _clients(check: Check, member: MemberState) -> Finding:
+@check.member("tls.open.client", ENDPOINT, "critical", only=_was_client_port_tried, rule=RULES)
+def _check_clients(check: Check, member: MemberState) -> Finding:
     """Does the member refuse clients that have neither a certificate nor a password?
 
     It connects without a certificate, whatever etcd's flags say. If the port requires one, that holds for all its
@@ -59,11 +59,11 @@ def _clients(check: Check, member: MemberState) -> Finding:
     `--trusted-ca-file`, and restart one member at a time. If others could reach the port, replace the secrets in etcd.
     If the network protects etcd well enough, accept the finding in `etcd_waivers`.
     """
-    return _judge(check, member, "client")
+    return _evaluate_port(check, member, "client")
 
 
-@check.member("tls.open.peer", ENDPOINT, "critical", only=_has_peers_read, rule=RULES)
-def _peers(check: Check, member: MemberState) -> Finding:
+@check.member("tls.open.peer", ENDPOINT, "critical", only=_was_peer_port_tried, rule=RULES)
+def _check_peers(check: Check, member: MemberState) -> Finding:
     """Does the member refuse peers that have no certificate?
 
     It works like `tls.open.client`, and asks for the member list. etcd's authentication does not protect a peer port.
@@ -78,10 +78,10 @@ def _peers(check: Check, member: MemberState) -> Finding:
     `--peer-key-file` and `--peer-trusted-ca-file`, and restart one member at a time. If the network protects etcd well
     enough, accept the finding in `etcd_waivers`.
     """
-    return _judge(check, member, "peer")
+    return _evaluate_port(check, member, "peer")
 
 
-def _judge(check: Check, member: MemberState, port: Port) -> Finding:
+def _evaluate_port(check: Check, member: MemberState, port: Port) -> Finding:
     exposure = check.state.observation.exposures[member.name]
     opened = exposure.opened(port)
     check = check.showing(open=",".join(access.url for access in opened)) if opened else check
@@ -97,11 +97,11 @@ def _judge(check: Check, member: MemberState, port: Port) -> Finding:
     if port == "client" and (bypass := _password_bypass(check, member, exposure)):
         return bypass
     check.require(exposure.is_complete)
-    return _closed(check, exposure, port)
+    return _closed_port_finding(check, exposure, port)
 
 
 def _password_bypass(check: Check, member: MemberState, exposure: Exposure) -> Finding | None:
-    """Return a finding if only a password protects a port, unless the release is known to have the fix."""
+    """Return a finding if only a password protects a port, unless the release has the fix for CVE-2026-33413."""
     accesses = [access for access in exposure.accesses if access.answer == "authenticates"]
     if not accesses:
         return None
@@ -121,13 +121,13 @@ def _password_bypass(check: Check, member: MemberState, exposure: Exposure) -> F
 
 
 def _may_be_open(access: Access, port: Port) -> bool:
-    """Whether a read has failed at a socket whose configuration does not require a certificate either."""
+    """Return whether a socket could not be read, and is not configured to require a certificate."""
     return (
         isinstance(access.answer, Unknown) and (access.port or "client") == port and access.target.expected != "mutual"
     )
 
 
-def _closed(check: Check, exposure: Exposure, port: Port) -> Finding:
+def _closed_port_finding(check: Check, exposure: Exposure, port: Port) -> Finding:
     accesses = [access for access in exposure.accesses if access.port == port]
     has_users = any(access.answer == "authenticates" for access in accesses)
     message = f"{port}s need a certificate{' or a password' if has_users else ''}"

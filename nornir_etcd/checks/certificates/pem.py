@@ -1,4 +1,4 @@
-"""Reads the certificates in an observation: from files on a host, and from ports."""
+"""Parses the certificates in an observation: those in files on a host, and those that ports serve."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 CONTROLLER_FOLDER = "controller_folder"
-"""The evidence of a finding if the controller's folder with certificates lacks something."""
+"""The evidence key that marks a finding about a file that is missing in the controller's certificate folder."""
 
 
 class MemberCertificate(NamedTuple):
@@ -32,7 +32,7 @@ class MemberCertificate(NamedTuple):
 
 
 def checked_ports(member: MemberState) -> list[Port]:
-    """Return the member's ports that serve a certificate from a file. An endpoint's peer port is unknown."""
+    """Return the member's ports that serve a certificate from a file. With `--endpoints`, the peer port is unknown."""
     ports: tuple[Port, ...] = ("client",) if member.peer_port is None else ("client", "peer")
     return [port for port in ports if member.tls(port) in WITH_FILES]
 
@@ -75,18 +75,19 @@ def member_certificates(check: Check, member: MemberState) -> list[MemberCertifi
 
 
 def port_certificates(check: Check, member: MemberState, port: Port) -> list[MemberCertificate]:
-    """Return a port's certificates, served and on the host, without duplicates. If one is unknown, add a doubt.
+    """Return the certificate that a port serves and the one in its file, or only one if they are the same.
 
-    One of them is enough if the port refuses connections and so serves none, or if the host does not answer.
+    A certificate that could not be read is added to `check.doubts`. But the file is enough if the port refuses
+    connections, and the served certificate is enough if the host does not answer.
     """
-    answers = member.endpoint.client_port if port == "client" else member.endpoint.peer_port
+    is_open = member.endpoint.client_port if port == "client" else member.endpoint.peer_port
     disk = certificate_on_disk(member, port)
-    live = certificate_on_port(member, port)
-    if isinstance(live, Unknown) and answers is not False:
-        check.doubts.append(live)
-    elif isinstance(disk, Unknown) and (isinstance(live, Unknown) or member.host.error is None):
+    served = certificate_on_port(member, port)
+    if isinstance(served, Unknown) and is_open is not False:
+        check.doubts.append(served)
+    elif isinstance(disk, Unknown) and (isinstance(served, Unknown) or member.host.error is None):
         check.doubts.append(disk)
-    return list({leaf.info.fingerprint: leaf for leaf in (live, disk) if not isinstance(leaf, Unknown)}.values())
+    return list({leaf.info.fingerprint: leaf for leaf in (served, disk) if not isinstance(leaf, Unknown)}.values())
 
 
 def _certificate(pem: Maybe[bytes], port: Port, place: str) -> Maybe[MemberCertificate]:
@@ -96,7 +97,7 @@ def _certificate(pem: Maybe[bytes], port: Port, place: str) -> Maybe[MemberCerti
 
 
 def parsed_pem(pem: Maybe[bytes], parse: Callable[[bytes], T], place: str) -> Maybe[T]:
-    """Return what a function reads in a PEM text, or why it cannot."""
+    """Call `parse` on PEM data. If the data is unknown or invalid, return an `Unknown` with the reason."""
     if isinstance(pem, Unknown):
         return pem
     try:
@@ -106,21 +107,21 @@ def parsed_pem(pem: Maybe[bytes], parse: Callable[[bytes], T], place: str) -> Ma
 
 
 def not_on_controller(check: Check, missing: str) -> Finding:
-    """Report what the controller's folder with certificates lacks. Hosts are not the cause."""
+    """Return the unknown finding for a certificate or CA that is missing in the controller's certificate folder."""
     folder = check.state.members[0].settings.generate_certs_dir
     remedy = "run `nornir-etcd verify` on the machine that has it, or copy that folder here"
     return check.unknown(f"{folder} holds no {missing}", remedy, **{CONTROLLER_FOLDER: folder})
 
 
 def judge_lifetime(check: Check, info: CertificateInfo, name: str, days: tuple[int, int], remedy: str) -> Finding:
-    """Evaluate how long a certificate is still valid.
+    """Return the finding about how long a certificate is still valid.
 
     Args:
-        check: the check.
+        check: the running check.
         info: the certificate.
-        name: what it is called in the message.
-        days: minimum days before it is critical, and before it is a warning.
-        remedy: what to do if it expires soon.
+        name: the certificate's name in the message.
+        days: the remaining days below which the finding is critical, and below which it is a warning.
+        remedy: the remedy if the certificate expires soon.
     """
     critical, warning = days
     remaining = days_left(info, check.facts.now)

@@ -1,4 +1,4 @@
-"""Is the served certificate the one on disk, and is that the issued one? Who signed it, for whom, and until when?"""
+"""Checks that the issued, installed and served certificates match, and their issuer, names, usages and lifetime."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -26,14 +26,14 @@ DEPLOY = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then
 check = Checks()
 
 
-def _with_files(facts: ClusterFacts, member: str) -> bool:
+def _has_certificate_files(facts: ClusterFacts, member: str) -> bool:
     """Only members of an inventory that have certificate files."""
     return declared(facts, member) and pem.with_certificates(facts, member)
 
 
-def _any_with_files(facts: ClusterFacts, _cluster: str) -> bool:
+def _any_has_certificate_files(facts: ClusterFacts, _cluster: str) -> bool:
     """Only clusters of an inventory in which a member has certificate files."""
-    return any(_with_files(facts, member.name) for member in facts.state.members)
+    return any(_has_certificate_files(facts, member.name) for member in facts.state.members)
 
 
 def _needs_client_certificate(facts: ClusterFacts, _cluster: str) -> bool:
@@ -42,7 +42,7 @@ def _needs_client_certificate(facts: ClusterFacts, _cluster: str) -> bool:
 
 
 @check.member("cert.placed", HOST, "critical", only=managed)
-def _placed(check: Check, member: MemberState) -> Finding:
+def _check_placed(check: Check, member: MemberState) -> Finding:
     """Does the host have the certificate that the controller issued?
 
     Severity: critical if the host has no certificate; warning if it has another one; unknown if the controller's folder
@@ -70,8 +70,8 @@ def _placed(check: Check, member: MemberState) -> Finding:
     return check.warning("the certificate on the host is not the one issued", PLACE)
 
 
-@check.member("cert.exposed", HOST, "critical", only=_with_files)
-def _exposed(check: Check, member: MemberState) -> Finding:
+@check.member("cert.exposed", HOST, "critical", only=_has_certificate_files)
+def _check_exposed(check: Check, member: MemberState) -> Finding:
     """Are the certificate files that all users of the host can read free of private keys?
 
     Earlier releases copied a CA's file to the hosts unchanged, including its key if it contained one.
@@ -103,7 +103,7 @@ def _exposed(check: Check, member: MemberState) -> Finding:
 
 @check.member("cert.served.peer", BOTH, "critical", only=declared)
 @check.member("cert.served.client", BOTH, "critical", only=declared)
-def _served(check: Check, member: MemberState) -> Iterator[Finding]:
+def _check_served(check: Check, member: MemberState) -> Iterator[Finding]:
     """Does the port serve the certificate on the host?
 
     Severity: critical; warning while the member still runs with the Ansible role's manifest.
@@ -114,7 +114,7 @@ def _served(check: Check, member: MemberState) -> Iterator[Finding]:
     `nornir-etcd deploy`.
     """
     if member.host.error is None and not member.has_definition:
-        return  # there is no etcd yet, so there is no certificate to serve
+        return  # There is no etcd yet, so no certificate is served.
     port: Port = "client" if check.code.endswith("client") else "peer"
     if port not in pem.checked_ports(member):
         return
@@ -132,8 +132,8 @@ def _served(check: Check, member: MemberState) -> Iterator[Finding]:
         yield check.critical(f"the {port} port serves another certificate than the one on the host", remedy)
 
 
-@check.cluster("cert.shared", ENDPOINT, "warning", only=_any_with_files)
-def _shared(check: Check) -> Finding:
+@check.cluster("cert.shared", ENDPOINT, "warning", only=_any_has_certificate_files)
+def _check_shared(check: Check) -> Finding:
     """Does each member have its own certificate?
 
     If several members share one, a key stolen from one host impersonates all of them.
@@ -145,23 +145,23 @@ def _shared(check: Check) -> Finding:
     """
     hosts: dict[str, set[str]] = defaultdict(set)
     for member in filter(pem.checked_ports, check.state.members):
-        of_member = replace(check, doubts=[])
-        leaves = pem.member_certificates(of_member, member)
+        member_check = replace(check, doubts=[])
+        leaves = pem.member_certificates(member_check, member)
         for leaf in leaves:
             hosts[leaf.info.fingerprint].add(member.name)
         if not leaves:
-            check.doubts.append(next(iter(of_member.doubts), Unknown("no certificate is known")))
-    if shared := {f"sha256 {mark}": ", ".join(sorted(names)) for mark, names in hosts.items() if len(names) > 1}:
+            check.doubts.append(next(iter(member_check.doubts), Unknown("no certificate is known")))
+    if shared := {f"sha256 {digest}": ", ".join(sorted(names)) for digest, names in hosts.items() if len(names) > 1}:
         fault = f"{' and '.join(sorted(set(shared.values())))} share one certificate and key"
         remedy = DEPLOY if check.state.cluster.managed else "issue a separate certificate for each member"
         return check.warning(f"{fault}: a key stolen from one host impersonates all of them", remedy, **shared)
     return check.ok("no two members have the same certificate")
 
 
-def _remedy(check: Check, own: str) -> str:
-    """Return this program's remedy for a certificate, if it can issue one for the cluster."""
+def _remedy(check: Check, managed_remedy: str) -> str:
+    """Return the given remedy if this program can issue the cluster's certificates, or else refer to the other tool."""
     cluster = check.state.cluster
-    return own if cluster.declared and cluster.has_mutual_tls else "renew it with the tool that issued it"
+    return managed_remedy if cluster.declared and cluster.has_mutual_tls else "renew it with the tool that issued it"
 
 
 @check.member(
@@ -171,7 +171,7 @@ def _remedy(check: Check, own: str) -> str:
     only=pem.with_certificates,
     settings=("etcd_renew_days", "etcd_cert_critical_days"),
 )
-def _expiring(check: Check, member: MemberState) -> Finding:
+def _check_expiring(check: Check, member: MemberState) -> Finding:
     """How long are the certificates of the client and the peer port valid?
 
     The certificate that expires first counts: peers that cannot connect are as bad as clients that cannot.
@@ -190,10 +190,10 @@ def _expiring(check: Check, member: MemberState) -> Finding:
     first = min(leaves, key=lambda leaf: leaf.info.not_after)
     is_one_of_several = len({leaf.info.fingerprint for leaf in leaves}) > 1 or check.doubts
     name = f"the {first.port} certificate" if is_one_of_several else "its certificate"
-    return _judge_lifetime(check.showing(place=first.place), first.info, name)
+    return _lifetime_finding(check.showing(place=first.place), first.info, name)
 
 
-def _judge_lifetime(check: Check, info: CertificateInfo, name: str) -> Finding:
+def _lifetime_finding(check: Check, info: CertificateInfo, name: str) -> Finding:
     settings = check.state.members[0].settings
     days = settings.etcd_cert_critical_days, settings.etcd_renew_days
     return pem.judge_lifetime(check, info, name, days, _remedy(check, RENEW))
@@ -206,7 +206,7 @@ def _judge_lifetime(check: Check, info: CertificateInfo, name: str) -> Finding:
     only=_needs_client_certificate,
     settings=("etcd_renew_days", "etcd_cert_critical_days"),
 )
-def _controller(check: Check) -> Finding:
+def _check_controller(check: Check) -> Finding:
     """How long is the controller's client certificate for etcd valid?
 
     Severity: warning with fewer days left than `etcd_renew_days`; critical with fewer than `etcd_cert_critical_days`,
@@ -220,11 +220,11 @@ def _controller(check: Check) -> Finding:
     if check.facts.client is None:
         return check.unknown("the controller has no client certificate for etcd")
     info = check.require(pem.parsed_pem(check.facts.client, describe, "the controller's client certificate"))
-    return _judge_lifetime(check, info, "the controller's client certificate")
+    return _lifetime_finding(check, info, "the controller's client certificate")
 
 
 @check.member("cert.chain", ENDPOINT, "critical", only=authorities.with_ca, rule=RULES)
-def _chain(check: Check, member: MemberState) -> Finding:
+def _check_chain(check: Check, member: MemberState) -> Finding:
     """Are the certificates signed by the CA that etcd and the controller trust?
 
     Cause: The certificate was issued by another CA, or the CA was replaced on the host or on the controller.
@@ -248,14 +248,14 @@ def _chain(check: Check, member: MemberState) -> Finding:
         remedy = "replace the certificate or the CA: clients and peers that trust this CA refuse the certificate"
         if check.state.cluster.managed:
             remedy = f"{REISSUE}, or restore the CA that signed it"
-        # If both ports have the same certificate and CA, check them only once.
+        # If both ports have the same certificate and CA, name them only once.
         texts = [f"{fault}, not by {' and '.join(dict.fromkeys(places))}" for fault, places in faults.items()]
         return check.critical("; ".join(texts), remedy)
     return check.ok("its certificates are signed by the trusted CA")
 
 
 @check.member("cert.usages", ENDPOINT, "critical", only=pem.with_certificates, rule=RULES)
-def _usages(check: Check, member: MemberState) -> Finding:
+def _check_usages(check: Check, member: MemberState) -> Finding:
     """Do the certificates allow use by servers, clients and peers?
 
     This checks the extended key usages. etcd uses its serving certificate also to connect to its peers.
@@ -276,14 +276,14 @@ def _usages(check: Check, member: MemberState) -> Finding:
     if any((leaf.port, usage) != ("client", "clientAuth") for leaf, usage in lacking):
         return check.critical(f"{message}: its connections are refused", _remedy(check, REISSUE))
     if lacking:
-        # etcd also uses it to connect to itself, for JSON over HTTP (gRPC gateway) and its own endpoint's health.
+        # etcd connects to itself with this certificate, for JSON over HTTP (gRPC gateway) and its own health.
         return check.warning(f"{message}: requests through etcd's gRPC gateway fail", _remedy(check, REISSUE))
     users = "for servers and for clients" if len(needed) > len(leaves) or not leaves else "for servers"
     return check.ok(f"its certificates are valid {users}")
 
 
 @check.member("cert.sans", ENDPOINT, "critical", only=pem.with_certificates, settings=("etcd_extra_sans",), rule=RULES)
-def _sans(check: Check, member: MemberState) -> Finding:
+def _check_sans(check: Check, member: MemberState) -> Finding:
     """Do the certificates contain the member's name and address?
 
     Severity: critical if the member's address is missing; warning for any other name.
@@ -295,7 +295,7 @@ def _sans(check: Check, member: MemberState) -> Finding:
     """
     leaves = pem.member_certificates(check, member)
     expected = [member.address]
-    # The others are those that `certs` issues. If only the endpoint is known, there is only an address.
+    # `certs` also puts these names into a certificate. With `--endpoints`, only the address is known.
     if check.state.cluster.declared and check.state.cluster.has_mutual_tls:
         expected += [member.name, "localhost", "127.0.0.1", *member.settings.etcd_extra_sans]
     names = {leaf.place: dict.fromkeys(name for name in expected if not leaf.info.names(name)) for leaf in leaves}

@@ -1,4 +1,4 @@
-"""Do the members use TLS with certificates on both sides, and does the inventory know what they use?"""
+"""Checks that the members use mutual TLS, and that their peer URLs have the scheme that the inventory expects."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -23,11 +23,11 @@ check = Checks()
 
 def _lacks_tls(facts: ClusterFacts, _cluster: str) -> bool:
     """Only clusters with a port that lacks mutual TLS, unless `tls.open.client` or `tls.open.peer` reports it."""
-    return bool(_gaps(facts.state))
+    return bool(_tls_gaps(facts.state))
 
 
 @check.cluster("tls.missing", NOTHING, "warning", only=_lacks_tls, rule=RULES)
-def _missing(check: Check) -> Finding:
+def _check_missing(check: Check) -> Finding:
     """Do all ports use TLS, and require a certificate from clients and peers?
 
     Cause: etcd was set up with http:// URLs or self-signed certificates, or does not require certificates from clients
@@ -36,7 +36,7 @@ def _missing(check: Check) -> Finding:
     Remedy: Set up mutual TLS by hand, also for all clients. If the network protects etcd well enough, accept the
     finding in `etcd_waivers`.
     """
-    gaps = _gaps(check.state)
+    gaps = _tls_gaps(check.state)
     everyone = [member.name for member in check.state.members]
     texts = [gap if names == everyone else f"{gap} ({', '.join(names)})" for gap, names in gaps.items()]
     risk = "anyone who reaches these ports can read or change the data"
@@ -46,8 +46,8 @@ def _missing(check: Check) -> Finding:
     return check.warning(f"{'; '.join(texts)}: {risk}", remedy)
 
 
-def _gaps(state: ClusterState) -> dict[str, list[str]]:
-    """Return what is missing, each with the members that lack it."""
+def _tls_gaps(state: ClusterState) -> dict[str, list[str]]:
+    """Return a description of each way in which mutual TLS is missing, with the names of the affected members."""
     gaps = defaultdict[str, list[str]](list)
     for member in state.members:
         clients = () if _is_found_open(member, state, "client") else _client_gaps(member, state)
@@ -58,7 +58,7 @@ def _gaps(state: ClusterState) -> dict[str, list[str]]:
 
 
 def _is_found_open(member: MemberState, state: ClusterState, port: Port) -> bool:
-    """Whether a read without a certificate has succeeded, which is a finding of its own."""
+    """Return whether a read without a certificate has succeeded, which `tls.open.*` already reports."""
     exposure = state.observation.exposures.get(member.name)
     return exposure is not None and bool(exposure.opened(port))
 
@@ -66,7 +66,7 @@ def _is_found_open(member: MemberState, state: ClusterState, port: Port) -> bool
 def _client_gaps(member: MemberState, state: ClusterState) -> Iterator[str]:
     tls = member.tls("client")
     refusal = member.endpoint.refusal
-    # Of an endpoint, only its answer shows that it is as open as the user has assumed.
+    # With `--endpoints`, the TLS mode is only the user's assumption until the member has answered.
     has_answered = member.status is not None or (refusal is not None and refusal.is_about_user)
     is_contradicted = refusal is not None and refusal.is_about_tls
     if tls != "mutual" and (has_answered or (state.cluster.declared and not is_contradicted)):
@@ -88,7 +88,10 @@ def _peer_gaps(member: MemberState, state: ClusterState) -> Iterator[str]:
 
 
 def _also_listens_plain(member: MemberState, port: Port) -> bool:
-    """Whether other hosts can bypass a port's TLS at another URL. Many guides leave one on loopback, for etcdctl."""
+    """Return whether a port with TLS also listens on an http:// URL that other hosts can reach.
+
+    Loopback does not count, because many guides leave such a URL there for etcdctl.
+    """
     if isinstance(member.flags, Unknown) or tls_in(member.flags, port) == "none":
         return False
     return any(is_plain(url) and not is_local(url) for url in listen_urls(member.flags, port))
@@ -108,7 +111,7 @@ def _has_other_scheme(facts: ClusterFacts, member: str) -> bool:
 
 
 @check.member("tls.peer_scheme", ENDPOINT, "critical", only=_has_other_scheme, settings=("etcd_peer_tls",))
-def _peer_scheme(check: Check, member: MemberState) -> Finding:
+def _check_peer_scheme(check: Check, member: MemberState) -> Finding:
     """Does the member's peer URL have the scheme that the inventory expects?
 
     Cause: TLS between the members was turned on or off after the inventory was written.

@@ -1,4 +1,4 @@
-"""How old is the newest backup, was one restored, and does the cluster continue them?"""
+"""Checks the age of the newest backup, its test restore, and whether the cluster continues the backups' lineage."""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -16,13 +16,13 @@ DEFAULT_STORE = Settings.model_fields["etcd_backup_store"].default
 SETTINGS = ("etcd_backup_warning_hours", "etcd_backup_store")
 NEW_BACKUP = "run `nornir-etcd backup create`, and check the log of the scheduled backup"
 OF_NO_DATA = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift", "cert.placed"})
-"""The findings whose remedy builds a new cluster, if no host has data."""
+"""The codes of the findings whose remedy would build a new, empty cluster if no host has data."""
 
 check = Checks()
 
 
 @check.cluster("backup.age", NOTHING, "warning", settings=SETTINGS, only=declared)
-def _age(check: Check) -> Findings:
+def _check_age(check: Check) -> Findings:
     """Is the newest backup recent?
 
     If `etcd_backup_warning_hours` is 0, every age is ok, and a cluster without backups has no finding.
@@ -40,7 +40,7 @@ def _age(check: Check) -> Findings:
     if begun is None:
         missing = f"the store {settings.etcd_backup_store} has no backup of this cluster"
         return check.warning(f"{missing}; expected one every {hours} hours", NEW_BACKUP) if hours else ()
-    age = _age_of(check, begun)
+    age = _seconds_since(check, begun)
     message = f"the newest backup is {duration(age)} old"
     if hours and age > hours * HOUR:
         return check.warning(f"{message}; expected at most {hours} hours", NEW_BACKUP, begun=begun)
@@ -48,25 +48,25 @@ def _age(check: Check) -> Findings:
 
 
 @check.cluster("backup.proven", NOTHING, "advice", only=declared)
-def _proven(check: Check) -> Findings:
-    """Has a test restore (a rehearsal) proven that a backup works?
+def _check_test_restore(check: Check) -> Findings:
+    """Has a test restore shown that a backup works?
 
-    Cause: No backup in the store was rehearsed, that is, restored into a temporary etcd as a test.
+    Cause: No backup in the store was restored into a temporary etcd as a test.
 
     Remedy: Run `nornir-etcd backup check --rehearse`. It does not change the cluster.
     """
     newest = check.facts.backups
     if newest is None or isinstance(newest, Unknown) or newest.begun is None:
-        return ()  # backup.age reports it
+        return ()  # `backup.age` reports this case.
     if newest.proof is None:
         text = "no backup has been tested with a restore yet"
         return check.advice(text, "run `nornir-etcd backup check --rehearse`")
-    rehearsed = f"a test restore of a backup succeeded {duration(_age_of(check, newest.proof.at))} ago"
-    return check.ok(f"{rehearsed}, and took {duration(newest.proof.seconds)}", at=newest.proof.at)
+    success = f"a test restore of a backup succeeded {duration(_seconds_since(check, newest.proof.at))} ago"
+    return check.ok(f"{success}, and took {duration(newest.proof.seconds)}", at=newest.proof.at)
 
 
 @check.cluster("backup.line", NOTHING, "warning", only=declared)
-def _line(check: Check) -> Findings:
+def _check_lineage(check: Check) -> Findings:
     """Is the cluster's data a continuation of the data in its backups?
 
     Without a quorum, this only compares the backups with each other.
@@ -74,12 +74,12 @@ def _line(check: Check) -> Findings:
     Cause: The cluster was created again, or its data was replaced by other means than this program, so it may lack data
     that the backups have.
 
-    Remedy: To get the former data back, run the `nornir-etcd restore` command in the finding. If the present data is
+    Remedy: To get the previous data back, run the `nornir-etcd restore` command in the finding. If the present data is
     right, run `nornir-etcd backup create --accept-new-line`.
     """
     newest = check.facts.backups
     if newest is None or isinstance(newest, Unknown) or not newest.history.manifests:
-        return ()  # backup.age reports it
+        return ()  # `backup.age` reports this case.
     present = present_of(check.state)
     breaks = newest.history.breaks_for(present) if present else newest.history.breaks
     if not breaks:
@@ -91,21 +91,22 @@ def _line(check: Check) -> Findings:
 
 
 def has_no_data(state: ClusterState) -> bool:
-    """Whether it is certain that no host of a cluster has data, and no restore is under way."""
+    """Return whether it is certain that no host of a cluster has data, and no restore is under way."""
     directories = [member.data for member in state.members]
     is_empty = all(not isinstance(data, Unknown) and data.state in {"absent", "empty", "guard"} for data in directories)
     return is_empty and state.live is None and not interrupted_hosts(state)
 
 
 def advising_restore(findings: Iterable[Finding], facts: ClusterFacts) -> list[Finding]:
-    """Return the findings. If no host has data and there may be backups, they advise a restore, not a new cluster."""
+    """Return the findings, with remedies that advise a restore if no host has data and backups may exist."""
     newest = facts.backups
     if newest is None or not has_no_data(facts.state) or not (isinstance(newest, Unknown) or newest.begun):
         return list(findings)
     restore = "run `nornir-etcd restore`"
-    if not facts.state.cluster.managed:  # a restore starts the members with the files of the other tool
-        own = "set etcd_preset to cfssl and remove that tool's paths from the inventory"
-        restore = f"build the cluster again with the tool that built it, or {own}; then {restore}"
+    # A restore starts the members with the files of the tool that built the cluster.
+    if not facts.state.cluster.managed:
+        take_over = "set etcd_preset to cfssl and remove that tool's paths from the inventory"
+        restore = f"build the cluster again with the tool that built it, or {take_over}; then {restore}"
     remedy = f"{restore}: the cluster has backups"
     if isinstance(newest, Unknown):
         remedy = f"if the cluster had data, repair the store of its backups ({newest.reason}) and {restore}"
@@ -118,6 +119,6 @@ def advising_restore(findings: Iterable[Finding], facts: ClusterFacts) -> list[F
     ]
 
 
-def _age_of(check: Check, moment: datetime) -> float:
-    """Return the seconds since a time; 0 if another machine's clock is ahead."""
+def _seconds_since(check: Check, moment: datetime) -> float:
+    """Return the seconds since a moment, or 0 if it is in the future because another machine's clock is ahead."""
     return max(0.0, (check.facts.now - moment).total_seconds())

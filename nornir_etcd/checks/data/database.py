@@ -1,4 +1,4 @@
-"""Does the database have room to grow, on a fast disk, and do the members report no errors and no alarms?"""
+"""Checks the members' databases: size, fragmentation, disk latency, storage version, errors and alarms."""
 
 from collections.abc import Iterator
 
@@ -14,11 +14,14 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 check = Checks()
 CRITICAL_PERCENT = 95
-"""Percentage of the quota. The rest fills up quickly, and then etcd rejects writes (alarm NOSPACE)."""
+"""The share of the quota from which the size is critical. The rest fills up quickly, and then writes fail (NOSPACE)."""
 STORAGE_VERSIONED = (3, 6)
 CONVERTED = 30.0
-"""Seconds after the last start until every member has converted its storage. The leader compares the members' versions
-every 4 s, and then each member its storage (monitorVersionInterval in server/etcdserver/server.go)."""
+"""The time after the last member's start within which every member updates its storage version.
+
+The leader compares the members' versions every 4 s, and then each member checks its storage (monitorVersionInterval in
+server/etcdserver/server.go).
+"""
 DISK = "https://etcd.io/docs/v3.5/faq/: p99 of wal_fsync below 10 ms, of backend_commit below 25 ms"
 DOWNGRADES = "https://etcd.io/docs/v3.6/downgrades/: storage version"
 DEFRAG_RULE = f"{GUIDE}: Defragmentation"
@@ -40,7 +43,7 @@ def _with_quota(facts: ClusterFacts, member: str) -> bool:
 
 
 @check.member("member.db.size", ENDPOINT, "critical", settings=QUOTA_SETTINGS, rule=QUOTA_RULE, only=_with_quota)
-def _size(check: Check, member: MemberState) -> Finding:
+def _check_size(check: Check, member: MemberState) -> Finding:
     """Is the database well below its quota?
 
     Severity: warning above `etcd_quota_warning_percent` of the quota; critical from 95 %.
@@ -69,7 +72,7 @@ def _size(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("member.db.fragmentation", ENDPOINT, "warning", settings=FREE_SPACE_SETTINGS, rule=DEFRAG_RULE)
-def _fragmentation(check: Check, member: MemberState) -> Finding:
+def _check_fragmentation(check: Check, member: MemberState) -> Finding:
     """Does the database file have little free space that defragmentation would release?
 
     Severity: warning if the free space is above both settings. The percentage is 45 by default, or 0 if you change only
@@ -93,7 +96,7 @@ def _fragmentation(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("member.errors", ENDPOINT, "critical")
-def _errors(check: Check, member: MemberState) -> Finding:
+def _check_errors(check: Check, member: MemberState) -> Finding:
     """Does the member report no errors?
 
     Cause: etcd lists its alarms, and a missing leader, as errors in its status.
@@ -109,7 +112,7 @@ def _errors(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("member.disk.fsync", ENDPOINT, "warning", settings=FSYNC_SETTINGS, rule=DISK, only=with_metrics)
-def _fsync(check: Check, member: MemberState) -> Finding:
+def _check_fsync(check: Check, member: MemberState) -> Finding:
     """Does the disk sync the WAL fast enough?
 
     Severity: warning if the 99th percentile between two readings of the member's metrics is above the limit. The three
@@ -120,11 +123,11 @@ def _fsync(check: Check, member: MemberState) -> Finding:
     Remedy: Give etcd an SSD of its own, or reduce the other load on the disk.
     """
     latency = check.require(member.endpoint.metrics).wal_fsync
-    return _judge_latency(check, "a WAL fsync", latency, member.settings.etcd_wal_fsync_warning_ms)
+    return _evaluate_latency(check, "a WAL fsync", latency, member.settings.etcd_wal_fsync_warning_ms)
 
 
 @check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK, only=with_metrics)
-def _commit(check: Check, member: MemberState) -> Finding:
+def _check_commit(check: Check, member: MemberState) -> Finding:
     """Does the disk commit the database fast enough?
 
     Severity: warning above the limit, measured like `member.disk.fsync`.
@@ -134,23 +137,23 @@ def _commit(check: Check, member: MemberState) -> Finding:
     Remedy: Give etcd an SSD of its own, or reduce the other load on the disk.
     """
     latency = check.require(member.endpoint.metrics).backend_commit
-    return _judge_latency(check, "a database commit", latency, member.settings.etcd_backend_commit_warning_ms)
+    return _evaluate_latency(check, "a database commit", latency, member.settings.etcd_backend_commit_warning_ms)
 
 
-def _judge_latency(check: Check, operation: str, latency: Maybe[Quantile], limit: int) -> Finding:
-    """Evaluate a latency if there were enough samples between two scrapes.
+def _evaluate_latency(check: Check, operation: str, latency: Maybe[Quantile], limit: int) -> Finding:
+    """Return the finding about a disk latency. Only a latency measured between two scrapes can be a warning.
 
-    The time since the start proves nothing about now: it includes the start itself, and every past trouble.
+    The figure since the member's start says nothing about the present: it includes the start and every past incident.
     """
     p99 = check.require(latency)
     check = check.showing(p99_seconds=f"{p99.seconds:.6f}", samples=p99.samples, window_seconds=p99.window)
     is_slow = bool(p99.window) and p99.seconds * 1000 > limit
-    message = f"{operation} took up to {duration(p99.seconds)} ({_samples(p99)})"
+    message = f"{operation} took up to {duration(p99.seconds)} ({_describe_samples(p99)})"
     return check.at_most(f"{limit} ms", message, SLOW_DISK, exceeded=is_slow)
 
 
-def _samples(p99: Quantile) -> str:
-    """Return what a percentile is of: 55 samples in 2.0 s, ignoring the 3 slowest."""
+def _describe_samples(p99: Quantile) -> str:
+    """Describe the samples behind a percentile, for example "55 samples in 2.0 s, ignoring the 3 slowest"."""
     span = f"in {duration(p99.window)}" if p99.window else "since the member's start"
     samples = f"{plural(p99.samples, 'sample')} {span}"
     if p99.samples >= 100 * SLOWEST:
@@ -159,7 +162,7 @@ def _samples(p99: Quantile) -> str:
 
 
 @check.cluster("cluster.storage_version", ENDPOINT, "warning", rule=DOWNGRADES)
-def _storage_version(check: Check) -> Finding:
+def _check_storage_version(check: Check) -> Finding:
     """Does the storage version match the lowest version of the members (3.6 and later)?
 
     The storage version follows the cluster's version, which is its members' lowest minor version. Releases before 3.6
@@ -170,7 +173,7 @@ def _storage_version(check: Check) -> Finding:
     Remedy: Check the downgrade's state with `etcdctl endpoint status`. Finish the downgrade, or cancel it with
     `etcdctl downgrade cancel`.
     """
-    minors = {name: _minor(status.version) for name, status in check.facts.statuses.items()}
+    minors = {name: _release_series(status.version) for name, status in check.facts.statuses.items()}
     if unread := [member.name for member in check.state.members if not minors.get(member.name)]:
         return check.unknown(f"the version of {', '.join(unread)} is not known")
     lowest = min(minor for minor in minors.values() if minor)
@@ -179,7 +182,7 @@ def _storage_version(check: Check) -> Finding:
     versions = {name: status.storage_version for name, status in check.facts.statuses.items()}
     check = check.showing(**versions)
     expected = f"{lowest[0]}.{lowest[1]}"
-    wrong = [name for name, version in versions.items() if _minor(version) != lowest]
+    wrong = [name for name, version in versions.items() if _release_series(version) != lowest]
     if wrong and check.facts.last_start < CONVERTED:
         return check.ok(f"{', '.join(wrong)} will have the storage version {expected} in a few seconds")
     if unread := [name for name, version in versions.items() if not version]:
@@ -190,13 +193,13 @@ def _storage_version(check: Check) -> Finding:
     return check.ok(f"the storage version is {expected}")
 
 
-def _minor(text: str) -> tuple[int, int] | None:
+def _release_series(text: str) -> tuple[int, int] | None:
     version = version_or_none(text)
     return version.line if version else None
 
 
 @check.cluster("cluster.alarm", ENDPOINT, "critical", rule=QUOTA_RULE)
-def _alarms(check: Check) -> Iterator[Finding]:
+def _check_alarms(check: Check) -> Iterator[Finding]:
     """Are there no alarms?
 
     Cause: NOSPACE: a database has reached its quota, and etcd rejects writes. CORRUPT: a member's data differs from
@@ -221,13 +224,13 @@ def _alarms(check: Check) -> Iterator[Finding]:
         evidence = {"member": hexadecimal(alarm.member_id), "alarm": alarm.kind}
         if member := check.state.by_id.get(alarm.member_id):
             evidence["host"] = member.name
-        fault = f"{member.name if member else _name(check, alarm.member_id)} raised the alarm {alarm.kind}"
+        fault = f"{member.name if member else _member_name(check, alarm.member_id)} raised the alarm {alarm.kind}"
         if alarm.kind == "NOSPACE":
             fault += ": database full, writes fail" if space.full_members(check.state) else ": writes fail"
         yield check.critical(fault, remedy, **evidence)
 
 
-def _name(check: Check, member_id: int) -> str:
+def _member_name(check: Check, member_id: int) -> str:
     """Return a member's name from the live list, otherwise from the inventory; its ID if neither has one."""
     listed = {info.id: info.name for info in check.state.listed}
     names = {status.member_id: name for name, status in check.facts.statuses.items()}

@@ -1,4 +1,4 @@
-"""What helps a database that is full or has much free space, and against the other alarms."""
+"""Builds the remedies for alarms, and for a database that is full or fragmented."""
 
 from collections.abc import Sequence
 
@@ -6,6 +6,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.corruption import damages
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.compaction import compacted_revision, judge_compaction
 from nornir_etcd.plan.members.data_directory import returning
@@ -20,19 +21,17 @@ DISARM = "etcdctl alarm disarm"
 
 
 def alarm_remedy(kind: str, state: ClusterState, *, is_maintained: bool = False) -> str:
-    """Return what helps against an alarm of this kind."""
+    """Return the remedy for an alarm of the given kind, such as NOSPACE."""
     if kind == "NOSPACE":
         return SEE_RUN if is_maintained else _nospace_remedy(state)
-    from nornir_etcd.plan.corruption import damages  # noqa: PLC0415 - only for this alarm
-
     if corrupt := damages(state):
         return returning(*corrupt)
     return f"find out which member has wrong data, and replace it; do not restart the others ({CORRUPTION})"
 
 
 def _nospace_remedy(state: ClusterState) -> str:
-    if not space.full_members(state):  # the quota was raised since, or space was freed
-        return f"run `{MAINTAIN}`" if state.cluster.declared else _by_hand(DISARM)
+    if not space.full_members(state):  # Since the alarm, the quota was raised or space was freed.
+        return f"run `{MAINTAIN}`" if state.cluster.declared else _etcdctl_remedy(DISARM)
     statuses = [member.status for member in state.members if member.status]
     if unsafe := next(filter(None, map(space.unknown_release, statuses)), ""):
         return f"{_quota_remedy(state)}; to shrink it, {unsafe}"
@@ -46,21 +45,21 @@ def _shrink_remedy(statuses: Sequence[MemberStatus], state: ClusterState) -> str
     compact = f"etcdctl compact {max(status.revision for status in statuses)}"
     stopping = next(filter(space.must_stop, statuses), None)
     if not state.cluster.declared:
-        return _with_inventory(stopping, "") if stopping else _by_hand(compact, DEFRAGMENT, DISARM)
+        return _adopt_first_remedy(stopping, "") if stopping else _etcdctl_remedy(compact, DEFRAGMENT, DISARM)
     restarts = ", and restarts one member at a time" if stopping else ""
-    return f"{_maintain(state)}: it saves a backup first{restarts}"
+    return f"{_maintain_remedy(state)}: it saves a backup first{restarts}"
 
 
 def _quota_remedy(state: ClusterState) -> str:
     if not state.cluster.declared:
-        return f"raise --quota-backend-bytes on every member, and {_by_hand(DISARM)}"
+        return f"raise --quota-backend-bytes on every member, and {_etcdctl_remedy(DISARM)}"
     return f"{space.more_quota(state)}, then `{MAINTAIN}`"
 
 
 def _may_be_full_of_current_keys(state: ClusterState) -> bool:
-    """Whether a database has no revision left to compact, and reports too little free space.
+    """Return whether a database has no revision left to compact, and still reports too little free space.
 
-    That is no proof: under the alarm, etcd still reports the pages that a compaction has just freed as in use.
+    This is only a hint: during the alarm, etcd still counts the pages that a compaction has just freed as in use.
     """
     compacted = compacted_revision(state)
     return any(
@@ -71,21 +70,23 @@ def _may_be_full_of_current_keys(state: ClusterState) -> bool:
 
 
 def defragment_remedy(member: MemberState, status: MemberStatus, facts: ClusterFacts) -> str:
-    """Return how to defragment a member, or what comes before it if its release or its disk does not allow that."""
+    """Return the remedy for a fragmented member, including what to do first if its release or disk space is unfit."""
     if unsafe := space.unknown_release(status):
         return unsafe
     restarts = space.must_stop(status) and not space.nospace_alarms(facts.state)
     if not facts.state.cluster.declared:
-        return _with_inventory(status, ACCEPT_RESTART * restarts) if space.must_stop(status) else _by_hand(DEFRAGMENT)
+        if space.must_stop(status):
+            return _adopt_first_remedy(status, ACCEPT_RESTART if restarts else "")
+        return _etcdctl_remedy(DEFRAGMENT)
     no_room = space.room_first(member, status)
     if facts.is_maintained:
         return str(no_room or SEE_RUN)
-    maintain = _maintain(facts.state, restarts=restarts)
+    maintain = _maintain_remedy(facts.state, restarts=restarts)
     return f"{no_room}; then {maintain}" if no_room else maintain
 
 
 def compaction_remedy(facts: ClusterFacts) -> str:
-    """Return how to drop former revisions; empty unless the database has many, and nothing else drops them."""
+    """Return the advice to compact; empty unless the database has many old revisions and nothing else compacts it."""
     state = facts.state
     if not state.cluster.declared:
         return ""
@@ -93,21 +94,23 @@ def compaction_remedy(facts: ClusterFacts) -> str:
     if not judge_compaction(state, everyone, by_clients=compacted_revision(state) > 0).revision:
         return ""
     restarts = any(map(space.must_stop, facts.statuses.values())) and not space.nospace_alarms(state)
-    maintain = _maintain(state, restarts=restarts)
+    maintain = _maintain_remedy(state, restarts=restarts)
     return SEE_RUN if facts.is_maintained else f"{maintain}: it saves a backup, and compacts old revisions"
 
 
-def _maintain(state: ClusterState, *, restarts: bool = False) -> str:
-    options = ACCEPT_RESTART * restarts + " --accept-downtime" * space.needs_every_member(state)
+def _maintain_remedy(state: ClusterState, *, restarts: bool = False) -> str:
+    options = ACCEPT_RESTART if restarts else ""
+    if space.needs_every_member(state):
+        options += " --accept-downtime"
     return f"run `{MAINTAIN}{options}`"
 
 
-def _with_inventory(status: MemberStatus, options: str) -> str:
-    """Return the remedy for a release that must be stopped, in a cluster of which only the endpoints are known."""
+def _adopt_first_remedy(status: MemberStatus, options: str) -> str:
+    """Return the advice to adopt a cluster without an inventory whose members must be stopped to defragment them."""
     danger = f"`etcdctl defrag` can damage the data of a running {status.version}"
     return f"{danger}: write a workspace with `nornir-etcd adopt`, and run `{MAINTAIN}{options}` there"
 
 
-def _by_hand(*commands: str) -> str:
-    """Return commands of etcdctl, for a cluster without an inventory."""
+def _etcdctl_remedy(*commands: str) -> str:
+    """Return a remedy that consists of etcdctl commands, for a cluster without an inventory."""
     return f"run `{'; '.join(commands)}` ({GUIDE})"

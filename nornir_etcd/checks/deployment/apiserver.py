@@ -1,4 +1,4 @@
-"""Do the API servers keep answering while a member restarts, and do they reach etcd with TLS?"""
+"""Checks that the API servers keep answering while a member restarts, and that they connect to etcd with TLS."""
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, Findings, MemberState, declared
@@ -8,22 +8,27 @@ from nornir_etcd.plan.apiserver.reliance import apiserver_on, improvable, overri
 
 MIRROR_POD = "https://github.com/kubernetes/kubernetes/issues/139502"
 TLS_FLAGS = {"etcd-certfile": "1.2.23", "etcd-keyfile": "1.2.23", "etcd-cafile": "1.2.26"}
-"""The number under which the CIS benchmark asks for each flag."""
+"""The API server's TLS flags for etcd, each with the number of the CIS recommendation that requires it."""
 
 check = Checks()
 
 
-def _could_use_more(facts: ClusterFacts, name: str) -> bool:
+def _could_use_more_members(facts: ClusterFacts, name: str) -> bool:
     """Only hosts with an API server, in clusters of several members, unless the inventory keeps its endpoints."""
     member = facts.state.member(name)
-    is_open = member.settings.etcd_apiserver_endpoints != "keep" and len(facts.state.members) > 1
-    return is_open and isinstance(apiserver_on(member), ApiServer)
+    may_change = member.settings.etcd_apiserver_endpoints != "keep" and len(facts.state.members) > 1
+    return may_change and isinstance(apiserver_on(member), ApiServer)
 
 
 @check.member(
-    "apiserver.endpoints", HOST, "advice", only=_could_use_more, settings=("etcd_apiserver_endpoints",), rule=MIRROR_POD
+    "apiserver.endpoints",
+    HOST,
+    "advice",
+    only=_could_use_more_members,
+    settings=("etcd_apiserver_endpoints",),
+    rule=MIRROR_POD,
 )
-def _endpoints(check: Check, member: MemberState) -> Finding:
+def _check_endpoints(check: Check, member: MemberState) -> Finding:
     """Does the API server on the host keep answering while one member restarts?
 
     Cause: `--etcd-servers` or `--etcd-servers-overrides` of the API server lists only one member. kubeadm sets it up
@@ -39,20 +44,20 @@ def _endpoints(check: Check, member: MemberState) -> Finding:
         return check.advice(fault, remedy, member=name)
     if member.name not in sole:
         return check.ok("its API server does not rely on a single member")
-    # Reports show only the remedy of an advice, once for all members.
+    # For advice, reports show only the remedy, once for all members.
     remedy = f"{stopping(check.state, sole)}; to use all members, run `nornir-etcd apiservers`"
     name = sole[member.name]
     message = f"its API server stops when {'its own member' if name == member.name else name} does"
     return check.advice(message + pause(check.state, {member.name: name}), remedy, member=name)
 
 
-def _requested(facts: ClusterFacts, name: str) -> bool:
+def _is_requested(facts: ClusterFacts, name: str) -> bool:
     """Only if `--check` selects it, on hosts with an API server in a static Pod."""
     return facts.has_selection and declared(facts, name)
 
 
-@check.member("apiserver.tls", HOST, "advice", only=_requested)
-def _tls(check: Check, member: MemberState) -> Findings:
+@check.member("apiserver.tls", HOST, "advice", only=_is_requested)
+def _check_tls(check: Check, member: MemberState) -> Findings:
     """Does the API server on the host connect to etcd with TLS, a CA and a client certificate?
 
     It reads the manifest. `tls.open.client` reports whether etcd accepts a client without a certificate.
@@ -70,5 +75,5 @@ def _tls(check: Check, member: MemberState) -> Findings:
     if not faults:
         return check.ok("its API server connects to etcd with mutual TLS")
     message = f"the API server lacks mutual TLS to etcd: {', '.join(faults)}"
-    # Reports show only the remedy of an advice.
+    # For advice, reports show only the remedy, so the remedy repeats the message.
     return check.advice(message, f"{message}; once etcd has mutual TLS, correct {member.paths.apiserver_manifest}")

@@ -1,4 +1,4 @@
-"""Was anything changed on a host that deploy has written: manifest, flags, modes, the folder of static Pods?"""
+"""Checks for drift from what `deploy` writes: the definition, flags, file modes and the folder of static Pods."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def compared(facts: ClusterFacts, member: str) -> bool:
 
 
 @check.member("manifest.drift", HOST, "critical", only=compared)
-def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - one for each cause
+def _check_manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - one for each cause
     """Is the manifest on the host the one that deploy would write?
 
     For a service, this is its unit or configuration file. A difference that deploy would not change does not count.
@@ -90,8 +90,8 @@ def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - 
     Remedy: Run `nornir-etcd deploy --dry-run` to see the difference. Run `nornir-etcd deploy` to apply the inventory,
     or copy the change into the inventory to keep it. After an interruption, run the command in the finding.
     """
-    if check.require(_text(member)) is None:
-        return check.critical(*_without_definition(member, check.state))
+    if check.require(_definition_on_host(member)) is None:
+        return check.critical(*_explain_missing_definition(member, check.state))
     if fault := check.facts.uneditable.get(member.name):
         return check.warning(fault.reason, fault.remedy)
     if member.name not in check.facts.definitions:
@@ -107,16 +107,16 @@ def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - 
         return check.warning(f"its move to {member.form.title} is not finished", DEPLOY, diff=diff)
     origin = "is"
     remedy = remedy_for(member, check.state)
-    if remedy == DEPLOY:  # otherwise the release differs, and the remedy says what belongs into the inventory
+    if remedy == DEPLOY:  # Otherwise the release differs, and the remedy already says what to put into the inventory.
         remedy += ", or copy the change to the inventory"
     if is_roles(member):
         origin = "comes from the Ansible role and is"
         remedy = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"
-    return check.warning(f"{path} {origin} not what deploy would write: {_summary(diff)}", remedy, diff=diff)
+    return check.warning(f"{path} {origin} not what deploy would write: {_diff_summary(diff)}", remedy, diff=diff)
 
 
-def _without_definition(member: MemberState, state: ClusterState) -> tuple[str, str]:
-    """Return why a host has no manifest, if that is known, and the remedy."""
+def _explain_missing_definition(member: MemberState, state: ClusterState) -> tuple[str, str]:
+    """Return the message and the remedy for a host that lacks its member's definition."""
     if stopped := stopped_for_defragmentation(member):
         return stopped.reason, stopped.remedy
     if member.is_taken_out:
@@ -133,8 +133,8 @@ def _without_definition(member: MemberState, state: ClusterState) -> tuple[str, 
     return "there is no manifest on the host", remedy
 
 
-def _text(member: MemberState) -> Maybe[str | None]:
-    """Return the manifest on the host; None if there is none."""
+def _definition_on_host(member: MemberState) -> Maybe[str | None]:
+    """Return the member's definition (manifest or unit) on the host, or None if there is none."""
     if member.host.error is not None:
         return member.host.error
     if member.definition is None and not member.lacks_definition:
@@ -142,9 +142,9 @@ def _text(member: MemberState) -> Maybe[str | None]:
     return member.definition
 
 
-def _summary(diff: str) -> str:
-    """Return the number of changed lines, and the line itself if there is only one."""
-    lines = diff.splitlines()[2:]  # without the header
+def _diff_summary(diff: str) -> str:
+    """Summarise a diff as the number of changed lines, and quote the line if there is only one."""
+    lines = diff.splitlines()[2:]  # Skip the diff's header.
     present, expected = ([line[1:].strip() for line in lines if line.startswith(sign)] for sign in "-+")
     count = max(len(present), len(expected))
     if not count:
@@ -155,7 +155,7 @@ def _summary(diff: str) -> str:
 
 
 @check.cluster("flags.unequal", HOST, "warning", rule="https://etcd.io/docs/v3.5/tuning/")
-def _flags(check: Check) -> Finding:
+def _check_flags(check: Check) -> Finding:
     """Do the members have the same values for the flags that all members must share?
 
     Cause: A flag was changed on only some hosts, is set for a host instead of its group, or an upgrade is unfinished.
@@ -163,9 +163,9 @@ def _flags(check: Check) -> Finding:
     Remedy: Set the flag once, in the members' group, and run `nornir-etcd deploy`. If the members run different
     releases, finish `nornir-etcd upgrade` first.
     """
-    read = {member.name: _shared_flags(member) for member in check.state.members}
-    readable = {name: flags for name, flags in read.items() if not isinstance(flags, Unknown)}
-    if unequal := _unequal(readable):
+    flags_by_member = {member.name: _shared_flags(member) for member in check.state.members}
+    readable = {name: flags for name, flags in flags_by_member.items() if not isinstance(flags, Unknown)}
+    if unequal := _differing_flags(readable):
         if not check.state.cluster.declared:
             remedy = "make them the same in the members' manifests, one member at a time"
         elif len({image_of(member.definition or "") for member in check.state.on(readable)}) > 1:
@@ -174,7 +174,7 @@ def _flags(check: Check) -> Finding:
             remedy = "set them once, in the members' group, and run `nornir-etcd deploy`"
         differences = "; ".join(f"{name}: {values}" for name, values in unequal.items())
         return check.warning(f"flags that all members must share differ: {differences}", remedy, **unequal)
-    if unread := {name: flags.reason for name, flags in read.items() if isinstance(flags, Unknown)}:
+    if unread := {name: flags.reason for name, flags in flags_by_member.items() if isinstance(flags, Unknown)}:
         reasons = "; ".join(dict.fromkeys(unread.values()))
         return check.unknown(f"the flags of {', '.join(unread)} are not known: {reasons}")
     return check.ok("the flags that all members must share are the same on all")
@@ -194,7 +194,7 @@ def _shared_flags(member: MemberState) -> Maybe[dict[str, str]]:
     return shared | {name: value for name, _, value in gates}
 
 
-def _unequal(flags: Mapping[str, Mapping[str, str]]) -> dict[str, str]:
+def _differing_flags(flags: Mapping[str, Mapping[str, str]]) -> dict[str, str]:
     """Return the flags that differ, each with its values and the members that have them.
 
     Args:
@@ -211,7 +211,7 @@ def _unequal(flags: Mapping[str, Mapping[str, str]]) -> dict[str, str]:
 
 
 @check.member("file.mode", HOST, "critical")
-def _modes(check: Check, member: MemberState) -> Finding:
+def _check_modes(check: Check, member: MemberState) -> Finding:
     """Are etcd's keys, data and manifest closed to other users, and its other files read-only for them?
 
     An open mode does not count if a folder above the file keeps other users out. They may list the folders.
@@ -237,12 +237,12 @@ def _modes(check: Check, member: MemberState) -> Finding:
     # different user, who would lose access if root owned its files.
     owners: dict[str, str] = {}
     if trusted_ca(host.texts.get(paths.definition, "")):
-        of_etcd = (paths.data, paths.guard) if paths.user == "root" else (*paths.modes, paths.data, paths.guard)
-        owners = dict.fromkeys(modes, ROOT) | dict.fromkeys(of_etcd, "" if paths.user == "root" else host.etcd_uid)
-    listed = {paths.etcd, paths.manifests, paths.data}
+        etcd_paths = (paths.data, paths.guard) if paths.user == "root" else (*paths.modes, paths.data, paths.guard)
+        owners = dict.fromkeys(modes, ROOT) | dict.fromkeys(etcd_paths, "" if paths.user == "root" else host.etcd_uid)
+    listable_folders = {paths.etcd, paths.manifests, paths.data}
     present = {path: host.files[path] for path in modes if host.has(path)}
     faults = {
-        path: list(_faults(state, modes[path], owners.get(path, ""), is_listed=path in listed))
+        path: list(_permission_faults(state, modes[path], owners.get(path, ""), is_listed=path in listable_folders))
         for path, state in present.items()
     }
     if wrong := {path: " and ".join(fault for fault, _ in pairs) for path, pairs in faults.items() if pairs}:
@@ -252,8 +252,8 @@ def _modes(check: Check, member: MemberState) -> Finding:
         if any(path in wrong and present[path].open_bits for path in paths.keys):
             report = check.critical
             folder = member.settings.generate_certs_dir
-            ours = f"move {member.name}'s certificate and key out of {folder} and run `nornir-etcd certs`"
-            replace = ours if check.state.cluster.managed else "have a new certificate and key issued"
+            reissue = f"move {member.name}'s certificate and key out of {folder} and run `nornir-etcd certs`"
+            replace = reissue if check.state.cluster.managed else "have a new certificate and key issued"
             remedy = f"{remedy}; if other people had access to the host, {replace}"
         return report("; ".join(f"{path} has {fault}" for path, fault in wrong.items()), remedy, **wrong)
     if unread := [path for path in modes if path not in host.files or _is_dangling(host.files[path])]:
@@ -264,7 +264,7 @@ def _modes(check: Check, member: MemberState) -> Finding:
     return check.ok("nobody else can read or change the files that exist")
 
 
-def _faults(state: FileState, mode: int, owner: str, *, is_listed: bool) -> Iterator[tuple[str, str]]:
+def _permission_faults(state: FileState, mode: int, owner: str, *, is_listed: bool) -> Iterator[tuple[str, str]]:
     """Yield problems with a file's mode and owner, each with the command that fixes it.
 
     Args:
@@ -282,12 +282,12 @@ def _faults(state: FileState, mode: int, owner: str, *, is_listed: bool) -> Iter
 
 
 def _is_dangling(state: FileState) -> bool:
-    """Whether it is a broken link: there is no file that could have a mode."""
+    """Return whether a path is a broken link, which has no mode or owner to check."""
     return state.kind == "link" and not state.owner
 
 
 @check.member("manifests.leftover", HOST, "critical", rule=EVERY_FILE)
-def _leftover(check: Check, member: MemberState) -> Finding:
+def _check_leftover(check: Check, member: MemberState) -> Finding:
     """Is the folder of static Pods free of backups and of a second etcd?
 
     Severity: critical if another file defines a Pod or container named etcd; warning if a file is named like a backup.

@@ -1,4 +1,4 @@
-"""Does etcd run, from the expected image, without constant restarts, and does it answer its probes? If not, why?"""
+"""Checks that etcd runs from the expected image, rarely restarts and answers its probes, and explains crashes."""
 
 import re
 from collections import defaultdict
@@ -13,6 +13,7 @@ from nornir_etcd.etcd.log import damage, exit_reason
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.plan.corruption import damages
 from nornir_etcd.plan.data.space import stopped_for_defragmentation
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy, short_digest
 from nornir_etcd.plan.deployment.releases import remedy_for
@@ -29,25 +30,25 @@ DISK_REMEDIES = {
     "read-only file system": "see in the kernel's log (`dmesg`) why the disk is read-only, and mount it again",
     "input/output error": "see in the kernel's log (`dmesg`) why the disk fails, and replace it",
 }
-"""What helps if the operating system refuses access to the data (errno(3)). etcd then starts by itself."""
+"""The remedy for each disk error (errno(3)) in etcd's log. Once the error is fixed, etcd starts by itself."""
 
 check = Checks()
 
 
-def _container(check: Check, member: MemberState) -> Container | None:
+def _require_container(check: Check, member: MemberState) -> Container | None:
     """Return the newest etcd container on a host, or None if there is none."""
-    check.require(member.host.error or member.host.containers, remedy=_see_runtime(member))
+    check.require(member.host.error or member.host.containers, remedy=_runtime_remedy(member))
     return member.host.container
 
 
-def _see_runtime(member: MemberState) -> str:
+def _runtime_remedy(member: MemberState) -> str:
     if fault := stopped_runtime(member):
         return str(fault)
     return f"check that {member.form.runtime.client} works on the host"
 
 
 @check.member("container.down", HOST, "critical")
-def _running(check: Check, member: MemberState) -> Finding:
+def _check_running(check: Check, member: MemberState) -> Finding:
     """Does the etcd container run?
 
     Severity: critical; warning if etcd runs, but is started in another way than `etcd_deploy_mode` expects.
@@ -61,10 +62,10 @@ def _running(check: Check, member: MemberState) -> Finding:
     """
     if member.is_surely_down and (fault := stopped_runtime(member)):
         return check.critical(f"etcd does not run, because {fault.reason}", fault.remedy)
-    return _judge_container(check, member, _container(check, member))
+    return _evaluate_container(check, member, _require_container(check, member))
 
 
-def _judge_container(check: Check, member: MemberState, container: Container | None) -> Finding:
+def _evaluate_container(check: Check, member: MemberState, container: Container | None) -> Finding:
     runtime = member.form.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
@@ -73,7 +74,7 @@ def _judge_container(check: Check, member: MemberState, container: Container | N
     stopped = None if runs or masking(member) else stopped_for_defragmentation(member)
     if stopped and not explain_crash(member, check.state)[0]:
         return check.critical(stopped.reason, stopped.remedy, interrupted="defragmentation")
-    if not runs and (fault := _nothing_starts(member, check.state)):
+    if not runs and (fault := _why_nothing_starts(member, check.state)):
         return check.critical(fault.reason, fault.remedy)
     if container is None:
         log = member.form.start_log
@@ -87,8 +88,8 @@ def _judge_container(check: Check, member: MemberState, container: Container | N
     return check.critical(f"etcd does not run{reason and f': {reason}'}", remedy)
 
 
-def _nothing_starts(member: MemberState, state: ClusterState) -> Fault | None:
-    """Return that nothing known will start a member that does not run; None if something should."""
+def _why_nothing_starts(member: MemberState, state: ClusterState) -> Fault | None:
+    """Return why nothing will start a stopped member, or None if the kubelet or systemd should start it."""
     if not member.form.can_start:
         return Fault("no etcd listens on its ports", "start it in the way in which it was started before")
     if masked := masking(member):
@@ -105,8 +106,6 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
     lines = state.observation.crash_logs.get(member.name)
     if lines is None or isinstance(lines, Unknown):
         return "", ""
-    from nornir_etcd.plan.corruption import damages  # noqa: PLC0415 - only if a member has crashed
-
     if damaged := damage(lines) or damages(state).get(member.name):
         return f"its data is damaged: {damaged}", returning(member.name) if state.live else quorum_remedy(state)
     if not (reason := exit_reason(lines)):
@@ -114,13 +113,13 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
     for error, remedy in DISK_REMEDIES.items():
         if re.search(error, reason, re.IGNORECASE):
             return reason, f"{remedy}; the data directory is {member.paths.data}"
-    if not state.cluster.managed:  # its files belong to another tool
+    if not state.cluster.managed:  # The member's files belong to another tool.
         return reason, "correct that on the host; then run `nornir-etcd verify`"
     return reason, f"{DEPLOY}: it corrects files that differ, and waits for the member"
 
 
 @check.member("container.second", HOST, "critical")
-def _second(check: Check, member: MemberState) -> Finding:
+def _check_second_definition(check: Check, member: MemberState) -> Finding:
     """Does only one file on the host start etcd on this data?
 
     Cause: The host has both a static Pod manifest and a systemd unit for the same data, for example after a move from
@@ -139,7 +138,7 @@ def _second(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("container.image", HOST, "warning", only=startable, settings=("etcd_image",))
-def _image(check: Check, member: MemberState) -> Finding:
+def _check_image(check: Check, member: MemberState) -> Finding:
     """Does the container run the image that the inventory expects?
 
     Cause: The inventory has a new version or registry that is not rolled out yet, or the manifest was edited on the
@@ -150,7 +149,7 @@ def _image(check: Check, member: MemberState) -> Finding:
     """
     host = member.host
     expected = member.settings.etcd_image
-    images = check.require(host.error or host.images, remedy=_see_runtime(member))
+    images = check.require(host.error or host.images, remedy=_runtime_remedy(member))
     if host.container is None:
         return check.unknown("there is no container to look at", expected=expected)
     running = host.container.image_id
@@ -164,7 +163,7 @@ def _image(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("container.restarts", HOST, "warning", only=startable, settings=("etcd_restarts_warning",))
-def _restarts(check: Check, member: MemberState) -> Finding:
+def _check_restarts(check: Check, member: MemberState) -> Finding:
     """Has the container restarted only a few times?
 
     The kubelet's count lasts as long as the Pod exists, so the warning ends after a day without a restart.
@@ -176,7 +175,7 @@ def _restarts(check: Check, member: MemberState) -> Finding:
 
     Remedy: Read the log of the previous start with the command in the finding, and correct what it shows.
     """
-    container = _container(check, member)
+    container = _require_container(check, member)
     if container is None:
         return check.unknown("there is no container to look at")
     log = member.form.crash_log(container.id)
@@ -188,12 +187,12 @@ def _restarts(check: Check, member: MemberState) -> Finding:
     restarted = f"it restarted {plural(container.attempt, 'time')}"
     if not container.created_ns or not member.host.clock:
         return check.unknown(f"{restarted}, and the time of the last restart is not known")
-    message = f"{restarted}, the last time {_since(container, member.host.clock)}"
+    message = f"{restarted}, the last time {_describe_start_time(container, member.host.clock)}"
     is_too_often = container.attempt > limit and is_recent
     return check.at_most(str(limit), message, f"read on the host why it ended: {log}", exceeded=is_too_often)
 
 
-def _since(container: Container, clock: float) -> str:
+def _describe_start_time(container: Container, clock: float) -> str:
     """Return when the container was created, by the host's clock, and how long ago."""
     created = container.created_ns / 1e9
     time = moment(datetime.fromtimestamp(created, tz=timezone.utc))
@@ -205,7 +204,7 @@ def _since(container: Container, clock: float) -> str:
 
 
 @check.member("member.probes", ENDPOINT, "critical", settings=("etcd_timeout",), rule=HEALTH_CHECK)
-def _probes(check: Check, member: MemberState) -> Finding:
+def _check_probes(check: Check, member: MemberState) -> Finding:
     """Does the member answer all health probes of its release?
 
     Severity: critical if the release's liveness or readiness probe fails; warning if only another path fails. If the
@@ -216,13 +215,14 @@ def _probes(check: Check, member: MemberState) -> Finding:
     Remedy: See `member.unhealthy` and `cluster.alarm` first. The member's log shows why a probe has failed.
     """
     if isinstance(member.endpoint.probes, NoHttp):
-        return _without_http(check, member, member.endpoint.probes)
+        return _no_http_finding(check, member, member.endpoint.probes)
     answers = check.require(member.endpoint.probes).answers
     if not answers:
         return check.unknown("no probe was sent")
     check = check.showing(**answers)
     if member.has_switch("enable-v2"):
-        # Its client port then has only /health (NewClientHandler in server/etcdserver/api/v2http/client.go of 3.5).
+        # With --enable-v2, the client port serves only /health (NewClientHandler in
+        # server/etcdserver/api/v2http/client.go of 3.5).
         answers = {path: status for path, status in answers.items() if status != HTTPStatus.NOT_FOUND}
     failed = {path: status for path, status in answers.items() if status != HTTPStatus.OK}
     if not failed:
@@ -238,8 +238,8 @@ def _probes(check: Check, member: MemberState) -> Finding:
     return report(message, "see the findings member.unhealthy and cluster.alarm, and the reason in the member's log")
 
 
-def _without_http(check: Check, member: MemberState, cause: NoHttp) -> Finding:
-    """Return the one finding for all checks that need a member's HTTP port."""
+def _no_http_finding(check: Check, member: MemberState, cause: NoHttp) -> Finding:
+    """Return the finding for a member whose HTTP port is unreachable. It stands for all checks that need that port."""
     message = f"probes and metrics are not checked: {cause.reason}"
     if member.host.error is not None:
         return check.advice(message, "to check them, verify the cluster with SSH, which shows the member's flags")
@@ -250,12 +250,12 @@ def _without_http(check: Check, member: MemberState, cause: NoHttp) -> Finding:
 
 
 def _has_images(facts: ClusterFacts, _cluster: str) -> bool:
-    """Only clusters with a member whose image or program is listed."""
+    """Only clusters with a member whose image or binary is listed."""
     return any(member.form.can_start for member in facts.state.members)
 
 
 @check.cluster("image.digest", HOST, "warning", only=_has_images, settings=("etcd_image",))
-def _digest(check: Check) -> Finding:
+def _check_digest(check: Check) -> Finding:
     """Is the expected tag the same image on every host, and do members with the same version run the same image?
 
     Two hosts have the same image if they have a digest in common. If the tag was moved to another image, they have

@@ -1,4 +1,4 @@
-"""Would a running member start again?"""
+"""Checks whether a running member would start again if it stopped now."""
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
@@ -10,20 +10,20 @@ from nornir_etcd.unknown import Unknown
 check = Checks()
 
 
-def _is_forced(facts: ClusterFacts, name: str) -> bool:
-    """Only members that have this flag, in a cluster of several."""
+def _forces_new_cluster(facts: ClusterFacts, name: str) -> bool:
+    """Only members that have `--force-new-cluster`, in a cluster of several members."""
     return forced_cluster(facts.state.member(name), facts.state) is not None
 
 
-def _runs(facts: ClusterFacts, name: str) -> bool:
-    """Only members that run in their expected form, and whose process is known."""
+def _runs_as_expected(facts: ClusterFacts, name: str) -> bool:
+    """Only members that run in their expected deploy mode, and whose process is known."""
     member = facts.state.member(name)
     is_known = isinstance(member.host.last_start, LastStart)
-    return is_known and not (member.is_surely_down or member.is_moving or _is_forced(facts, name))
+    return is_known and not (member.is_surely_down or member.is_moving or _forces_new_cluster(facts, name))
 
 
-@check.member("flags.force_new_cluster", HOST, "critical", rule="etcd#8169, etcd#14009", only=_is_forced)
-def _forced(check: Check, member: MemberState) -> Finding:
+@check.member("flags.force_new_cluster", HOST, "critical", rule="etcd#8169, etcd#14009", only=_forces_new_cluster)
+def _check_force_new_cluster(check: Check, member: MemberState) -> Finding:
     """Would the member start without `--force-new-cluster`?
 
     Cause: The flag was left in its definition after a rescue. At every start, it removes all other members.
@@ -34,13 +34,13 @@ def _forced(check: Check, member: MemberState) -> Finding:
     return check.critical(f"must not restart: {fault.reason}", fault.remedy) if fault else check.ok("it is not set")
 
 
-@check.member("member.next_start", HOST, "critical", only=_runs)
-def _next_start(check: Check, member: MemberState) -> Finding:
+@check.member("member.next_start", HOST, "critical", only=_runs_as_expected)
+def _check_next_start(check: Check, member: MemberState) -> Finding:
     """Would the member start again if it stopped now?
 
-    Severity: critical if it would not; advice if something has changed that only a trial start can judge.
+    Severity: critical if it would not; advice if something has changed that only a trial start can test.
 
-    Cause: Its program, its definition or a file that it reads has changed since it started.
+    Cause: The member's binary, its definition or a file that it reads has changed since it started.
 
     Remedy: If the finding is critical, do not restart the member before you have corrected the cause. Otherwise run
     `nornir-etcd safe-to-stop HOST`, which tries the start beside the running member.

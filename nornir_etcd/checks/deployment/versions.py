@@ -1,4 +1,4 @@
-"""Does every member run the expected version, and is that version safe to run?"""
+"""Checks that every member runs the expected version, and that this version is safe to run."""
 
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, MemberState, declared, with_programs
 from nornir_etcd.deployment.files.service import release_of
@@ -15,7 +15,7 @@ check = Checks()
 
 
 @check.member("member.version", ENDPOINT, "warning", only=declared, settings=("etcd_version",))
-def _expected(check: Check, member: MemberState) -> Finding:
+def _check_expected_version(check: Check, member: MemberState) -> Finding:
     """Does the member run the version that the inventory expects?
 
     Cause: `etcd_version` was changed and not rolled out, an upgrade was interrupted, or another tool has upgraded etcd.
@@ -30,22 +30,25 @@ def _expected(check: Check, member: MemberState) -> Finding:
         return check.plural("report").unknown("reports no version")
     check = check.showing(found=running).plural("run")
     # An adopted cluster without etcd_version is expected to run what its hosts have.
-    is_open = member.paths.foreign and "etcd_version" not in member.set_variables and member.host.error is not None
-    if is_open or version_or_none(running) == parse_version(expected):
+    accepts_any = member.paths.foreign and "etcd_version" not in member.set_variables and member.host.error is not None
+    if accepts_any or version_or_none(running) == parse_version(expected):
         return check.ok(f"runs {running}")
     fault = f"runs another version: expected {expected}, found {running}"
     return check.warning(fault, remedy_for(member, check.state))
 
 
-def _version(check: Check, member: MemberState) -> tuple[Check, Version]:
-    """Return a member's version, and the check with the version as evidence, for messages that begin with "runs"."""
+def _require_version(check: Check, member: MemberState) -> tuple[Check, Version]:
+    """Return the check, prepared for a message that begins with "runs", and the member's version.
+
+    The check gets the version as evidence. If the version is unknown, the check ends here.
+    """
     text = check.status(member).version
     unread = Unknown(f"reports no version that could be read: {text[:40]!r}")
     return check.showing(found=text).plural("run"), check.plural("report").require(version_or_none(text) or unread)
 
 
 @check.member("version.floor", ENDPOINT, "advice", rule=SECURITY)
-def _floor(check: Check, member: MemberState) -> Finding:
+def _check_security_fixes(check: Check, member: MemberState) -> Finding:
     """Does the member run a release without known security holes, and does its minor version still get fixes?
 
     Cause: The release is older than a security fix, or its minor version no longer gets fixes.
@@ -53,7 +56,7 @@ def _floor(check: Check, member: MemberState) -> Finding:
     Remedy: Run `nornir-etcd upgrade --to VERSION` with the release in the finding, or a later one. Upgrade one minor
     version at a time.
     """
-    check, version = _version(check, member)
+    check, version = _require_version(check, member)
     if versions.has_ended(version):
         remedy = f"upgrade to {versions.SECURITY_FLOOR[0]} or later, one minor version at a time"
         return check.advice(f"runs {version}: {version.major}.{version.minor} has ended and gets no fixes", remedy)
@@ -64,7 +67,7 @@ def _floor(check: Check, member: MemberState) -> Finding:
     if version < floor:
         fault = f"runs {version}, in which a client can cause a denial of service during the TLS handshake"
         bad = versions.known_bad(floor)
-        target = bad.use if bad else floor  # `upgrade` would refuse a bad release
+        target = bad.use if bad else floor  # `upgrade` would refuse a release with a known bug.
         return check.advice(
             f"{fault}; {floor} fixes this", f"upgrade to {target} or later, which closes a security hole"
         )
@@ -72,7 +75,7 @@ def _floor(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("version.bad", ENDPOINT, "critical", rule="; ".join(bad.source for bad in versions.KNOWN_BAD))
-def _known_bugs(check: Check, member: MemberState) -> Finding:
+def _check_known_bugs(check: Check, member: MemberState) -> Finding:
     """Does the member run a release without known serious bugs?
 
     Severity: critical if the release can lose data or fail to start; warning if etcd only advises against it.
@@ -81,7 +84,7 @@ def _known_bugs(check: Check, member: MemberState) -> Finding:
 
     Remedy: Run `nornir-etcd upgrade --to VERSION` with the release in the finding, or a later one.
     """
-    check, version = _version(check, member)
+    check, version = _require_version(check, member)
     bad = versions.known_bad(version)
     if bad is None:
         return check.ok(f"runs {version}, which has no known serious bug")
@@ -91,24 +94,24 @@ def _known_bugs(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=with_programs)
-def _program(check: Check, member: MemberState) -> Finding:
+def _check_binary(check: Check, member: MemberState) -> Finding:
     """Does the service start again with the release that it runs?
 
-    Severity: critical if the program on disk may not start with the member's data; otherwise warning.
+    Severity: critical if the binary on disk may not start with the member's data; otherwise warning.
 
-    Cause: A package manager or another tool has replaced the etcd program, and the service was not restarted since.
+    Cause: A package manager or another tool has replaced the etcd binary, and the service was not restarted since.
 
     Remedy: If the finding is critical, do not restart the service. Set `etcd_version` to the release that you want, and
-    run the command in the finding. Keep the other tool from replacing the program again.
+    run the command in the finding. Keep the other tool from replacing the binary again.
     """
     check.require(member.host.error or member.host.containers)
     running = member.other_release
     on_disk = release_of(member.definition or "")
     container = member.host.container
-    former = former_release(member)
-    if former and not (container and container.running):
-        change = f"does not run, and its disk has {on_disk}, which may not start with the data of {former}"
-        remedy = f"set etcd_version to {former} in the inventory, and run `nornir-etcd deploy`"
+    previous = former_release(member)
+    if previous and not (container and container.running):
+        change = f"does not run, and its disk has {on_disk}, which may not start with the data of {previous}"
+        remedy = f"set etcd_version to {previous} in the inventory, and run `nornir-etcd deploy`"
         return check.plural("do").critical(change, remedy)
     if not running:
         return check.ok("no other tool has put another release on its disk")
@@ -121,7 +124,7 @@ def _program(check: Check, member: MemberState) -> Finding:
 
 
 @check.cluster("version.skew", ENDPOINT, "critical", rule=ONE_MINOR)
-def _skew(check: Check) -> Finding:
+def _check_skew(check: Check) -> Finding:
     """Do all members run the same version?
 
     Severity: warning if the versions differ; critical if they are more than one minor version apart.

@@ -1,4 +1,4 @@
-"""Does the member run again after its machine has started?"""
+"""Checks whether a member starts again when its host boots."""
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
@@ -9,20 +9,20 @@ from nornir_etcd.unknown import Unknown
 check = Checks()
 
 
-def _is_judged(facts: ClusterFacts, name: str) -> bool:
-    """Only hosts that have the member's file. Without systemd, only if something is known to prevent the start."""
+def _can_check_boot(facts: ClusterFacts, name: str) -> bool:
+    """Only hosts with etcd's manifest or unit. Without systemd, only if something is known to prevent the start."""
     member = facts.state.member(name)
     return member.has_definition and (has_systemd(member) or isinstance(boot_fault(member), Fault))
 
 
-@check.member("host.boot", HOST, "warning", only=_is_judged)
-def _boot(check: Check, member: MemberState) -> Finding:
+@check.member("host.boot", HOST, "warning", only=_can_check_boot)
+def _check_boot(check: Check, member: MemberState) -> Finding:
     """Does the member start when its host boots?
 
     Severity: warning if it will not start; advice if that cannot be determined.
 
     Cause: The service that starts the member (etcd's unit, or the kubelet and the container runtime) is disabled or
-    masked. The data is in memory (tmpfs). A mount with its data, WAL, program or other files does not return at boot,
+    masked. The data is in memory (tmpfs). A mount with its data, WAL, binary or other files does not return at boot,
     or another one would hide them. For a static Pod: swap returns and the kubelet refuses it, the kubelet or containerd
     cannot load its configuration, or the host lacks the sandbox image that containerd will use.
 
@@ -30,7 +30,7 @@ def _boot(check: Check, member: MemberState) -> Finding:
     pull the image. Keep the data directory on a disk.
     """
     fault = boot_fault(member)
-    if isinstance(fault, Unknown):  # it may be started in another way
+    if isinstance(fault, Unknown):  # The member may be started in another way.
         return check.advice(fault.reason, f"check that something starts the member at boot: {fault.reason}")
     if fault is not None:
         return check.warning(fault.reason, fault.remedy)

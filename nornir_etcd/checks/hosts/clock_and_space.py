@@ -1,4 +1,4 @@
-"""Is the host fit to run its member: clock, space, kubelet, ports?"""
+"""Declares the checks of `verify` for a member's host: clock, sudo, disk space, kubelet and ports."""
 
 import posixpath
 import shlex
@@ -11,10 +11,10 @@ from nornir_etcd.report.figures import size
 
 check = Checks()
 SLOW_SUDO = 2.0
-"""Seconds for each command that are worth an advice: our own choice."""
+"""The delay of sudo per command above which `host.sudo` gives advice. The value is our own choice."""
 CLOCK_RULE = "etcd warns of more than 1 s between peers (maxClockDifference, rafthttp/probing_status.go)"
 LEFTOVERS = 100 * fitness.MIB
-"""Bytes above which copies that kubeadm has left are worth a warning: our own choice."""
+"""The total size of kubeadm's leftover copies from which `host.leftovers` warns. The value is our own choice."""
 
 # Preflight runs the same checks before a change.
 check.member("host.clock", HOST, "warning", rule=CLOCK_RULE)(fitness.judge_clock)
@@ -26,7 +26,7 @@ def _has_slow_sudo(facts: ClusterFacts, member: str) -> bool:
 
 
 @check.member("host.sudo", HOST, "advice", only=_has_slow_sudo)
-def _sudo(check: Check, member: MemberState) -> Finding:
+def _check_sudo(check: Check, member: MemberState) -> Finding:
     """Does sudo start commands quickly?
 
     Cause: A PAM module, a directory service or a DNS lookup on the host delays every call of sudo.
@@ -39,7 +39,7 @@ def _sudo(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("host.space", HOST, "critical", settings=fitness.SPACE_SETTINGS)
-def _space(check: Check, member: MemberState) -> Finding:
+def _check_space(check: Check, member: MemberState) -> Finding:
     """Is there enough space for the WAL, for etcd's files, and for the database to grow?
 
     Only the data directory can be critical: if a member cannot write its WAL, it exits at once.
@@ -48,7 +48,7 @@ def _space(check: Check, member: MemberState) -> Finding:
     warning if another folder has less than `etcd_free_config_bytes`, or the database cannot grow to its quota and still
     leave `etcd_free_data_bytes`. Fewer than 100 free inodes count as no space.
 
-    Cause: Logs, images or former data directories fill the file system, or it is too small for the quota.
+    Cause: Logs, images or old data directories fill the file system, or it is too small for the quota.
 
     Remedy: Free up space or enlarge the file system. If only the room to grow is missing, you can lower
     `etcd_quota_backend_bytes` instead.
@@ -73,7 +73,7 @@ def _space(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("host.leftovers", HOST, "warning", rule="kubeadm keeps a copy of the database (kubernetes#125357)")
-def _leftovers(check: Check, member: MemberState) -> Finding:
+def _check_leftovers(check: Check, member: MemberState) -> Finding:
     """Is the host free of large copies of the database that kubeadm has left?
 
     Severity: warning from 100 MiB in total.

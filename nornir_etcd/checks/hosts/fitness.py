@@ -1,4 +1,4 @@
-"""Does the host have what the plan needs: the right time, tools, a runtime, the image, space, and writable folders?"""
+"""Checks that a host has what a plan needs: the right time, tools, a runtime, the image, space and write access."""
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
@@ -23,12 +23,12 @@ from nornir_etcd.unknown import Unknown
 
 MIB = 1024 * 1024
 INODES = 100
-"""Free inodes below which there is too little space: more than a change or a start of etcd needs."""
+"""The number of free inodes below which a file system counts as full. A change or a start of etcd needs fewer."""
 
 CLOCK_RULE = "https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/probing_status.go"
 SPACE_SETTINGS = ("etcd_free_data_bytes", "etcd_free_config_bytes", "etcd_quota_backend_bytes")
 
-_SOCKETS = {"docker": "docker", "containerd": "containerd", "crio": "cri-o"}
+_RUNTIMES_BY_SOCKET = {"docker": "docker", "containerd": "containerd", "crio": "cri-o"}
 """Runtimes, by a part of the name of the kubelet's socket (up to 1.23, this could be dockershim.sock)."""
 
 
@@ -50,28 +50,30 @@ def judge_clock(check: Check, member: MemberState) -> Iterator[Finding]:
     Remedy: Synchronise the clock that the finding names with NTP (chrony, systemd-timesyncd), and wait until it is
     correct.
     """
-    read = {host.name: host.host_details.offset for host in check.state.members}
-    offsets = {name: offset for name, offset in read.items() if not isinstance(offset, Unknown)}
+    readings = {host.name: host.host_details.offset for host in check.state.members}
+    offsets = {name: offset for name, offset in readings.items() if not isinstance(offset, Unknown)}
     if member.name not in offsets or not _is_controller_wrong(offsets.values()):
         yield _compare_clock(check, member)
         return
     yield check.ok("the clock agrees with the other members'")
     if member.name == next(iter(offsets)):
-        yield _judge_controller(replace(check, subject=check.state.name), offsets[member.name])
+        yield _controller_clock_finding(replace(check, subject=check.state.name), offsets[member.name])
 
 
 def _is_controller_wrong(offsets: Collection[ClockOffset]) -> bool:
-    """Whether the clocks of several hosts differ from the controller's, and agree with each other."""
+    """Return whether the clocks of several hosts differ from the controller's, and agree with each other."""
     apart = max(offset.low for offset in offsets) - min(offset.high for offset in offsets)
-    return len(offsets) > 1 and all(map(_is_off, offsets)) and apart <= CLOCK_LIMIT
+    return len(offsets) > 1 and all(map(_exceeds_limit, offsets)) and apart <= CLOCK_LIMIT
 
 
-def _judge_controller(check: Check, offset: ClockOffset) -> Finding:
-    """Evaluate the controller's clock, which dates certificates: hosts must not see them as not valid yet, or expired.
+def _controller_clock_finding(check: Check, offset: ClockOffset) -> Finding:
+    """Return the finding about a wrong clock on the controller.
+
+    That clock dates new certificates, which the hosts must not see as expired or not yet valid.
 
     Args:
-        check: the check, about the cluster.
-        offset: how much the hosts' clocks are ahead of it.
+        check: the running check, with the cluster as its subject.
+        offset: how far the hosts' clocks are ahead of the controller's.
     """
     is_ahead = offset.high < 0
     fault = f"this machine's clock is {offset.least:.1f} s {'ahead of' if is_ahead else 'behind'} all hosts"
@@ -93,8 +95,8 @@ def _compare_clock(check: Check, member: MemberState) -> Finding:
     check = check.showing(seconds_ahead_at_least=f"{offset.low:.3f}", seconds_ahead_at_most=f"{offset.high:.3f}")
     apart = [
         f"{difference.least:.1f} s {'ahead of' if difference.low > 0 else 'behind'} {clock}"
-        for clock, difference in _compared(check, member, offset)
-        if _is_off(difference)
+        for clock, difference in _offsets_to_other_clocks(check, member, offset)
+        if _exceeds_limit(difference)
     ]
     if apart:
         check = check.measuring("offset of the clock")
@@ -109,22 +111,29 @@ def _compare_clock(check: Check, member: MemberState) -> Finding:
     return check.ok(f"the clock is within {CLOCK_LIMIT:g} s of the controller's and the other members'")
 
 
-def _compared(check: Check, member: MemberState, offset: ClockOffset) -> Iterator[tuple[str, ClockOffset]]:
-    """Yield the other clocks, and how much the member's clock may be ahead of each."""
+def _offsets_to_other_clocks(
+    check: Check, member: MemberState, offset: ClockOffset
+) -> Iterator[tuple[str, ClockOffset]]:
+    """Yield the name of each clock to compare with, and how far the member's clock may be ahead of it."""
     yield "the controller's", offset
     for other in check.state.members:
         theirs = other.host_details.offset
         # If a clock differs from the controller's, comparing it with the other members adds nothing.
-        if other != member and not isinstance(theirs, Unknown) and not _is_off(theirs) and not _is_off(offset):
+        if (
+            other != member
+            and not isinstance(theirs, Unknown)
+            and not _exceeds_limit(theirs)
+            and not _exceeds_limit(offset)
+        ):
             yield f"{other.name}'s", ClockOffset(offset.low - theirs.high, offset.high - theirs.low)
 
 
-def _is_off(offset: ClockOffset) -> bool:
+def _exceeds_limit(offset: ClockOffset) -> bool:
     return offset.least > CLOCK_LIMIT
 
 
 @check.member("preflight.tools", HOST, "critical", only=written_hosts)
-def _tools(check: Check, member: MemberState) -> Finding:
+def _check_tools(check: Check, member: MemberState) -> Finding:
     """Does the host have every command that the plan needs?
 
     Cause: The host has a minimal installation, or a command is not in root's PATH.
@@ -140,48 +149,48 @@ def _tools(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("preflight.runtime", HOST, "critical", only=started_hosts)
-def _runtime(check: Check, member: MemberState) -> Finding:
+def _check_runtime(check: Check, member: MemberState) -> Finding:
     """Does the container runtime answer, and is it the expected one?
 
     Cause: The runtime is not installed or not started, or `container_runtime` names another one than the kubelet uses.
 
     Remedy: Install and start the runtime, or set `container_runtime` to the one that the host runs.
     """
-    read = member.host_details
+    details = member.host_details
     expected = member.form.runtime.name
     command = f"`{member.form.runtime.version_command}`"
-    sockets = "" if isinstance(read.sockets, Unknown) else ", ".join(read.sockets)
+    sockets = "" if isinstance(details.sockets, Unknown) else ", ".join(details.sockets)
     check = check.showing(sockets=sockets or "none", expected=expected)
-    for kubelet in () if not member.form.is_watched or isinstance(read.kubelets, Unknown) else read.kubelets:
-        used = _named(kubelet.runtime)
+    for kubelet in () if not member.form.is_watched or isinstance(details.kubelets, Unknown) else details.kubelets:
+        used = _runtime_for_socket(kubelet.runtime)
         if kubelet.verdict == "same" and used not in {"", expected}:
             fault = f"the kubelet runs its Pods with {used} ({kubelet.runtime}), but container_runtime is {expected}"
             return check.critical(fault, "set container_runtime to what the kubelet uses", found=used)
-    if isinstance(read.runtime, Unknown):
-        others = f" (the host has only {sockets})" if sockets and expected not in sockets else ""
+    if isinstance(details.runtime, Unknown):
+        sockets_note = f" (the host has only {sockets})" if sockets and expected not in sockets else ""
         remedy = f"install and start {expected}, and check that {command} answers on the host"
-        return check.critical(f"{expected} does not answer{others}: {read.runtime.reason}", remedy)
-    if read.runtime is None:
+        return check.critical(f"{expected} does not answer{sockets_note}: {details.runtime.reason}", remedy)
+    if details.runtime is None:
         container = member.host.container
         if not member.is_moving and (container is None or not container.running):
             remedy = "find out which runtime runs it, and set container_runtime to that"
             return check.unknown(f"an etcd runs that {expected} does not list, so the runtime was not checked", remedy)
         return check.ok(f"{expected} {'answers' if member.is_moving else 'runs this member'}")
-    if read.runtime != expected:
+    if details.runtime != expected:
         remedy = f"set container_runtime to what the host runs, or check why {command} reports another runtime"
-        fault = f"another container runtime answers: expected {expected}, found {read.runtime}"
-        return check.critical(fault, remedy, found=read.runtime)
+        fault = f"another container runtime answers: expected {expected}, found {details.runtime}"
+        return check.critical(fault, remedy, found=details.runtime)
     return check.ok(f"{expected} answers")
 
 
-def _named(endpoint: str) -> str:
+def _runtime_for_socket(endpoint: str) -> str:
     """Return the runtime for an endpoint, from its socket's name; empty if the name does not show it."""
     socket = endpoint.rpartition("/")[2]
-    return next((name for word, name in _SOCKETS.items() if word in socket), "")
+    return next((name for word, name in _RUNTIMES_BY_SOCKET.items() if word in socket), "")
 
 
 @check.cluster("preflight.image", HOST, "critical", only=starting_plans)
-def _image(check: Check) -> Finding:
+def _check_image(check: Check) -> Finding:
     """Do all hosts that have the image have the same one, and does the registry have it for the others?
 
     The plan pulls it on the other hosts, and then compares again. This includes the hosts of members that the plan does
@@ -211,7 +220,7 @@ def _image(check: Check) -> Finding:
 
 
 @check.member("preflight.writable", HOST, "critical", only=written_hosts)
-def _writable(check: Check, member: MemberState) -> Finding:
+def _check_writable(check: Check, member: MemberState) -> Finding:
     """Are etcd's folders writable?
 
     Cause: The file system is mounted read-only, often after a disk error, or the folder is immutable.
@@ -232,13 +241,13 @@ def _writable(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("preflight.space", HOST, "critical", only=written_hosts, settings=SPACE_SETTINGS)
-def _space(check: Check, member: MemberState) -> Finding:
+def _check_space(check: Check, member: MemberState) -> Finding:
     """Is there enough space for the new files, and for the database to grow?
 
     Severity: critical if a folder has less free space than its setting, or fewer than 100 free inodes; warning if the
     database cannot grow to its quota.
 
-    Cause: Logs, images or former data directories fill the file system, or it is too small for the quota.
+    Cause: Logs, images or old data directories fill the file system, or it is too small for the quota.
 
     Remedy: Free up space or enlarge the file system. If only the room to grow is missing, you can lower
     `etcd_quota_backend_bytes` instead.
@@ -259,13 +268,16 @@ def _space(check: Check, member: MemberState) -> Finding:
 
 
 def short_of_space(check: Check, member: MemberState, expected: Mapping[str, int]) -> tuple[Check, dict[str, str]]:
-    """Return a description of each folder with less space than expected (in bytes), and the check with evidence."""
+    """Return the check with the free space as evidence, and a description of each folder that has too little.
+
+    `expected` has the required free bytes, by folder.
+    """
     volumes = check.require(member.host_details.volumes, "the free space could not be read", "run `df` on the host")
     free = {path: volumes[path].free // MIB for path in expected}
     short = {
-        path: f"{path} (expected {least // MIB} MiB free, found {free[path]} MiB)"
-        for path, least in expected.items()
-        if volumes[path].free < least
+        path: f"{path} (expected {min_bytes // MIB} MiB free, found {free[path]} MiB)"
+        for path, min_bytes in expected.items()
+        if volumes[path].free < min_bytes
     }
     for path in expected:
         if (inodes := volumes[path].inodes) is not None and inodes < INODES:
@@ -274,7 +286,10 @@ def short_of_space(check: Check, member: MemberState, expected: Mapping[str, int
 
 
 def space_remedy(member: MemberState, short: Collection[str], otherwise: str) -> str:
-    """Return the remedy for folders with too little space. What etcd has left only helps those on its file system."""
+    """Return the remedy for folders that have too little space.
+
+    Deleting etcd's leftover files is only advised if one of the folders is on the data directory's file system.
+    """
     volumes = member.host_details.volumes
     if isinstance(volumes, Unknown) or all(volumes[path].mount != volumes[member.paths.data].mount for path in short):
         return otherwise

@@ -1,4 +1,4 @@
-"""Will a kubelet start the Pod, and no second Pod named etcd?"""
+"""Checks that a kubelet will start etcd's static Pod, and no second Pod named etcd."""
 
 import posixpath
 import re
@@ -7,8 +7,8 @@ import shlex
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, started_by_kubelet, started_hosts
 
 EVERY_FILE = "https://github.com/kubernetes/kubernetes/issues/129364"
-_ORDER = ("same", "unreadable", "other", "unset")
-"""What a kubelet does with the manifest's folder, the best first."""
+_VERDICT_ORDER = ("same", "unreadable", "other", "unset")
+"""The results of comparing a kubelet's static Pod folder with the manifest's folder, the best first."""
 
 check = Checks()
 
@@ -29,7 +29,7 @@ def judge_kubelet(check: Check, member: MemberState) -> Finding:
         start = f"on {member.name}, run `systemctl start kubelet`; `journalctl --unit=kubelet` shows why it ended"
         return check.critical("no kubelet runs: nothing would start the Pod", start)
     # A host may run several kubelets, for example the nodes of kind.
-    best = min(kubelets, key=lambda kubelet: _ORDER.index(kubelet.verdict))
+    best = min(kubelets, key=lambda kubelet: _VERDICT_ORDER.index(kubelet.verdict))
     check = check.showing(pid=best.pid, source=best.source, static_pods=best.path or "none")
     if best.verdict == "same":
         return check.ok(f"a kubelet runs static Pods from {expected}")
@@ -46,7 +46,7 @@ def judge_kubelet(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("preflight.manifests", HOST, "critical", only=started_hosts, rule=EVERY_FILE)
-def _folder(check: Check, member: MemberState) -> Finding:
+def _check_folder(check: Check, member: MemberState) -> Finding:
     """Is etcd's manifest the only file in its folder that defines a Pod named etcd?
 
     The kubelet runs every file in the folder, unless its name begins with a dot.
@@ -62,19 +62,19 @@ def _folder(check: Check, member: MemberState) -> Finding:
 
 
 def judge_folder(check: Check, member: MemberState, suspect: str) -> Finding:
-    """Evaluate the other files in the folder for static Pods.
+    """Return the finding about the files besides etcd's manifest in the folder of static Pods.
 
     Args:
-        check: the check.
-        member: the folder's member.
-        suspect: pattern of names of files that should be moved elsewhere, even without an etcd Pod.
+        check: the running check.
+        member: the member on whose host the folder is.
+        suspect: a regular expression for file names that get a warning even if the file defines no etcd Pod.
     """
     path = member.paths.manifests
     manifests = check.require(member.host_details.manifests, f"{path} could not be read", "look at it on the host")
     check = check.showing(folder=path, others=", ".join(manifests.files) or "none")
     moving = posixpath.basename(member.paths.elsewhere) if member.lacks_definition or member.is_moving else ""
-    if seconds := [name for name in manifests.etcd if name != moving]:
-        fault = f"{path} holds another Pod or container named etcd: {', '.join(seconds)}"
+    if duplicates := [name for name in manifests.etcd if name != moving]:
+        fault = f"{path} holds another Pod or container named etcd: {', '.join(duplicates)}"
         remedy = f"find out which file the running etcd comes from, and move the others out of {path}"
         return check.critical(f"{fault}; the kubelet runs every file there", remedy)
     if suspects := [name for name in manifests.files if re.search(suspect, name) and name != moving]:

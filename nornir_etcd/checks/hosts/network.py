@@ -1,4 +1,4 @@
-"""Are etcd's ports free or the member's own, and do the members reach each other?"""
+"""Checks that no other process uses etcd's ports, and that the members' hosts reach each other."""
 
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, has_peers, started_hosts
 from nornir_etcd.checks.members.reachability import unknown_peers
@@ -36,13 +36,13 @@ def judge_ports(check: Check, member: MemberState) -> Finding:
         fault = f"an etcd listens on the ports, and it is not known if it is this member: {host.containers.reason}"
         return check.unknown(fault, "check that the runtime answers")
     owners = dict.fromkeys(f"{listener.port} by {listening_process(listener)}" for listener in foreign)
-    # Do not suggest stopping it, because others may depend on it.
+    # Do not suggest stopping that process, because something may depend on it.
     remedy = "let it listen on other ports, or choose another host: etcd's ports are fixed"
     return check.critical(f"ports are taken: {', '.join(owners)}", remedy)
 
 
 @check.member("preflight.peer", HOST, "critical", only=has_peers)
-def _peers(check: Check, member: MemberState) -> Finding:
+def _check_peers(check: Check, member: MemberState) -> Finding:
     """Does the host reach the peer port of every other member?
 
     A refused connection shows that the network is open, but nothing listens yet. This is a problem only if that member

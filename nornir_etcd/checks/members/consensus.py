@@ -1,4 +1,4 @@
-"""Does every member answer a linearizable read in time, and do all agree on leader and term?"""
+"""Checks that every member answers a linearizable read in time, and that all agree on the leader and the term."""
 
 from collections.abc import Iterator, Mapping
 
@@ -17,17 +17,21 @@ TIMEOUTS = ("etcd_heartbeat_interval", "etcd_election_timeout")
 ELECTIONS = "https://etcd.io/docs/v3.5/metrics/: frequent leader changes mean network or disk trouble, or overload"
 check = Checks()
 clusters = Checks()
-"""Runs after every command: a command that changes one of two clusters must show the other."""
+"""The check `cluster.split`. It runs after every command, so that a second cluster on the hosts is always reported."""
 
 ROUND_TRIP_DUE = 240.0
-"""Seconds after a member's start until it has measured its peers several times. It probes every 4 s, but evaluates the
-results only every 30 s (statusMonitoringInterval,
-https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/probing_status.go)."""
+"""The time after a member's start by which it has measured the round trip to its peers several times.
+
+It probes every 4 s, but evaluates the results only every 30 s (statusMonitoringInterval,
+https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/probing_status.go).
+"""
 SETTLED_PROBES = 17
-"""Fewest probes whose median is not the echo of one stall; a member has them after four minutes. Members that start
-together may listen for many seconds before they answer, because each waits for the others' hashes. etcd records a
-moving average, which falls to 37 % in 30 s. So each of its 2 probers has at most 4 values above 100 ms after a stall of
-up to 30 s."""
+"""The number of probes from which one stall cannot decide their median. A member has that many after four minutes.
+
+Members that start together may listen for many seconds before they answer, because each waits for the others' hashes.
+etcd records a moving average, which falls to 37 % in 30 s. So each of its 2 probers has at most 4 values above 100 ms
+after a stall of up to 30 s.
+"""
 
 
 @check.member(
@@ -37,7 +41,7 @@ up to 30 s."""
     settings=("etcd_timeout",),
     rule="the same test as etcdctl endpoint health",
 )
-def _health(check: Check, member: MemberState) -> Finding:
+def _check_health(check: Check, member: MemberState) -> Finding:
     """Does the member answer a linearizable read?
 
     Severity: critical; unknown if the controller cannot connect, or etcd refuses its user.
@@ -62,7 +66,7 @@ def _health(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("member.slow", ENDPOINT, "warning", settings=("etcd_read_warning_ms",))
-def _speed(check: Check, member: MemberState) -> Finding:
+def _check_speed(check: Check, member: MemberState) -> Finding:
     """Does the member answer a linearizable read quickly?
 
     Cause: The member, its disk or the controller is overloaded, or the network between them is slow. The time is
@@ -80,7 +84,7 @@ def _speed(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("member.lag", ENDPOINT, "warning", settings=("etcd_index_lag_warning",))
-def _lag(check: Check, member: MemberState) -> Finding:
+def _check_lag(check: Check, member: MemberState) -> Finding:
     """Does the member keep up with the log, and does it apply the log's entries in time?
 
     Severity: warning if more entries than the limit are not received, or not applied.
@@ -103,7 +107,8 @@ def _lag(check: Check, member: MemberState) -> Finding:
         return check.plural("are").warning(fault, remedy)
     if unapplied > limit:
         return check.plural("have").warning(f"has {unapplied} entries yet to apply; expected at most {limit}", remedy)
-    # The leader has every entry, and a quorum has every committed one. Members that do not answer must not be a quorum.
+    # The leader has every entry, and a quorum has every committed one. So the length of the log is only unknown if the
+    # leader is silent, and the silent members could form a quorum.
     silent = len(members) - len(statuses)
     if status.leader not in {other.member_id for other in statuses} and silent >= quorum(len(members)):
         return check.unknown("too few members answer, so the length of the log is not known")
@@ -118,7 +123,7 @@ def _lag(check: Check, member: MemberState) -> Finding:
     rule=ELECTIONS,
     only=with_metrics,
 )
-def _elections(check: Check, member: MemberState) -> Finding:
+def _check_elections(check: Check, member: MemberState) -> Finding:
     """Has the leader rarely changed since the member started?
 
     Severity: warning if the average per day since the member's start is above the limit.
@@ -142,7 +147,7 @@ def _elections(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("member.round_trip", ENDPOINT, "critical", settings=TIMEOUTS, rule=TUNING, only=with_metrics)
-def _round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
+def _check_round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     """Are the round trips to all other members short enough for the heartbeat and the election timeout?
 
     etcd recommends a heartbeat interval of about one average round trip, and an election timeout of at least ten, "so
@@ -160,26 +165,30 @@ def _round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     """
     metrics = check.require(member.endpoint.metrics)
     trips = check.require(metrics.peer_round_trip)
-    peers = _peers(check, member)
-    named = {peers[number]: median for number, median in trips.items() if number in peers}  # not of removed members
-    missing = sorted(set(peers.values()) - set(named))
-    due = isinstance(metrics.started_at, Unknown) or check.facts.last_start > ROUND_TRIP_DUE  # a peer may be new
+    peers = _peer_names(check, member)
+    # Skip the round trips to removed members.
+    trips_by_name = {peers[number]: median for number, median in trips.items() if number in peers}
+    missing = sorted(set(peers.values()) - set(trips_by_name))
+    # The latest start of any member counts, because a peer may be new.
+    due = isinstance(metrics.started_at, Unknown) or check.facts.last_start > ROUND_TRIP_DUE
     if missing and due:
         yield check.plural("have").unknown(f"has not measured the round trip to {', '.join(missing)}")
         return
-    if named:
-        yield _judge_round_trip(check, named, member)
+    if trips_by_name:
+        yield _evaluate_round_trips(check, trips_by_name, member)
     elif not missing:
         yield check.plural("have").ok("has no peers")
-    # Otherwise it has just started, and there is nothing to report yet.
+    # Otherwise a member has just started, and there is nothing to report yet.
 
 
-def _judge_round_trip(check: Check, trips: Mapping[str, Median], member: MemberState) -> Finding:
+def _evaluate_round_trips(check: Check, trips: Mapping[str, Median], member: MemberState) -> Finding:
     heartbeat = member.settings.etcd_heartbeat_interval
     election = member.settings.etcd_election_timeout
     limit = min(heartbeat, election / 10)
-    proven = [peer for peer, one in trips.items() if one.samples >= SETTLED_PROBES and one.seconds * 1000 > limit]
-    slowest = max(proven or trips, key=lambda peer: trips[peer].seconds)
+    slow_peers = [
+        peer for peer, trip in trips.items() if trip.samples >= SETTLED_PROBES and trip.seconds * 1000 > limit
+    ]
+    slowest = max(slow_peers or trips, key=lambda peer: trips[peer].seconds)
     worst = trips[slowest].seconds * 1000
     median_of = f"median of {trips[slowest].samples} probes"
     message = f"a round trip to {slowest} takes {duration(trips[slowest].seconds)} ({median_of})"
@@ -191,7 +200,7 @@ def _judge_round_trip(check: Check, trips: Mapping[str, Median], member: MemberS
     )
     if worst <= limit:
         return check.ok(message)
-    if not proven:  # reports show only the remedy of an advice
+    if not slow_peers:  # For advice, reports show only the remedy, so the remedy repeats the message.
         doubt = f"{message}, but so few probes may still show the wait for a starting member"
         return check.advice(doubt, f"{doubt}; run `nornir-etcd verify` again in four minutes")
     if worst >= election:
@@ -201,7 +210,7 @@ def _judge_round_trip(check: Check, trips: Mapping[str, Median], member: MemberS
     return check.warning(f"{message}, more than a tenth of the election timeout of {election} ms", remedy)
 
 
-def _peers(check: Check, member: MemberState) -> dict[str, str]:
+def _peer_names(check: Check, member: MemberState) -> dict[str, str]:
     """Return the names of the other started members, by their IDs in /metrics."""
     member_id = check.status(member).member_id
     live = check.require(check.state.live or Unknown("no member answers with a quorum, so its peers are not known"))
@@ -209,10 +218,10 @@ def _peers(check: Check, member: MemberState) -> dict[str, str]:
 
 
 @clusters.cluster("cluster.split", ENDPOINT, "critical", only=declared)
-def _split(check: Check) -> Finding:
+def _check_split(check: Check) -> Finding:
     """Does only one cluster run on these hosts?
 
-    Cause: A host that was given up in a recovery or a restore has come back, and runs the former cluster. Or healthy
+    Cause: A host that a recovery or a restore has skipped is back, and runs the previous cluster. Or healthy
     members report different member lists: one belongs to another cluster, or has outdated data.
 
     Remedy: For a host that has come back, run the `nornir-etcd members apply` command in the finding: it renames the
@@ -227,19 +236,19 @@ def _split(check: Check) -> Finding:
         check.require(state.live or Unknown("no member answers with a quorum"))
         return check.ok("one cluster runs")
     names = [host.name for host in replaced]
-    former = f"{', '.join(sorted({hexadecimal(host.replaced_cluster) for host in replaced}))} on {', '.join(names)}"
+    previous = f"{', '.join(sorted({hexadecimal(host.replaced_cluster) for host in replaced}))} on {', '.join(names)}"
     clients = ", ".join(host.name for host in replaced if isinstance(host.host.apiserver, ApiServerState))
     writes = f"; API servers on {clients} may write to it" if clients else ""
     current = ", ".join(member.name for member in state.members if not member.replaced_cluster and member.has_data)
     if state.live is None:
-        fault = f"the former cluster {former} runs again, and the recovered one on {current} does not answer{writes}"
+        fault = f"the former cluster {previous} runs again, and the recovered one on {current} does not answer{writes}"
         return check.critical(fault, "run `nornir-etcd deploy` to start it, or read its log there")
     recovered = f"{hexadecimal(state.cluster_id)} on {current} is the recovered one"
-    return check.critical(f"two clusters run: {recovered}, {former} the former one{writes}", returning(*names))
+    return check.critical(f"two clusters run: {recovered}, {previous} the former one{writes}", returning(*names))
 
 
 @check.cluster("cluster.leader", ENDPOINT, "critical")
-def _leader(check: Check) -> Finding:
+def _check_leader(check: Check) -> Finding:
     """Do all members know the same leader?
 
     Cause: The cluster has no quorum, a member is cut off from the others, or an election is running.
@@ -250,19 +259,19 @@ def _leader(check: Check) -> Finding:
     leaders = {name: status.leader for name, status in check.facts.statuses.items()}
     if not leaders:
         return check.unknown("no member answers, so no leader is known")
-    read = {name: hexadecimal(leader) if leader else "none" for name, leader in leaders.items()}
-    check = check.showing(**read)
-    if lost := [name for name, leader in leaders.items() if not leader]:
-        verb = "knows" if len(lost) == 1 else "know"
-        return check.critical(f"{', '.join(lost)} {verb} no leader", "start enough members for a quorum")
+    leader_ids = {name: hexadecimal(leader) if leader else "none" for name, leader in leaders.items()}
+    check = check.showing(**leader_ids)
+    if leaderless := [name for name, leader in leaders.items() if not leader]:
+        verb = "knows" if len(leaderless) == 1 else "know"
+        return check.critical(f"{', '.join(leaderless)} {verb} no leader", "start enough members for a quorum")
     if len(set(leaders.values())) > 1:
         remedy = "look at the network between them; run `nornir-etcd verify` again"
         return check.critical("members name different leaders", remedy)
-    return check.ok(f"one leader: {check.state.leader or next(iter(read.values()))}")
+    return check.ok(f"one leader: {check.state.leader or next(iter(leader_ids.values()))}")
 
 
 @check.cluster("cluster.term", ENDPOINT, "warning")
-def _term(check: Check) -> Finding:
+def _check_term(check: Check) -> Finding:
     """Are all members in the same Raft term?
 
     Cause: An election is running, or a member is cut off from the others.

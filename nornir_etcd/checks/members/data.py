@@ -1,4 +1,4 @@
-"""Does every member have its own data, and is it the same as the others'?"""
+"""Checks that each data directory belongs to its member, and that all members have the same keys and values."""
 
 from nornir_etcd.checks.data.maintenance import CORRUPTION
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, Check, Checks, Finding, MemberState
@@ -14,7 +14,7 @@ check = Checks()
 
 
 @check.member("member.data", BOTH, "critical", settings=("etcd_data_dir",))
-def _data(check: Check, member: MemberState) -> Finding:
+def _check_data(check: Check, member: MemberState) -> Finding:
     """Does the member have its own data?
 
     Cause: The member was never deployed, its disk is not mounted, its data was lost or is from another cluster,
@@ -23,9 +23,9 @@ def _data(check: Check, member: MemberState) -> Finding:
     Remedy: Run the command in the finding: `nornir-etcd deploy` for a new cluster, `nornir-etcd members apply` to
     replace a member whose data is lost, or `nornir-etcd restore` if no host has data and there are backups.
     """
-    data = check.known(member.host.error or member.host.data)
+    data = check.require(member.host.error or member.host.data)
     check = check.showing(directory=member.settings.etcd_data_dir, state=data.state)
-    # During a restore, its data is where the restore needs it.
+    # An interrupted restore is reported first, because it has moved the member's data on purpose.
     if fault := interruption(check.state) or next(data_refusals(member, check.state), None):
         return check.critical(fault.reason, fault.remedy)
     if data.state != "member":
@@ -39,7 +39,7 @@ def _data(check: Check, member: MemberState) -> Finding:
 
 
 @check.cluster("cluster.hash", ENDPOINT, "critical", rule=CORRUPTION)
-def _hash(check: Check) -> Finding:
+def _check_hash(check: Check) -> Finding:
     """Do all members have the same keys and values at the same revision?
 
     The check compares HashKV hashes. They must have the same revision and the same compact revision.
@@ -53,16 +53,16 @@ def _hash(check: Check) -> Finding:
     hashes = {member.name: member.endpoint.hash for member in check.state.members}
     check = check.showing(
         **{
-            name: f"{one.hash:08x} at revision {one.revision}, compacted at {one.compact_revision}"
-            for name, one in hashes.items()
-            if isinstance(one, HashKv)
+            name: f"{answer.hash:08x} at revision {answer.revision}, compacted at {answer.compact_revision}"
+            for name, answer in hashes.items()
+            if isinstance(answer, HashKv)
         }
     )
     if (differing := hash_disagreement(check.state)) is not None:
-        return _unequal(check, differing)
+        return _hash_mismatch_finding(check, differing)
     if refusal := check.state.user_refusal:
         return check.unknown(refusal.fault.reason, refusal.fault.remedy)
-    if unread := {name: one.reason for name, one in hashes.items() if isinstance(one, Unknown)}:
+    if unread := {name: answer.reason for name, answer in hashes.items() if isinstance(answer, Unknown)}:
         return check.unknown(f"no hash of {', '.join(unread)}: {next(iter(unread.values()))}")
     if len(comparable(check.state)) > 1:
         return check.unknown(
@@ -71,13 +71,15 @@ def _hash(check: Check) -> Finding:
     return check.ok("all members have the same hash")
 
 
-def _unequal(check: Check, differing: Disagreement) -> Finding:
-    """Report which members differ from the majority."""
+def _hash_mismatch_finding(check: Check, differing: Disagreement) -> Finding:
+    """Return the finding for hashes that differ. If a majority agrees, it names the members that do not."""
     state = check.state
     if differing.majority:
         remedy = returning(*differing.few)
-        if others := [host.name for host in state.on(differing.few) if state.live and not is_itself(host, state.live)]:
-            remedy = f"what answers at {', '.join(others)} is not a member of this cluster: check its address"
+        if non_members := [
+            host.name for host in state.on(differing.few) if state.live and not is_itself(host, state.live)
+        ]:
+            remedy = f"what answers at {', '.join(non_members)} is not a member of this cluster: check its address"
         verb = "has" if len(differing.few) == 1 else "have"
         return check.critical(f"{', '.join(differing.few)} {verb} other data than the majority", remedy)
     return check.critical(

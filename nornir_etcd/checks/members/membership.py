@@ -1,4 +1,4 @@
-"""Does the live member list match the inventory, by exact peer URL? Do all members vote, and how many may fail?"""
+"""Checks that the member list matches the inventory by exact peer URL, that all members vote, and the quorum."""
 
 from collections.abc import Iterator
 
@@ -23,12 +23,12 @@ SIZE = "https://etcd.io/docs/v3.5/faq/"
 check = Checks()
 
 
-def _no_list(check: Check) -> str:
+def _missing_list_reason(check: Check) -> str:
     return "the member list is not known while etcd refuses the controller" if hiding_refusal(check.state) else NO_LIST
 
 
 @check.member("member.missing", ENDPOINT, "critical")
-def _missing(check: Check, member: MemberState) -> Finding:
+def _check_missing(check: Check, member: MemberState) -> Finding:
     """Is the member in the live member list?
 
     Cause: The host is new in the inventory, the member was removed, or its address has changed. With `--endpoints`: the
@@ -43,12 +43,12 @@ def _missing(check: Check, member: MemberState) -> Finding:
     else:
         check = check.showing(endpoint=member.client_url)
         if entry is None:
-            return _not_found(check, member)
+            return _unmatched_endpoint_finding(check, member)
     if entry is None and (addresses := lost_addresses(member)):
         fault = f"etcd is configured to listen at {', '.join(addresses)}, which its host no longer has"
         return check.critical(fault, MOVED)
     if check.state.live is None:
-        return check.unknown(_no_list(check))
+        return check.unknown(_missing_list_reason(check))
     if entry is None and (owner := check.state.owner_of_data(member)):
         fault = f"is a member at {', '.join(owner.peer_urls)}, not at its address in the inventory"
         return check.plural("are").critical(fault, MOVED)
@@ -57,8 +57,8 @@ def _missing(check: Check, member: MemberState) -> Finding:
     return check.plural("are").ok("is in the live member list", id=hexadecimal(entry.id))
 
 
-def _not_found(check: Check, member: MemberState) -> Finding:
-    """Evaluate an endpoint that is not in the live list: it belongs to another cluster, or is not etcd."""
+def _unmatched_endpoint_finding(check: Check, member: MemberState) -> Finding:
+    """Return the finding for an endpoint that is not in the member list: it may be another cluster's, or not etcd."""
     endpoint = member.endpoint
     live = check.state.live
     if isinstance(endpoint.status, Unknown):
@@ -68,12 +68,11 @@ def _not_found(check: Check, member: MemberState) -> Finding:
             return check.unknown(why)
         if endpoint.client_port is True and (lacks_tls or endpoint.is_other_server):
             remedy = "pass the client URLs of the members, as `etcdctl member list` shows them"
-            return check.critical(
-                f"what answers there is not an etcd{' with TLS' * (member.tls('client') != 'none')}: {why}", remedy
-            )
+            with_tls = " with TLS" if member.tls("client") != "none" else ""
+            return check.critical(f"what answers there is not an etcd{with_tls}: {why}", remedy)
         return check.unknown(why)
     if live is None:
-        return check.unknown(_no_list(check))
+        return check.unknown(_missing_list_reason(check))
     member_id = hexadecimal(endpoint.status.member_id)
     cluster_id = hexadecimal(endpoint.status.cluster_id)
     expected = f"which is not in the member list of cluster {hexadecimal(live.cluster_id)}"
@@ -81,9 +80,12 @@ def _not_found(check: Check, member: MemberState) -> Finding:
     return check.critical(message, "pass only the endpoints of one cluster")
 
 
-def _entry(check: Check, member: MemberState) -> MemberInfo:
-    """Return the member's entry in the live list, or in its own if it has only started after that one was read."""
-    reason = _no_list(check) if check.state.live is None else "it is not in the live member list"
+def _require_entry(check: Check, member: MemberState) -> MemberInfo:
+    """Return the member's entry in the member list, or end the check if it has none.
+
+    If the member started only after that list was read, the entry is taken from the member's own list.
+    """
+    reason = _missing_list_reason(check) if check.state.live is None else "it is not in the live member list"
     entry = check.require(member.entry or Unknown(reason))
     member_list = member.endpoint.members
     if never_started(entry) and member.name in check.state.healthy and not isinstance(member_list, Unknown):
@@ -92,7 +94,7 @@ def _entry(check: Check, member: MemberState) -> MemberInfo:
 
 
 @check.member("member.unstarted", ENDPOINT, "critical")
-def _unstarted(check: Check, member: MemberState) -> Finding:
+def _check_unstarted(check: Check, member: MemberState) -> Finding:
     """Has the member started, with its name from the inventory?
 
     Severity: critical if it has never started; warning if it has another name.
@@ -103,7 +105,7 @@ def _unstarted(check: Check, member: MemberState) -> Finding:
     Remedy: Run `nornir-etcd deploy` to start it. For another name, set `etcd_name` of this host to the name in the
     finding.
     """
-    entry = _entry(check, member)
+    entry = _require_entry(check, member)
     if never_started(entry):
         return check.plural("have").critical("has never started", "run `nornir-etcd deploy`", name=entry.name)
     if check.state.cluster.declared and entry.name != member.etcd_name:
@@ -113,7 +115,7 @@ def _unstarted(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("member.learner", ENDPOINT, "critical")
-def _learner(check: Check, member: MemberState) -> Finding:
+def _check_learner(check: Check, member: MemberState) -> Finding:
     """Does the member vote?
 
     Cause: The member was added as a learner and not promoted: it is still catching up, or the command was interrupted.
@@ -121,7 +123,7 @@ def _learner(check: Check, member: MemberState) -> Finding:
     Remedy: Run `nornir-etcd members apply`, which promotes it when it has caught up. Without an inventory, run
     `etcdctl member promote`.
     """
-    entry = _entry(check, member)
+    entry = _require_entry(check, member)
     if entry.is_learner:
         number = hexadecimal(entry.id)
         remedy = MEMBERS if check.state.cluster.declared else f"run `etcdctl member promote {number}` once it keeps up"
@@ -130,7 +132,7 @@ def _learner(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("member.client_urls", ENDPOINT, "warning", rule=ADVERTISED)
-def _client_urls(check: Check, member: MemberState) -> Finding:
+def _check_client_urls(check: Check, member: MemberState) -> Finding:
     """Does the member advertise a client URL that clients can use?
 
     Clients that request the member list (autoSync) get these URLs. etcd itself does not use them.
@@ -140,13 +142,13 @@ def _client_urls(check: Check, member: MemberState) -> Finding:
 
     Remedy: Set the flag to the URL in the finding. Restart one member at a time, and wait until it is healthy.
     """
-    entry = _entry(check, member)
+    entry = _require_entry(check, member)
     if never_started(entry):
         return check.unknown("it has never started, so it advertises none")
     check = check.showing(found=",".join(entry.client_urls))
     urls = entry.client_urls
     faults = [f"{url} is without TLS" for url in urls if not normal_url(url).startswith("https:")]
-    if member.tls("client") == "none":  # tls.missing reports that
+    if member.tls("client") == "none":  # `tls.missing` reports the lack of TLS.
         faults = []
     if not is_loopback(member.address):
         faults += [f"{url} works only on the host itself" for url in urls if is_loopback(host_in(url))]
@@ -162,13 +164,15 @@ def _client_urls(check: Check, member: MemberState) -> Finding:
 
 
 def _has_own_client_url(member: MemberState, entry: MemberInfo) -> bool:
-    """Whether it advertises its client URL in the inventory, or the same at the address of another of its peer URLs."""
+    """Return whether a member advertises the expected client URL, at its address or that of one of its peer URLs."""
     addresses = (member.address, *map(host_in, entry.peer_urls))
-    return any(has_url(entry.client_urls, with_hosts(member.client_url, {member.address: own})) for own in addresses)
+    return any(
+        has_url(entry.client_urls, with_hosts(member.client_url, {member.address: address})) for address in addresses
+    )
 
 
 @check.cluster("member.unexpected", ENDPOINT, "critical", only=declared)
-def _unexpected(check: Check) -> Iterator[Finding]:
+def _check_unexpected(check: Check) -> Iterator[Finding]:
     """Are all live members in the inventory?
 
     Cause: Another tool has added a member, a join has failed, or a host has `etcd_member: absent` and was not removed
@@ -189,7 +193,7 @@ def _unexpected(check: Check) -> Iterator[Finding]:
 
 
 @check.cluster("member.unlisted", ENDPOINT, "warning", only=endpoints_alone)
-def _unlisted(check: Check) -> Iterator[Finding]:
+def _check_unlisted(check: Check) -> Iterator[Finding]:
     """Are all live members among the given endpoints?
 
     Cause: `--endpoints` lists only some of the members, so the others were not checked.
@@ -208,7 +212,7 @@ def _unlisted(check: Check) -> Iterator[Finding]:
 
 
 @check.cluster("cluster.size", NOTHING, "warning", rule=SIZE)
-def _even(check: Check) -> Finding:
+def _check_odd_size(check: Check) -> Finding:
     """Is the number of members odd?
 
     Cause: A member was added or removed, and the number is now even. Four members survive one failure, as three do.
@@ -217,7 +221,7 @@ def _even(check: Check) -> Finding:
     """
     count = len(check.state.members)
     if not check.state.cluster.declared:
-        count = len(check.require(check.state.live or Unknown(_no_list(check))).members)
+        count = len(check.require(check.state.live or Unknown(_missing_list_reason(check))).members)
     check = check.showing(quorum=quorum(count))
     if count % 2:
         return check.ok(f"{count} members, an odd number")
@@ -240,27 +244,31 @@ def _quorum(check: Check) -> Finding:
     `nornir-etcd recover`; if all have, run `nornir-etcd restore`. Both can lose writes.
     """
     if check.state.live is None:
-        return _without_list(check)
+        return _quorum_finding_without_list(check)
     voters = {info.id for info in check.state.voters}
-    listed = [(member, member.entry.id) for member in check.state.members if member.entry]  # endpoints may share an ID
+    # Several endpoints may lead to the same member ID.
+    listed = [(member, member.entry.id) for member in check.state.members if member.entry]
     healthy = voters & {number for member, number in listed if member.name in check.state.healthy}
     reached = voters & {number for member, number in listed if not is_blind(member.endpoint)}
     needed = quorum(len(voters))
     unchecked = len(voters - reached - healthy)
-    least = max(len(healthy), needed) - needed  # a quorum has answered, whichever members it consists of
-    most = min(len(voters), len(healthy) + unchecked) - needed
+    # The member list shows that a quorum has answered, even if fewer members are known to be healthy.
+    min_spare = max(len(healthy), needed) - needed
+    max_spare = min(len(voters), len(healthy) + unchecked) - needed
     check = check.showing(voters=len(voters), quorum=needed, healthy=len(healthy), not_asked=unchecked)
     message = f"{len(healthy)} of {len(voters)} members healthy"
-    if unchecked and most > least:
-        return check.unknown(f"{message}, {unchecked} could not be checked: between {least} and {most} more may fail")
-    message += f", {least} more may fail" if least else ", one more failure stops the cluster"
-    if least == 0 and len(voters) > needed:
+    if unchecked and max_spare > min_spare:
+        return check.unknown(
+            f"{message}, {unchecked} could not be checked: between {min_spare} and {max_spare} more may fail"
+        )
+    message += f", {min_spare} more may fail" if min_spare else ", one more failure stops the cluster"
+    if min_spare == 0 and len(voters) > needed:
         return check.warning(message, "repair the unhealthy members before another one fails")
     return check.ok(message)
 
 
-def _without_list(check: Check) -> Finding:
-    """Evaluate a cluster whose member list is not known: it has no quorum, or only does not show it to us."""
+def _quorum_finding_without_list(check: Check) -> Finding:
+    """Return the quorum finding if there is no member list: the quorum is lost, or the controller cannot see it."""
     members = check.state.members
     needed = check.state.cluster.quorum
     unchecked = sum(isinstance(host.endpoint.client_port, Unknown) or is_blind(host.endpoint) for host in members)
@@ -274,6 +282,6 @@ def _without_list(check: Check) -> Finding:
     if hiding_refusal(check.state) and not is_leaderless:
         return check.unknown("the members refuse the controller, so it is not known whether they have a quorum")
     if not check.state.cluster.declared or (unchecked >= needed and not is_leaderless):
-        return check.unknown(_no_list(check))
+        return check.unknown(_missing_list_reason(check))
     fault = f"no quorum: none of {len(members)} members answers a read, {needed} are needed"
     return check.critical(fault, quorum_remedy(check.state))

@@ -1,4 +1,4 @@
-"""Are hosts and ports reachable: from the controller or from the host itself (etcd_via), and from the other members?"""
+"""Checks that hosts and ports are reachable: from the controller or through SSH (etcd_via), and from the peers."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ check = Checks()
 
 
 @check.member("host.unreachable", HOST, "critical")
-def _host(check: Check, member: MemberState) -> Finding:
+def _check_host(check: Check, member: MemberState) -> Finding:
     """Does the host answer over SSH?
 
     A host is only called down if others answer. Otherwise the controller's own network may be the cause.
@@ -67,7 +67,7 @@ def _peer_port_states(state: ClusterState, member: MemberState) -> set[str]:
 
 
 @check.member("client.unreachable", ENDPOINT, "critical", settings=("etcd_via", "etcd_timeout"))
-def _client(check: Check, member: MemberState) -> Finding:
+def _check_client(check: Check, member: MemberState) -> Finding:
     """Does the client port answer?
 
     Cause: If the port refuses connections, etcd does not run or listens on another address. If it is silent, the host
@@ -76,11 +76,11 @@ def _client(check: Check, member: MemberState) -> Finding:
     Remedy: See `container.down` and `host.unreachable` first. If etcd runs, open the port, or set `etcd_via` to `auto`
     or `ssh` to reach it through the host's SSH session.
     """
-    return _port(check, member, "client")
+    return _evaluate_port(check, member, "client")
 
 
 @check.member("peer.unreachable", ENDPOINT, "critical", only=declared, settings=("etcd_via", "etcd_timeout"))
-def _peer(check: Check, member: MemberState) -> Finding:
+def _check_peer(check: Check, member: MemberState) -> Finding:
     """Does the peer port answer?
 
     Cause: If the port refuses connections, etcd does not run or listens on another address. If it is silent, the host
@@ -89,30 +89,30 @@ def _peer(check: Check, member: MemberState) -> Finding:
     Remedy: See `container.down` and `host.unreachable` first. If only the members may reach this port, set `etcd_via`
     to `auto` or `ssh`: the port is then checked through the host's SSH session.
     """
-    return _port(check, member, "peer")
+    return _evaluate_port(check, member, "peer")
 
 
-def _port(check: Check, member: MemberState, name: Port) -> Finding:
+def _evaluate_port(check: Check, member: MemberState, name: Port) -> Finding:
     port = member.peer_port
-    answers = member.endpoint.peer_port
+    is_open = member.endpoint.peer_port
     if name == "client":
         port = member.client_port
-        answers = member.endpoint.client_port
+        is_open = member.endpoint.client_port
     check = check.showing(port=port)
     if member.endpoint.via == "ssh":
         check = check.showing(via="ssh")
-        answers = check.require(answers)  # the host did not check
-    if isinstance(answers, Unknown):
+        is_open = check.require(is_open)  # Through SSH, an unknown result means that the host did not try the port.
+    if isinstance(is_open, Unknown):
         remedy = "see whether the host is up and a firewall lets the port through"
-        return check.critical(f"the {name} port does not answer: {answers.reason}", remedy)
-    if answers:
+        return check.critical(f"the {name} port does not answer: {is_open.reason}", remedy)
+    if is_open:
         return check.ok(f"the {name} port answers")
     remedy = "look at the container and its log"
     return check.critical(f"{member.address} port {port} refuses connections: nothing listens there", remedy)
 
 
 @check.member("peer.mesh", HOST, "critical", rule=MESH)
-def _mesh(check: Check, member: MemberState) -> Iterator[Finding]:
+def _check_mesh(check: Check, member: MemberState) -> Iterator[Finding]:
     """Does this host reach every other member, and do they accept its certificate?
 
     Severity: critical if a member is not reached or rejects the certificate; warning if it is only reached at another
@@ -129,17 +129,18 @@ def _mesh(check: Check, member: MemberState) -> Iterator[Finding]:
     links = list(links_from(member, check.state.cluster, check.state.observation))
     states = {link.target: link.reason or link.state for link in links}
     check = check.showing(**states)
-    shut = [link for link in links if link.state in {"refused", "silent"}]
+    broken = [link for link in links if link.state in {"refused", "silent"}]
     blocked = ", ".join(
-        f"{link.target} at {check.state.cluster.member(link.target).peer_url} ({states[link.target]})" for link in shut
+        f"{link.target} at {check.state.cluster.member(link.target).peer_url} ({states[link.target]})"
+        for link in broken
     )
     doubtful = {link.target: link.reason for link in links if link.state == "unknown"}
-    if any(link.reason for link in shut):
+    if any(link.reason for link in broken):
         yield check.critical(f"its peers do not accept it: {blocked}", _rejection_remedy(check, member))
-    elif shut and all(reaches(member, check.state.member(link.target)) for link in shut):
+    elif broken and all(reaches(member, check.state.member(link.target)) for link in broken):
         remedy = f"allow TCP port {PEER_PORT} between all members at all their addresses"
         yield check.plural("do").warning(f"does not reach {blocked}, but does reach another of its peer URLs", remedy)
-    elif shut:
+    elif broken:
         remedy = f"if refused, check that the member runs; if silent, allow TCP port {PEER_PORT} between all members"
         yield check.plural("do").critical(f"does not reach the peer port of {blocked}", remedy)
     elif doubtful:
@@ -158,7 +159,7 @@ def _rejection_remedy(check: Check, member: MemberState) -> str:
 
 
 def unknown_peers(check: Check, reasons: Mapping[str, str]) -> Finding:
-    """Report peers whose port may or may not be reachable, and why this is unknown."""
+    """Return the unknown finding for peers whose port could not be probed. `reasons` has the reason for each."""
     fault = f"it is not known whether it reaches the peer port of {', '.join(reasons)}"
     remedy = "check that the host answers, and that it has `timeout` and either `bash` or `nc`"
     return check.unknown(f"{fault}: {'; '.join(dict.fromkeys(reasons.values()))}", remedy)

@@ -15,7 +15,9 @@ from nornir_etcd.util.shell_scripts import load_scripts
 MOST = 100
 """Maximum number of sockets to read: each port has one for each address."""
 
-_LISTENING_SOCKET = r"(?m)^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) [0-9A-F]+:0000 0A(?: +\S+){5} +(\d+)(?: .*)?$"
+_LISTENING_SOCKET = (
+    r"(?m)^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) [0-9A-F]+:0000 0A(?: +\S+){5} +(\d+)(?: .*)?$"
+)
 _SOCKET_HOLDER = r"(?m)^socket (\d{1,20}) /proc/(\d{1,10})/fd:$"
 _OWNER = r"(?m)^owner (\d{1,10})\|(\d{0,10})\|(.*)\|([^|\n]*)$"
 _PROCESS = r"(?m)^/proc/(\d{1,10})/comm:etcd$"

@@ -58,7 +58,10 @@ def _file_stamps(rows: Rows) -> dict[str, Stamp | None]:
 
 def _stamps_of_kind(rows: Rows, kind: str) -> dict[str, Stamp]:
     matches = filter(None, (re.fullmatch(_STAMP, row) for row in rows.all(kind)))
-    return {_normalise_path(match[5]): Stamp(match[1], int(match[2]), float(match[3] + (match[4] or ""))) for match in matches}
+    return {
+        _normalise_path(match[5]): Stamp(match[1], int(match[2]), float(match[3] + (match[4] or "")))
+        for match in matches
+    }
 
 
 def _normalise_path(path: str) -> str:

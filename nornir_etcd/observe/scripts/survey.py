@@ -167,7 +167,9 @@ class Survey(NamedTuple):
             last_start=output.read("start", parse_start) if self.host_details else None,
         )
 
-    def _process_as_container(self, process: Process | None, sockets: Maybe[tuple[Listener, ...]]) -> Maybe[Container | None]:
+    def _process_as_container(
+        self, process: Process | None, sockets: Maybe[tuple[Listener, ...]]
+    ) -> Maybe[Container | None]:
         """Describe the member's process as a container, for a host on which no runtime lists it."""
         if isinstance(sockets, Unknown):
             return None
@@ -296,7 +298,9 @@ def _data_directory(output: HostOutput, state: FileState | None, paths: Layout) 
     if output["data"].code or "wal" not in output:
         return Unknown(f"{paths.data} could not be listed")
     names = output["data"].stdout.splitlines()
-    content = tuple(name for name in names if name and not re.fullmatch(rf"{_IGNORED_ENTRIES}|{_RESTORE_ENTRIES}", name))
+    content = tuple(
+        name for name in names if name and not re.fullmatch(rf"{_IGNORED_ENTRIES}|{_RESTORE_ENTRIES}", name)
+    )
     data = _present_data(output, paths, content)
     if isinstance(data, Unknown):
         return data
@@ -321,7 +325,11 @@ def _present_data(output: HostOutput, paths: Layout, content: tuple[str, ...]) -
         return Unknown(f"{paths.guard}/wal could not be read: {wal.stderr or 'no reason given'}")
     try:
         head = bytes.fromhex("".join(wal.stdout.split()))
-        return DataDirectory("member", *identify(head), content) if head else _directory_without_wal(content, output["guard"])
+        return (
+            DataDirectory("member", *identify(head), content)
+            if head
+            else _directory_without_wal(content, output["guard"])
+        )
     except ValueError as error:
         return Unknown(f"{paths.guard}/wal could not be read: {error}")
 
