@@ -17,6 +17,8 @@ from tests.temporary import OwnFolder
 
 TESTS = Path(__file__).parent
 settings.load_profile(PROFILE)
+# By itself, pytest shows the values of a failed `assert` only in test files. This adds the helpers beside them.
+pytest.register_assert_rewrite(*(f"tests.{folder.name}" for folder in TESTS.iterdir() if folder.is_dir()))
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as after `nohup make test &`
     # Programs that the tests start would inherit it, and Python would not raise KeyboardInterrupt in them. A handler is

@@ -31,8 +31,8 @@ from nornir_etcd.settings import Settings
 from tests.signatures import arguments, attributes, fields, is_ours, methods, types_in_signature, types_of_attribute
 from tests.unit.program import ROOT
 from tests.unit.report import samples
-from tests.unit.report.test_prometheus import full
-from tests.unit.report.test_usage import counted, objects, report_of
+from tests.unit.report.metrics import full
+from tests.unit.report.usage import counted, objects, report_of
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator

@@ -2,16 +2,25 @@
 
 from __future__ import annotations
 
-from contextlib import closing
+import subprocess
+from contextlib import closing, contextmanager
 from datetime import datetime, timezone
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from nornir_etcd.apply.data.backup import SavedBackup
+from nornir_etcd.apply.temporary_etcd.on_controller import Programs
 from nornir_etcd.backups.archive import SourceFile, save_archive
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
+from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.releases import programs
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from etcd3 import MultiEndpointEtcd3Client
+    from nornir.core.task import MultiResult
 
     from nornir_etcd.backups.store import Store
 
@@ -49,3 +58,47 @@ def manifest(client: MultiEndpointEtcd3Client, **changes: Any) -> BackupManifest
 def stored(store: Store, described: BackupManifest, content: bytes) -> BackupManifest:
     """Store a backup with this database."""
     return save_archive(store, described, [SourceFile(DATABASE, 0o600, len(content), [content])], described.recipients)
+
+
+def cluster_of(directory: Path, release: Path, size: int = 1) -> EtcdCluster:
+    made = EtcdCluster(directory, size)
+    for node in made.nodes:
+        node.binary = release / "etcd"
+    return made
+
+
+@contextmanager
+def client_of(cluster: EtcdCluster) -> Iterator[MultiEndpointEtcd3Client]:
+    with closing(cluster.open(cluster.nodes[0], timeout=TIMEOUT)) as plugin:
+        yield plugin.connection
+
+
+def saved(done: MultiResult) -> SavedBackup:
+    assert not done.failed, done[0].exception
+    assert isinstance(done[0].result, SavedBackup)
+    return done[0].result
+
+
+def restore(snapshot: Path, release: Path, directory: Path) -> EtcdCluster:
+    """Make a data directory of a snapshot, with the release's own tool, and a cluster of one on it."""
+    made = cluster_of(directory, release)
+    node = made.nodes[0]
+    tool = release / "etcdutl"
+    command = [
+        *(str(tool if tool.exists() else release / "etcdctl"), "snapshot", "restore", str(snapshot)),
+        f"--name={node.name}",
+        f"--initial-cluster={node.name}={node.peer_url}",
+        f"--initial-advertise-peer-urls={node.peer_url}",
+        f"--data-dir={directory / node.name}",
+    ]
+    done = subprocess.run(  # noqa: S603 - etcd's tool with arguments of our own
+        command, capture_output=True, text=True, timeout=TIMEOUT, check=False, env={"ETCDCTL_API": "3"}
+    )
+    assert done.returncode == 0, done.stderr
+    return made
+
+
+def tools(release: str, directory: Path) -> Programs:
+    folder = programs(release, directory)
+    restores = folder / "etcdutl" if (folder / "etcdutl").exists() else folder / "etcdctl"
+    return Programs((str(folder / "etcd"),), (str(restores),))

@@ -7,7 +7,6 @@ import signal
 import subprocess
 import threading
 import time
-from contextlib import closing, contextmanager
 from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -15,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from etcd3 import etcdrpc
 
-from nornir_etcd.apply.data.backup import SavedBackup
 from nornir_etcd.apply.data.database import ATTEMPTS, streamed
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.catalogue import backups
@@ -24,6 +22,7 @@ from nornir_etcd.etcd_client import rpc
 from nornir_etcd.exceptions import BackupError, EtcdRefused, EtcdTimeout, EtcdUnreachable
 from nornir_etcd.model.backup_manifest import DATABASE
 from nornir_etcd.tasks import save_backup
+from tests.contract.backups import TIMEOUT, client_of, cluster_of, restore, saved
 from tests.contract.etcd_cluster import EtcdCluster, suspend
 from tests.contract.inventory import nornir
 from tests.contract.releases import OWN, RELEASES, programs
@@ -39,18 +38,10 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.contract
 
-TIMEOUT = 20.0  # seconds for a call or a tool
 VALUE = os.urandom(100_000).hex()  # 200 kB
 LARGE = 120
 """Values of a database that does not fit into what gRPC and the kernel hold on the way."""
 WRITES = 2000
-
-
-def cluster_of(directory: Path, release: Path, size: int = 1) -> EtcdCluster:
-    made = EtcdCluster(directory, size)
-    for node in made.nodes:
-        node.binary = release / "etcd"
-    return made
 
 
 @pytest.fixture(scope="module")
@@ -66,12 +57,6 @@ def fill(cluster: EtcdCluster) -> None:
     with client_of(cluster) as client:
         for number in range(LARGE):
             client.put(f"large{number}", VALUE)
-
-
-@contextmanager
-def client_of(cluster: EtcdCluster) -> Iterator[MultiEndpointEtcd3Client]:
-    with closing(cluster.open(cluster.nodes[0], timeout=TIMEOUT)) as plugin:
-        yield plugin.connection
 
 
 class Writer:
@@ -111,31 +96,6 @@ def run(cluster: EtcdCluster, name: str, **data: Any) -> MultiResult:
         return nr.filter(name=name).run(task=save_backup, cluster=found)[name]
     finally:
         nr.close_connections(on_failed=True)
-
-
-def saved(done: MultiResult) -> SavedBackup:
-    assert not done.failed, done[0].exception
-    assert isinstance(done[0].result, SavedBackup)
-    return done[0].result
-
-
-def restore(snapshot: Path, release: Path, directory: Path) -> EtcdCluster:
-    """Make a data directory of a snapshot, with the release's own tool, and a cluster of one on it."""
-    made = cluster_of(directory, release)
-    node = made.nodes[0]
-    tool = release / "etcdutl"
-    command = [
-        *(str(tool if tool.exists() else release / "etcdctl"), "snapshot", "restore", str(snapshot)),
-        f"--name={node.name}",
-        f"--initial-cluster={node.name}={node.peer_url}",
-        f"--initial-advertise-peer-urls={node.peer_url}",
-        f"--data-dir={directory / node.name}",
-    ]
-    done = subprocess.run(  # noqa: S603 - etcd's tool with arguments of our own
-        command, capture_output=True, text=True, timeout=TIMEOUT, check=False, env={"ETCDCTL_API": "3"}
-    )
-    assert done.returncode == 0, done.stderr
-    return made
 
 
 @pytest.mark.parametrize("name", RELEASES)

@@ -16,10 +16,10 @@ from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.model.backup_manifest import DATABASE
 from nornir_etcd.tasks import save_backup
+from tests.contract.backups import TIMEOUT, client_of, cluster_of, saved
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
 from tests.contract.releases import OWN, RELEASES, programs
-from tests.contract.test_backup_create import TIMEOUT, client_of, cluster_of, saved
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:

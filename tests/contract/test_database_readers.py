@@ -25,9 +25,9 @@ from nornir_etcd.etcd_client.scan import Scan
 from nornir_etcd.exceptions import BackupDamaged
 from nornir_etcd.plan.data.restoration import BUMP
 from tests.contract.backups import TIMEOUT, database
+from tests.contract.clients import client_of, put
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.releases import newest_release, older_minor, programs
-from tests.contract.test_usage import client_of, put
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -18,12 +18,12 @@ from nornir_etcd.backups.stream import no_room
 from nornir_etcd.engine.backup_ages import backup_lines, backup_report, reading
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from tests.contract import backups
-from tests.contract.backups import TIMEOUT
+from tests.contract.backups import TIMEOUT, tools
+from tests.contract.clients import client_of, endpoints, put
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
+from tests.contract.readings import live, offline, usage_in
 from tests.contract.releases import OWN, RELEASES, programs
-from tests.contract.test_rehearsal import tools
-from tests.contract.test_usage import client_of, endpoints, live, offline, put, usage_in
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
 

@@ -16,8 +16,8 @@ from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, NoWrites, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder
 from nornir_etcd.etcd_client import lease
 from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable
+from tests.contract.clients import fill_up
 from tests.contract.etcd_cluster import EtcdCluster
-from tests.contract.test_etcd_rpc import fill_up
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:

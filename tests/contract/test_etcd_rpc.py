@@ -6,7 +6,6 @@ import signal
 import time
 from typing import TYPE_CHECKING
 
-import grpc
 import pytest
 from etcd3 import etcdrpc
 
@@ -14,6 +13,7 @@ from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.etcd_client.membership_rpc import member_add
 from nornir_etcd.etcd_client.rpc import alarms, auth_enabled, count_keys, linearizable_read, member_list, member_status
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdUnreachable
+from tests.contract.clients import fill_up
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.mentions import Mentions
 
@@ -200,17 +200,6 @@ def test_an_exhausted_quota_is_seen_as_an_alarm_and_in_the_status(tmp_path: Path
         # Reads still work: 3.4's etcdctl calls such a member healthy, 3.5's does not. The alarm tells.
         assert linearizable_read(client, timeout=TIMEOUT) < TIMEOUT
         plugin.close()
-
-
-def fill_up(client: MultiEndpointEtcd3Client) -> None:
-    """Write until etcd refuses for want of space: it counts what it has committed, ten times a second."""
-    for number in range(10_000):
-        try:
-            client.put(f"key{number}", "x" * 4096)
-        except grpc.RpcError as error:  # noqa: PERF203 - it ends the loop
-            assert "database space exceeded" in str(error)  # noqa: PT017 - which put is refused is etcd's to say
-            return
-    pytest.fail("the quota holds no one back")
 
 
 def test_a_corruption_alarm_is_named(one: EtcdCluster, client: MultiEndpointEtcd3Client) -> None:

@@ -22,6 +22,8 @@ from nornir_etcd.plan.deployment.releases import running_releases
 from nornir_etcd.plan.upgrade.facts import Facts, facts
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.inventory import nornir
+from tests.contract.readings import observed, wait_version
 from tests.contract.releases import (
     ARCHIVES,
     DEBIAN,
@@ -32,7 +34,6 @@ from tests.contract.releases import (
     programs,
     version_of,
 )
-from tests.contract.test_observe_deep import nornir, observed, wait_version
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

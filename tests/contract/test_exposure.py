@@ -21,7 +21,7 @@ from nornir_etcd.report.model import Severity
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests.contract.etcd_cluster import EtcdCluster, Node, etcd_binary
 from tests.contract.releases import DEBIAN, RELEASES, need_debian, programs, version_of
-from tests.contract.test_without_tls import PATIENT, running
+from tests.contract.without_tls import PATIENT, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

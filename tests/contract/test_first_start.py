@@ -12,7 +12,7 @@ import pytest
 
 from nornir_etcd.model.observation import DataDirectory
 from tests.contract.etcd_cluster import etcd_binary
-from tests.unit.observe.scripts.test_survey import TOOLS, Tree
+from tests.unit.observe.scripts.hosts import TOOLS, Tree
 
 pytestmark = pytest.mark.contract
 

@@ -18,7 +18,7 @@ from tests.contract.etcd_cluster import EtcdCluster, Node, loopback_addresses
 from tests.effort import SHELLS
 from tests.lab.conftest import need_root
 from tests.lab.namesakes import AS_NOBODY
-from tests.unit.observe.scripts.test_survey import command_of
+from tests.unit.observe.scripts.hosts import command_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -17,8 +17,7 @@ from nornir_etcd.images.push import push_image
 from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.images.registry import Registry
 from tests.contract.registries import registry
-from tests.unit.images.archives import make, pack, saved_files
-from tests.unit.images.test_programs import program
+from tests.unit.images.archives import make, pack, program, saved_files
 
 if TYPE_CHECKING:
     from pathlib import Path

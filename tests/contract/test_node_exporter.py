@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.ports import free_port
-from tests.unit.report.test_metrics_folder import WRITERS, collected, file_of, written_by
+from tests.unit.report.metrics_folder import WRITERS, collected, file_of, written_by
 from tests.unit.tools import need
 
 if TYPE_CHECKING:

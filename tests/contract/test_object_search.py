@@ -28,9 +28,9 @@ from nornir_etcd.plan.undelete.item import Item, Present
 from nornir_etcd.plan.undelete.request import Request, exclusions_in, targets_in
 from nornir_etcd.util.times import exact_time, time_in
 from tests.contract.backups import TIMEOUT, database
+from tests.contract.clients import client_of
 from tests.contract.etcd_cluster import EtcdCluster
-from tests.contract.test_stored_values import stored
-from tests.contract.test_usage import client_of
+from tests.contract.readings import stored
 
 pytestmark = pytest.mark.contract
 WIDGETS = "widgets.example.com"

@@ -18,10 +18,10 @@ from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.model.objects import Catalogue, ObjectId
 from nornir_etcd.plan.undelete.request import Request
 from tests.contract.backups import TIMEOUT, database
+from tests.contract.clients import client_of
 from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.readings import stored
 from tests.contract.releases import RELEASES, programs
-from tests.contract.test_stored_values import stored
-from tests.contract.test_usage import client_of
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:

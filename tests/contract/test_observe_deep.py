@@ -24,6 +24,7 @@ from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
+from tests.contract.readings import observed, wait_version
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -53,24 +54,6 @@ def write(cluster: EtcdCluster, count: int) -> None:
     with closing(cluster.open(cluster.nodes[0])) as plugin:
         for number in range(count):
             plugin.connection.put(f"key{number}", "value")
-
-
-def wait_version(cluster: EtcdCluster) -> None:
-    """Wait until the members have agreed on their minor: it is 3.0.0 where two had a leader before the third came."""
-    ends = time.monotonic() + 30
-    while any(one.cluster_version == "3.0.0" for one in observed(cluster).endpoints.values()):
-        assert time.monotonic() < ends, "the cluster's version stays 3.0.0"
-        time.sleep(0.2)
-
-
-def observed(cluster: EtcdCluster, **data: Any) -> ClusterObservation:
-    """Return what a deep look at the cluster finds."""
-    nr, found = nornir(cluster, **data)
-    try:
-        return observe(nr, found, ssh=False, deep=True)
-    finally:
-        for host in nr.inventory.hosts.values():
-            host.close_connections()
 
 
 def test_a_deep_look_asks_every_member_for_its_hash_at_one_revision_its_metrics_and_probes(three: EtcdCluster) -> None:

@@ -24,9 +24,9 @@ from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.lab.machine import attempts
 from tests import proc
 from tests.contract import backups
-from tests.contract.backups import TIMEOUT, stored
+from tests.contract.backups import TIMEOUT, stored, tools
 from tests.contract.etcd_cluster import EtcdCluster
-from tests.contract.releases import OWN, RELEASES, programs
+from tests.contract.releases import OWN, RELEASES
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -54,12 +54,6 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Path]:
 @pytest.fixture
 def store(tmp_path: Path) -> FolderStore:
     return FolderStore(tmp_path / "store")
-
-
-def tools(release: str, directory: Path) -> Programs:
-    folder = programs(release, directory)
-    restores = folder / "etcdutl" if (folder / "etcdutl").exists() else folder / "etcdctl"
-    return Programs((str(folder / "etcd"),), (str(restores),))
 
 
 @pytest.fixture(scope="module")

@@ -20,8 +20,8 @@ from nornir_etcd.observe.cluster import observe
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import START_TIMEOUT, EtcdCluster, Node, loopback_addresses
 from tests.contract.inventory import nornir
+from tests.contract.readings import verify
 from tests.contract.releases import RELEASES, newest_release, programs, version_of
-from tests.contract.test_verify_endpoints import verify
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -4,23 +4,20 @@ from __future__ import annotations
 
 import random
 import tracemalloc
-from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.backups.snapshot import open_snapshot
-from nornir_etcd.backups.stored_values import StoredValues
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from tests.contract.backups import TIMEOUT, database
+from tests.contract.clients import MIB, client_of, put
 from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.readings import stored
 from tests.contract.releases import RELEASES, programs
-from tests.contract.test_usage import MIB, client_of, put
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
     from pathlib import Path
 
     from etcd3 import MultiEndpointEtcd3Client
@@ -29,14 +26,6 @@ pytestmark = pytest.mark.contract
 
 KEYS = [b"\0", b"/a", b"/a/", b"/a/\xff", b"/a/\xff\xff", b"/a0", b"\xff", b"\xff\xff", b"/b/" + b"long" * 100]
 KEYS += [b"/a/%d" % number for number in range(30)]
-
-
-@contextmanager
-def stored(content: bytes, folder: Path) -> Iterator[StoredValues]:
-    path = folder / "snapshot.db"
-    path.write_bytes(content)
-    with open_snapshot(path, "file", list, lambda _: None) as file, StoredValues(file, lambda _: None) as values:
-        yield values
 
 
 def in_etcd(client: MultiEndpointEtcd3Client) -> list[tuple[bytes, int, bool]]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import random
 import signal
-from contextlib import closing, contextmanager, suppress
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import pyrage
@@ -13,7 +13,6 @@ import pytest
 
 from benchmarks.kubernetes_data import fill
 from nornir_etcd import usage
-from nornir_etcd.cli.endpoints import nornir_for
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.etcd_client.scan import Scan
@@ -21,8 +20,10 @@ from nornir_etcd.exceptions import BackupError, EtcdRefused
 from nornir_etcd.report.document import from_json
 from nornir_etcd.report.outputs import FORMS
 from tests.contract.backups import TIMEOUT, database
+from tests.contract.clients import MIB, client_of, endpoints, put
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
+from tests.contract.readings import live, offline, usage_in
 from tests.contract.releases import RELEASES, programs
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
@@ -31,51 +32,11 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from etcd3 import MultiEndpointEtcd3Client
-
-    from nornir_etcd.report.model import Report
     from nornir_etcd.report.usage.model import UsageReport
 
 pytestmark = pytest.mark.contract
 
 SECRET = "the-content-of-a-secret"  # noqa: S105 - what must appear nowhere
-MIB = 1024 * 1024
-
-
-@contextmanager
-def client_of(cluster: EtcdCluster) -> Iterator[MultiEndpointEtcd3Client]:
-    cluster.wait_healthy()
-    with closing(cluster.open(cluster.nodes[0], timeout=TIMEOUT)) as plugin:
-        yield plugin.connection
-
-
-def put(client: MultiEndpointEtcd3Client, key: bytes, value: bytes = b"value") -> int:
-    answer = rpc.call_etcd(client, "KV/Txn", TIMEOUT, success=[{"request_put": {"key": key, "value": value}}])
-    return answer.header.revision
-
-
-def endpoints(cluster: EtcdCluster) -> list[str]:
-    files = cluster.client_files
-    addresses = ",".join(node.address for node in cluster.nodes)
-    return [f"--endpoints={addresses}", f"--cacert={cluster.ca.path}", f"--cert={files.cert}", f"--key={files.key}"]
-
-
-def live(cluster: EtcdCluster, **arguments: Any) -> Report:
-    files = cluster.client_files
-    addresses = [node.address for node in cluster.nodes]
-    return usage(nornir_for(addresses, cacert=cluster.ca.path, cert=files.cert, key=files.key), ssh=False, **arguments)
-
-
-def usage_in(report: Report) -> UsageReport:
-    (cluster,) = report.clusters
-    assert cluster.usage, cluster.error
-    assert report.exit_code == 0
-    return cluster.usage
-
-
-def offline(client: MultiEndpointEtcd3Client, folder: Path) -> UsageReport:
-    (folder / "snapshot.db").write_bytes(database(client))
-    return usage_in(usage(None, source=folder / "snapshot.db"))
 
 
 def measured(counted: UsageReport) -> dict[str, Any]:

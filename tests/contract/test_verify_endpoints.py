@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.readings import verify
 from tests.mentions import Mentions
-from tests.unit.program import PROGRAM, Done, run
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -27,15 +27,6 @@ def three(tmp_path: Path) -> Iterator[EtcdCluster]:
     with EtcdCluster(tmp_path, 3) as cluster:
         cluster.wait_healthy()
         yield cluster
-
-
-def verify(cluster: EtcdCluster, *words: str) -> Done:
-    """Run verify with nothing but endpoints and certificates."""
-    endpoints = ",".join(node.client_url for node in cluster.nodes)
-    files = cluster.client_files
-    paths = {"--cacert": cluster.ca.path, "--cert": files.cert, "--key": files.key}
-    options = [f"{option}={path}" for option, path in paths.items() if option not in words]
-    return run(PROGRAM, "verify", "--endpoints", endpoints, *options, *words, cwd=cluster.directory)
 
 
 def test_endpoints_alone_are_verified_and_nothing_is_left_behind_but_the_reports(three: EtcdCluster) -> None:

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import os
 import subprocess
-import time
-from contextlib import closing, contextmanager
+from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,11 +16,11 @@ from nornir_etcd.adoption.tls import server_ca
 from nornir_etcd.cli.endpoints import nornir_for
 from nornir_etcd.etcd_client import https
 from nornir_etcd.etcd_client.connection import Etcd
-from nornir_etcd.etcd_client.rpc import linearizable_read
-from nornir_etcd.exceptions import EtcdError, InventoryError
+from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.model import Severity
-from tests.contract.etcd_cluster import START_TIMEOUT, EtcdCluster, etcd_binary
+from tests.contract.etcd_cluster import EtcdCluster, etcd_binary
 from tests.contract.releases import RELEASES, programs
+from tests.contract.without_tls import PATIENT, running
 from tests.unit.program import PROGRAM, run
 
 if TYPE_CHECKING:
@@ -33,45 +32,8 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.contract
 
-PATIENT = {"etcd_timeout": "30"}
 OPEN = ["tls.open.client", "tls.open.peer"]
 SUBJECTS = ("tls", "cert", "ca", "cluster", "member.unhealthy", "member.missing", "member.client_urls", "member.probes")
-
-
-@contextmanager
-def running(directory: Path, tls: str, binary: Path | None = None) -> Iterator[EtcdCluster]:
-    """Yield one member whose client port has this kind of TLS, and whose peer port has none."""
-    cluster = EtcdCluster(directory, tls=False)
-    (node,) = cluster.nodes
-    node.binary = binary
-    extras: dict[str, Any] = {"tls": tls}
-    if tls != "none":
-        node.arguments = [text.replace("client-urls=http:", "client-urls=https:") for text in node.arguments]
-    if tls == "auto":
-        node.arguments.append("--auto-tls")
-    if tls == "server":
-        files = cluster.ca.leaf(node.name, [node.address], end_days=100)
-        node.arguments += [f"--cert-file={files.cert}", f"--key-file={files.key}"]
-        extras["cacert"] = str(cluster.ca.path)
-    with cluster:
-        wait_for_read(node.address, extras)
-        yield cluster
-
-
-def wait_for_read(address: str, extras: dict[str, Any]) -> None:
-    deadline = time.monotonic() + START_TIMEOUT
-    while True:
-        try:
-            plugin = Etcd()
-            plugin.open(address, extras=extras)
-            with closing(plugin):
-                linearizable_read(plugin.connection, timeout=2)
-        except EtcdError:  # noqa: PERF203 - it is still starting
-            if time.monotonic() > deadline:
-                raise
-            time.sleep(0.05)
-        else:
-            return
 
 
 @pytest.fixture(scope="module")

@@ -20,7 +20,7 @@ from nornir_etcd.exceptions import BackupError
 from tests.lab.conftest import need_root
 from tests.mentions import Mentions
 from tests.unit.backups.samples import database, manifest, sources, stored
-from tests.unit.cli.test_backup import CONFIG, HOSTS
+from tests.unit.cli.workspaces import CONFIG, HOSTS
 from tests.unit.program import run
 
 if TYPE_CHECKING:

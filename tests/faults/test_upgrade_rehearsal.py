@@ -18,6 +18,7 @@ from tests.faults.boundaries import Watched
 from tests.faults.faults import NODES, Faults, wait_for
 from tests.faults.images import EXITS, NEVER_READY, add_image
 from tests.lab.releases import FIRST_STEP, LAST_STEP, each_release, each_upgrade, version_setting
+from tests.lab.runs import errors
 from tests.lab.upgrades import paused, upgrade, upgraded, way
 from tests.lab.workspace import ETCDCTL
 from tests.mentions import Mentions
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.lab.workspace import Run, Workspace
+    from tests.lab.workspace import Workspace
 
 pytestmark = pytest.mark.lab
 
@@ -41,10 +42,6 @@ def left(workspace: Workspace) -> str:
 def deployed(workspace: Workspace, release: str) -> None:
     workspace.inventory(data=version_setting(release))
     workspace.deployed()
-
-
-def errors(run: Run) -> list[str]:
-    return [step["error"] for step in run.cluster["plan"] if step["error"]]
 
 
 def damage_log(workspace: Workspace, node: str) -> None:

@@ -11,7 +11,7 @@ from tests.kubernetes.accidents.admin import Admin
 from tests.kubernetes.accidents.application import APPLY, SEED, Application
 from tests.kubernetes.accidents.comparison import Name, definition_named, namespace_named, with_dependents
 from tests.kubernetes.accidents.rule import Trial, output_faults, run_undelete
-from tests.kubernetes.test_undelete import compact, small  # noqa: F401 - a fixture
+from tests.kubernetes.undelete import compact
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:

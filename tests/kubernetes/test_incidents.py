@@ -10,7 +10,7 @@ import pytest
 
 from tests.kubernetes.plane import HOSTS, Plane, eventually
 from tests.kubernetes.shop import Shop
-from tests.lab.test_certs_in_place import expire_certificates
+from tests.lab.certificates import expire_certificates
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -7,9 +7,9 @@ import pytest
 from nornir_etcd.lab.clusters import kubeadm
 from nornir_etcd.lab.kubernetes import control_plane
 from tests.kubernetes.plane import HOSTS, Plane, eventually
+from tests.lab.adoption import wrong
+from tests.lab.deployments import scraped
 from tests.lab.in_place import vary, vary_group
-from tests.lab.test_adopt import wrong
-from tests.lab.test_metrics_address import scraped
 
 pytestmark = pytest.mark.lab
 

@@ -12,7 +12,7 @@ from tests.kubernetes.accidents.comparison import differences
 from tests.kubernetes.accidents.rule import output_faults, run_undelete
 from tests.kubernetes.plane import HOSTS, NO_OUTAGE, Plane
 from tests.kubernetes.stand_ins import assert_like_kubeadm
-from tests.lab.test_adopt import wrong
+from tests.lab.adoption import wrong
 
 pytestmark = pytest.mark.lab
 

@@ -11,11 +11,11 @@ import pytest
 from nornir_etcd.lab.clusters import kubeadm
 from nornir_etcd.lab.kubernetes import control_plane
 from tests.kubernetes.plane import HOSTS, NO_OUTAGE, Plane, eventually
+from tests.lab.adoption import wrong
 from tests.lab.databases import MIB, fragment, sizes
+from tests.lab.examples import reboot_example
 from tests.lab.in_place import vary_group
 from tests.lab.reboots import require_own_pid_namespaces
-from tests.lab.test_adopt import wrong
-from tests.lab.test_safe_to_stop import example
 from tests.lab.workspace import MANIFEST, PROGRAM
 
 pytestmark = pytest.mark.lab
@@ -110,7 +110,8 @@ def test_a_host_is_drained_and_rebooted_as_the_page_shows_it(plane: Plane) -> No
     kubectl = f'kubectl() {{ nornir-etcd lab ssh --name {lab.name} {other} kubectl {server} "$@"; }}'
 
     def type_block(number: int) -> None:
-        script = f"PATH={PROGRAM.parent}{os.pathsep}$PATH; host={host}; {kubectl}\n{example('kubectl drain', number)}"
+        example = reboot_example("kubectl drain", number)
+        script = f"PATH={PROGRAM.parent}{os.pathsep}$PATH; host={host}; {kubectl}\n{example}"
         run = plane.workspace.finish(plane.workspace.launch("sh", "-ec", script), timeout=600)
         assert run.code == 0, run.out + run.err
 

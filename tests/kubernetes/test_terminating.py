@@ -6,9 +6,8 @@ import pytest
 
 from tests.kubernetes.plane import Plane, eventually
 from tests.kubernetes.shop import DEFINITIONS, POD, VOLUMES, Shop
-from tests.kubernetes.test_undelete import ADMISSION, secret, shop, small, states, undelete
+from tests.kubernetes.undelete import ADMISSION, secret, states, undelete
 
-__all__ = ["shop", "small"]
 pytestmark = pytest.mark.lab
 HELD = {"metadata": {"finalizers": ["example.com/hold"]}}
 

@@ -7,41 +7,28 @@ import json
 import stat
 import sys
 import time
-from contextlib import closing
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 import yaml
 
 from nornir_etcd.apply.undelete.api import Api
-from nornir_etcd.apply.undelete.search.control_plane import find_control_plane
 from nornir_etcd.etcd_client.rpc import call_etcd, snapshot
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.lab.kubernetes import control_plane
 from nornir_etcd.plan.undelete.accident import SAME_COMMAND
 from nornir_etcd.ssh.transfer import FOLDER
-from nornir_etcd.ssh.tunnel import Tunnel
+from tests.contract.clients import client_of
 from tests.contract.etcd_cluster import EtcdCluster
-from tests.contract.test_usage import client_of
-from tests.kubernetes.conftest import share_processor
 from tests.kubernetes.plane import HOSTS, Plane, eventually
 from tests.kubernetes.shop import DEFINITIONS, PASSWORD, POD, VOLUMES, Shop, encrypt, key_of
+from tests.kubernetes.undelete import ADMISSION, ETCDCTL, compact, password, rows, secret, states, undelete
 from tests.lab import pages
-from tests.lab.conftest import lab_of, need_root
-from tests.needs import kubernetes_programs
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.lab.workspace import Run
 
 pytestmark = pytest.mark.lab
-ADMISSION = "/apis/admissionregistration.k8s.io/v1"
-ETCDCTL = (
-    "chroot /proc/$(pgrep -x etcd)/root etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt "
-    "--cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key"
-)
 RUNBOOK = """
 import nornir_etcd
 
@@ -93,59 +80,6 @@ def assert_nothing_is_left(plane: Plane, hosts: tuple[str, ...] = HOSTS[:1]) -> 
     for path in plane.workspace.directory.rglob("*"):
         if path.is_file() and "files" not in path.parts and "backups" not in path.parts:
             assert not any(secret.encode() in path.read_bytes() for secret in secrets), path
-
-
-@pytest.fixture(scope="module")
-def small(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Plane]:
-    """One host, whose API server never compacts: the tests do that."""
-    need_root()
-    with lab_of("-undelete", hosts=1, kubernetes=kubernetes_programs()) as lab:
-        share_processor()
-        plane = Plane(lab, tmp_path_factory.mktemp("undelete"))
-        control_plane.build(lab, version=plane.release, size=1)
-        encrypt(lab, HOSTS[:1], "key1", flags=["--etcd-compaction-interval=0"])
-        plane.adopt()
-        yield plane
-
-
-@pytest.fixture
-def shop(small: Plane, request: pytest.FixtureRequest) -> Shop:
-    """A namespace with the name of the test."""
-    made = Shop(small.lab, small.directory, request.node.name.replace("_", "-")[5:35].strip("-"))
-    made.begin()
-    return made
-
-
-def undelete(plane: Plane, *words: str, code: int = 0) -> Run:
-    run = plane.workspace.run("undelete", *words, "--confirm", "etcd")
-    assert run.code == code, run.out + run.err
-    assert PASSWORD not in run.out + run.err + json.dumps(run.report)
-    return run
-
-
-def rows(run: Run) -> dict[str, Any]:
-    """Return the first row of each name. Later ones are of other namespaces, in which earlier tests have deleted."""
-    by_name: dict[str, Any] = {}
-    for row in run.cluster["objects"]:
-        by_name.setdefault(f"{row['resource']}/{row['name']}", row)
-    return by_name
-
-
-def states(run: Run, *names: str) -> list[str]:
-    return [rows(run)[name]["state"] for name in names]
-
-
-def compact(plane: Plane) -> None:
-    status = json.loads(plane.lab.run("node-1", f"{ETCDCTL} endpoint status --write-out json").stdout)
-    plane.lab.run("node-1", f"{ETCDCTL} compact --physical {status[0]['Status']['header']['revision']}")
-
-
-def secret(shop: Shop, name: str = "db", owner: Any = None, password: str = PASSWORD) -> None:
-    shop.create("Secret", name, owner, stringData={"password": password})
-
-
-def password(shop: Shop, name: str = "db") -> str:
-    return base64.b64decode(shop.get("Secret", name)["data"]["password"]).decode()
 
 
 def test_jobs_pods_and_claims_are_treated_by_their_state(small: Plane, shop: Shop) -> None:
@@ -344,15 +278,6 @@ def test_the_api_server_may_be_on_a_host_that_is_no_member(small: Plane, shop: S
         (inventory / "hosts.yaml").write_text(before)
     assert [step["id"] for step in run.cluster["plan"]] == ["control/create-objects"]
     assert password(shop) == PASSWORD
-
-
-@pytest.fixture
-def api(small: Plane, monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
-    monkeypatch.chdir(small.workspace.directory)
-    with small.workspace.nornir() as nr:
-        found = find_control_plane([nr.inventory.hosts["node-1"]], nr.config, "/etc/kubernetes/admin.conf", 30)
-        with closing(Tunnel(found.host, nr.config)) as tunnel, closing(Api(found.server(), tunnel)) as opened:
-            yield opened
 
 
 def test_an_api_server_that_is_starting_is_waited_for(small: Plane, api: Api) -> None:

@@ -1,6 +1,5 @@
 """What `undelete` brings back is the same as before, or its row has a remedy that works."""
 
-# ruff: noqa: F811 - the fixtures are imported
 from __future__ import annotations
 
 import json
@@ -19,7 +18,7 @@ from nornir_etcd.apply.undelete.undeletion import Undeletion
 from nornir_etcd.model.objects import ObjectId, Stored
 from tests.kubernetes.plane import Plane, eventually
 from tests.kubernetes.shop import PASSWORD, POD, VOLUMES, Shop
-from tests.kubernetes.test_undelete import api, password, rows, secret, shop, small, states, undelete  # noqa: F401
+from tests.kubernetes.undelete import password, rows, secret, states, undelete
 from tests.mentions import Mentions
 from tests.needs import helm_program, kubernetes_programs
 

@@ -3,20 +3,28 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from nornir.core.configuration import Config
+from nornir.core.inventory import ConnectionOptions, Host
+from nornir.core.plugins.connections import ConnectionPluginRegister
 
 from nornir_etcd.lab import Lab, LabError, provision
+from nornir_etcd.ssh.session import CONNECTION_NAME, EtcdSsh
 from tests.contract.releases import need_debian
 from tests.lab.processor import share_processor
+from tests.lab.users import NODES, PASSWORD, SHELLS, USER, Users
+from tests.lab.workspace import Workspace
 from tests.needs import archive_folder, cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from pathlib import Path
 
 PREFIX = "test-"
 
@@ -97,3 +105,28 @@ def hosts_with_systemd() -> Iterator[Lab]:
 def systemd_lab(hosts_with_systemd: Lab) -> Lab:
     """Those three, switched on and empty."""
     return fresh(hosts_with_systemd)
+
+
+@pytest.fixture
+def by_sudo(users: Users) -> Iterator[tuple[Host, Config]]:
+    """The first host as a user whose sudo wants a password sees it, with a pty of sudo's own (Debian's default)."""
+    users.add("node-1", sudo="ALL")
+    users.lab.run("node-1", f"echo 'Defaults:{USER} use_pty' >>/etc/sudoers.d/lab")
+    extras = {"key_file": str(users.key), "alt_key_file": str(users.lab.known_hosts), "secret": PASSWORD}
+    ConnectionPluginRegister.register(CONNECTION_NAME, EtcdSsh)
+    options = {"netmiko": ConnectionOptions(extras=extras)}
+    host = Host("node-1", hostname=users.lab.nodes[0].address, username=USER, connection_options=options)
+    yield host, Config()
+    host.close_connections()
+
+
+@pytest.fixture
+def users(fresh_lab: Lab, tmp_path: Path) -> Iterator[Users]:
+    if missing := [name for name in ("sudo", *SHELLS.values()) if shutil.which(name) is None]:
+        pytest.skip(f"not installed: {', '.join(missing)}; .ci/packages lab installs them")
+    made = Users(Workspace(fresh_lab, tmp_path))
+    for node in NODES:
+        made.remove(node)
+    yield made
+    for node in NODES:
+        made.remove(node)

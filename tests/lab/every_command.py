@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.contract.releases import programs
+from tests.lab.adoption import adopt, wrong
 from tests.lab.in_place import vary_group
-from tests.lab.test_adopt import adopt, wrong
 
 if TYPE_CHECKING:
     from tests.lab.workspace import Run, Workspace

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import yaml
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, build
-from tests.lab.test_adopt import adopt
+from tests.lab.adoption import adopt
 from tests.lab.workspace import Workspace
 from tests.lab.writer import Writer
 

@@ -5,11 +5,14 @@ from __future__ import annotations
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
-from tests.lab.workspace import ETCDCTL, MANIFEST
+import yaml
+
+from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
 from tests.lab.writer import Writer
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
+    from pathlib import Path
 
     from nornir_etcd.lab import Lab
     from tests.lab.verdict import Verdict
@@ -24,6 +27,8 @@ OF_MEMBERSHIP = (
 """Actions that change it, or that come between two that do."""
 OUTAGE = 5.0
 """Seconds: where a quorum is kept, writes wait for an election at most."""
+APPLY = ("members", "apply", "--accept-no-margin", "--yes")
+LOSE_DATA = "systemctl stop etcd && rm -rf /var/lib/etcd/member"
 
 
 def want(
@@ -137,3 +142,16 @@ def lossless(verdict: Verdict) -> None:
     """Hold that no acknowledged write is lost or altered, and that none had to wait for a quorum."""
     assert verdict.ok, (verdict.judgement, verdict.violations)
     assert verdict.longest_gap.seconds < OUTAGE, verdict.longest_gap
+
+
+def move(workspace: Workspace, hosts: Path, names: Sequence[str]) -> None:
+    """Give hosts other addresses and start their etcd again, as after a reboot; then correct the inventory."""
+    lab = workspace.lab
+    inventory = yaml.safe_load(hosts.read_text())
+    for number, name in enumerate(names, 150):
+        old = lab.node(name).address
+        new = inventory[name]["hostname"] = f"{old.rpartition('.')[0]}.{number}"
+        lab.run(name, f"ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0")
+        lab.run(name, "kill -KILL $(pgrep -x etcd)")
+    hosts.write_text(yaml.safe_dump(inventory))
+    assert workspace.finish(workspace.start("hosts", "trust", "--yes")).code == 0

@@ -5,15 +5,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import pytest
-import yaml
 
 from nornir_etcd.lab.clusters import KINDS
 from tests.lab.conftest import lab_of
 from tests.lab.in_place import adopted
+from tests.lab.membership import move
 from tests.lab.workspace import ETCDCTL, Workspace
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
@@ -26,19 +26,6 @@ def own_lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
     """A lab of its own: other tests need the addresses of theirs."""
     with lab_of("-moved", hosts=request.param) as made:
         yield made
-
-
-def move(workspace: Workspace, hosts: Path, names: Sequence[str]) -> None:
-    """Give hosts other addresses and start their etcd again, as after a reboot; then correct the inventory."""
-    lab = workspace.lab
-    inventory = yaml.safe_load(hosts.read_text())
-    for number, name in enumerate(names, 150):
-        old = lab.node(name).address
-        new = inventory[name]["hostname"] = f"{old.rpartition('.')[0]}.{number}"
-        lab.run(name, f"ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0")
-        lab.run(name, "kill -KILL $(pgrep -x etcd)")
-    hosts.write_text(yaml.safe_dump(inventory))
-    assert workspace.finish(workspace.start("hosts", "trust", "--yes")).code == 0
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ import pytest
 
 from nornir_etcd.lab.clusters import KINDS, build
 from tests.lab import pages
+from tests.lab.adoption import OF_THE_ROLE, adopt, wrong
 from tests.lab.conftest import lab_of
 from tests.lab.kubeadm_again import join
 from tests.lab.workspace import Workspace
@@ -17,23 +18,10 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
-    from tests.lab.workspace import Run
 
 pytestmark = pytest.mark.lab
 
 FOUND = "find /etc /var/lib/etcd -not -path '*/member*' -printf '%p %m %u %i %T@ %l\\n' | sort"
-
-
-def adopt(lab: Lab, folder: Path, *words: str) -> Run:
-    """Type `nornir-etcd adopt` in a folder, for the first host of a lab."""
-    target = f"root@{lab.nodes[0].address}"
-    process = Workspace(lab, folder).start("adopt", target, "--key", str(lab.key_file), "--yes", *words)
-    return Workspace(lab, folder).finish(process)
-
-
-def wrong(run: Run) -> set[str]:
-    """Return the codes of what is neither ok nor an advice, but for what only a busy machine makes slow."""
-    return {code for _, code, _ in run.amiss} - {"member.round_trip"}
 
 
 def test_a_cluster_of_kubeadm_is_verified_and_unchanged_after_adopt(fresh_lab: Lab, tmp_path: Path) -> None:
@@ -77,10 +65,6 @@ def test_a_member_that_kubeadm_adds_later_stays_and_is_taken_in(wiped_wide_lab: 
     assert inventory.read_text().startswith(before)
     assert len(workspace.verify().cluster["members"]) == 4
     assert workspace.deploy().cluster["outcome"] == "unchanged"
-
-
-OF_THE_ROLE = {"file.mode", "cert.sans", "cert.shared"}
-"""The role has one certificate for all hosts, which names none of them, and leaves its key readable by everyone."""
 
 
 @pytest.fixture

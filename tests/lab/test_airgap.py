@@ -19,9 +19,9 @@ from tests.contract.releases import older_minor
 from tests.lab.airgap import REGISTRY, AirGap
 from tests.lab.conftest import lab_of
 from tests.lab.saved_images import save_image
-from tests.lab.test_users import PASSWORD as SUDO_PASSWORD
-from tests.lab.test_users import Users
 from tests.lab.upgrades import way
+from tests.lab.users import PASSWORD as SUDO_PASSWORD
+from tests.lab.users import Users
 from tests.lab.workspace import ETCDCTL, Workspace
 from tests.mentions import Mentions
 from tests.unit.images.archives import make, pack, saved_files

@@ -12,7 +12,7 @@ from nornir_etcd.observe.scripts.survey import Survey
 from nornir_etcd.plan.boot import boot_fault
 from nornir_etcd.plan.pod_start import sandbox_fault
 from tests.faults.faults import wait_for
-from tests.lab.test_gate import deployed
+from tests.lab.deployments import deployed
 from tests.unit.builders import make_cluster
 
 pytestmark = pytest.mark.lab

@@ -6,7 +6,6 @@ They are stand-ins (tests/lab/kube_apiserver.py), with files of kubeadm's names 
 from __future__ import annotations
 
 import hashlib
-from datetime import datetime, timezone
 from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -15,10 +14,9 @@ import pytest
 
 from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
-from nornir_etcd.pki.authority import load_authority
-from nornir_etcd.pki.leaf import apiserver_request, issue
 from tests.faults.faults import wait_for
 from tests.lab import apiserver
+from tests.lab.certificates import PKI, folder, manifest, start_apiserver
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
 
@@ -27,39 +25,14 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-PKI = apiserver.PKI
 NAMES = {
     "node-1": ("apiserver-etcd-client.pem", "apiserver-etcd-client-key.pem"),
     "node-2": ("apiserver-etcd-client.crt", "apiserver-etcd-client.key"),
 }
 """What `certs` places: node-1 has cfssl's names, node-2 has etcd_apiserver_preset kubeadm."""
-OWN = {name: f"{PKI}/own/{file}" for name, file in (("cafile", "ca.crt"), ("certfile", "c.crt"), ("keyfile", "c.key"))}
 DEDICATED = ("--set", "etcd_ca=dedicated")
 GAP = 10.0
 """Seconds without an acknowledged write: a container's stop and start, a first connection, and an election."""
-
-
-def folder(workspace: Workspace) -> Path:
-    return workspace.directory / "certs/example"
-
-
-def start(workspace: Workspace, node: str, pki: str = PKI) -> str:
-    """Let an API server run with files of its own, and write; return its manifest."""
-    lab = workspace.lab
-    ca = [(folder(workspace) / name).read_bytes() for name in ("ca.pem", "ca-key.pem")]
-    now = datetime.now(tz=timezone.utc)
-    leaf = issue(load_authority(ca[0], ca[1], now=now), apiserver_request(), now=now)
-    place = lab.root(node) / pki[1:] / "own"
-    place.mkdir(parents=True)
-    for path, content in zip(OWN.values(), (ca[0], leaf.certificate_pem, leaf.key_pem), strict=True):
-        (place / Path(path).name).write_bytes(content)
-    apiserver.place(lab, node, **OWN, pki=pki)
-    wait_for(lambda: apiserver.counter(lab, node) >= 5, "5 writes")
-    return manifest(workspace, node)
-
-
-def manifest(workspace: Workspace, node: str) -> str:
-    return (workspace.lab.root(node) / apiserver.MANIFEST[1:]).read_text()
 
 
 def digest(content: bytes) -> str:
@@ -76,7 +49,7 @@ def test_api_servers_get_the_files_of_a_rotation_and_keep_writing_throughout(fre
     workspace = Workspace(fresh_lab, tmp_path)
     workspace.inventory(hosts={"node-2": {"etcd_apiserver_preset": "kubeadm"}})
     workspace.deployed()
-    before = {node: start(workspace, node) for node in NAMES}
+    before = {node: start_apiserver(workspace, node) for node in NAMES}
 
     placed = workspace.run("certs")
     assert placed.code == 0, placed.out + placed.err
@@ -124,7 +97,7 @@ def test_an_api_server_that_cannot_see_our_files_makes_a_rotation_pause(fresh_la
     workspace = Workspace(fresh_lab, tmp_path)
     workspace.inventory(hosts={"node-2": None, "node-3": None})
     workspace.deployed()
-    before = start(workspace, "node-1", pki="/etc/kubernetes/stand-in/pki")
+    before = start_apiserver(workspace, "node-1", pki="/etc/kubernetes/stand-in/pki")
     assert workspace.run("certs").code == 0
     run = workspace.run("certs", "rotate-ca", *DEDICATED, "--accept-downtime")
     assert run.code == 0, run.out + run.err

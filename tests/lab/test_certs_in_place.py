@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING
 
 import pytest
 
 from nornir_etcd.lab.clusters import build
-from nornir_etcd.pki.authority import load_authority
+from tests.lab.adoption import adopt
+from tests.lab.certificates import KUBEADM, expire_certificates
 from tests.lab.in_place import adopted, writer
-from tests.lab.test_adopt import adopt
 from tests.lab.workspace import Workspace
-from tests.unit.plan.others import certificate
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -21,7 +19,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-KUBEADM = "/etc/kubernetes/pki"
 KUBESPRAY = "/etc/ssl/etcd/ssl"
 RUNS = "ps -o pid=,lstart= -C etcd"
 RESTART = 'old=$(pgrep -x etcd) && kill "$old" && until pgrep -x etcd | grep -qvx "$old"; do sleep 0.1; done'
@@ -80,21 +77,6 @@ def test_kubesprays_certificates_are_renewed_and_its_playbooks_find_nothing_to_s
     assert new[0] == new[1] == new[2]
     unchanged = {path for path in old[0] if old[0][path] == new[0][path]}
     assert unchanged == {f"{KUBESPRAY}/ca.pem", f"{KUBESPRAY}/ca-key.pem"}
-
-
-def expire_certificates(lab: Lab) -> None:
-    """Replace all leaves of kubeadm's etcd by ones that ended yesterday."""
-    now = datetime.now(tz=timezone.utc)
-    for node in lab.nodes:
-        pki = lab.root(node.name) / KUBEADM[1:]
-        ca = load_authority((pki / "etcd/ca.crt").read_bytes(), (pki / "etcd/ca.key").read_bytes(), now=now)
-        sans = (node.name, "localhost", node.address, "127.0.0.1")
-        begins = now - timedelta(366)
-        ends = now - timedelta(1)
-        for name in ("etcd/server", "etcd/peer", "etcd/healthcheck-client", "apiserver-etcd-client"):
-            leaf = certificate(ca, node.name, begins=begins, ends=ends, sans=sans)
-            (pki / f"{name}.key").write_bytes(leaf.key_pem)
-            (pki / f"{name}.crt").write_bytes(leaf.certificate_pem)
 
 
 def test_a_cluster_whose_certificates_have_expired_is_adopted_and_comes_back(fresh_lab: Lab, tmp_path: Path) -> None:

@@ -13,8 +13,9 @@ from tests.lab import pages
 from tests.lab.conftest import fresh
 from tests.lab.databases import fill, is_repaired
 from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
+from tests.lab.runs import WAIVERS
 from tests.lab.saved_images import save_image
-from tests.lab.workspace import OF_ANY_LAB, Workspace
+from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -29,7 +30,6 @@ IN_THE_LAB = {
     "rotate-ca": "rotate-ca --set etcd_ca=dedicated",
     "init . --yes": "init copy && cd copy && nornir-etcd init . --yes",
 }
-WAIVERS = [{"code": code, "reason": "a lab"} for code in sorted(OF_ANY_LAB)]
 SETTINGS = {"etcd_waivers": WAIVERS, "etcd_restarts_warning": 20, "etcd_quota_backend_bytes": 16 * 2**20}
 
 ON_A_HEALTHY_CLUSTER = [

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import subprocess
 import sys
 import threading
@@ -14,9 +13,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lab.conftest import fresh
+from tests.lab.examples import EXAMPLES, PYTHON_PAGES
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
-from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -25,11 +24,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-PAGE = "\n".join(
-    (ROOT / "docs" / "python" / name).read_text(encoding="utf-8")
-    for name in ("scripts.md", "tasks.md", "extend.md", "notebooks.md")
-)
-EXAMPLES = dict(re.findall(r"^## ([^\n]+)\n(?:(?!^## ).)*?^```python\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE))
 SAID = {
     "Verify, and set the exit code": (1, "cert.expiring"),
     "Send a summary to a chat": (0, ""),
@@ -101,7 +95,7 @@ def run(workspace: Workspace, title: str) -> str:
 
 def test_every_example_is_run() -> None:
     assert list(EXAMPLES) == list(SAID)
-    assert PAGE.count("```python\n") == len(SAID)
+    assert PYTHON_PAGES.count("```python\n") == len(SAID)
 
 
 @pytest.mark.parametrize("title", [title for title, (_, said) in SAID.items() if said])

@@ -8,8 +8,8 @@ import pytest
 
 from nornir_etcd.etcd.transport import ATTEMPT_NAME
 from nornir_etcd.lab.clusters import build
+from tests.lab.adoption import adopt, wrong
 from tests.lab.in_place import vary_group
-from tests.lab.test_adopt import adopt, wrong
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:

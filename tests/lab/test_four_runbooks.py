@@ -10,7 +10,7 @@ import pytest
 from nornir_etcd.workspace import lay_out
 from tests.lab import pages
 from tests.lab.releases import FORMER, LATER, NO_UPGRADE
-from tests.lab.test_maintain import WAIVED
+from tests.lab.runs import WAIVED
 from tests.lab.upgrades import upgraded, versions, writer
 from tests.lab.workspace import ONE_LEADER, Run, Workspace
 from tests.last_line import DONE

@@ -11,10 +11,11 @@ from nornir_etcd.lab.clusters import DEFAULT_VERSION, build, kubespray
 from nornir_etcd.lab.clusters.site import Site
 from tests.contract.releases import newer_patch, programs
 from tests.lab import in_place
+from tests.lab.adoption import adopt, wrong
 from tests.lab.every_command import APPLY, change_everything, results_without_change
-from tests.lab.test_adopt import adopt, wrong
-from tests.lab.test_several_urls import LOSE_DATA, succeed
-from tests.lab.test_ways_to_start import WAYS, adopted
+from tests.lab.membership import LOSE_DATA
+from tests.lab.runs import succeed
+from tests.lab.ways_to_start import WAYS, adopted
 from tests.lab.workspace import MANIFEST, Workspace
 
 if TYPE_CHECKING:

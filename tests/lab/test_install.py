@@ -18,8 +18,8 @@ from tests.lab.airgap import REGISTRY, AirGap
 from tests.lab.conftest import PREFIX, fresh, need_root
 from tests.lab.controller_user import INSTALL_WHEELS, User, collect_wheels, without_routes
 from tests.lab.releases import LATER
+from tests.lab.runs import WAIVERS
 from tests.lab.saved_images import save_image
-from tests.lab.test_docs_how_to import WAIVERS
 from tests.unit.repository import git, publish
 
 if TYPE_CHECKING:

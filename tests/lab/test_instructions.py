@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import build
+from tests.lab.adoption import adopt
 from tests.lab.in_place import adopted, vary, vary_group
-from tests.lab.test_adopt import adopt
-from tests.lab.test_without_tls import WITHOUT_TLS
+from tests.lab.ways_to_start import WITHOUT_TLS
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:

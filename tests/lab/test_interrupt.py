@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lab.conftest import fresh
-from tests.lab.test_docs_python import EXAMPLES
+from tests.lab.examples import EXAMPLES
 from tests.lab.workspace import PROGRAM, Workspace
 
 if TYPE_CHECKING:

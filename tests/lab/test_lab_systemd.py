@@ -12,7 +12,7 @@ from nornir_etcd.deployment.files import unit
 from nornir_etcd.deployment.files.service import WRAPPERS
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests.lab.conftest import lab_of
-from tests.lab.test_lab_life import index_of, start_pod, traces
+from tests.lab.lifecycle import index_of, start_pod, traces
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

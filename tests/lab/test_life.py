@@ -11,9 +11,9 @@ import pytest
 from nornir_etcd.lab.clusters import KINDS, build
 from nornir_etcd.lab.provision import ETCD_IMAGE
 from tests.contract.releases import programs
+from tests.lab.adoption import OF_THE_ROLE, adopt, wrong
 from tests.lab.conftest import fresh, lab_of
 from tests.lab.in_place import vary_group
-from tests.lab.test_adopt import OF_THE_ROLE, adopt, wrong
 from tests.lab.upgrades import upgraded, way
 from tests.lab.workspace import Run, Workspace
 from tests.lab.writer import Writer

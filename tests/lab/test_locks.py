@@ -13,7 +13,7 @@ import pytest
 
 from nornir_etcd.apply.locks.host_lock import FOLDER, HostLock, take_host_lock
 from nornir_etcd.exceptions import ConnectionLost
-from tests.lab.test_users import PASSWORD, USER, by_sudo, users
+from tests.lab.users import PASSWORD, USER
 from tests.lab.workspace import ETCDCTL, Workspace
 from tests.mentions import Mentions
 
@@ -24,9 +24,8 @@ if TYPE_CHECKING:
     from nornir.core.inventory import Host
 
     from nornir_etcd.lab import Lab
-    from tests.lab.test_users import Users
+    from tests.lab.users import Users
 
-__all__ = ["by_sudo", "users"]  # fixtures
 
 pytestmark = pytest.mark.lab
 

@@ -11,41 +11,23 @@ import pytest
 from nornir_etcd.lab.clusters import kubeadm
 from tests.contract.releases import programs
 from tests.faults.boundaries import Watched
-from tests.faults.test_controller_killed import kill_at_every_boundary, place
+from tests.faults.kills import kill_at_every_boundary, place
 from tests.lab import in_place
-from tests.lab.databases import KEPT, LOOPING, MIB, SMALL, fill, fragment, is_repaired, safe, sizes, statuses
+from tests.lab.databases import KEPT, LOOPING, MIB, fill, fragment, is_repaired, sizes, statuses
+from tests.lab.maintenance import NODES, QUOTA, deployed
 from tests.lab.releases import each_release_that_defragments
+from tests.lab.runs import actions
 from tests.lab.shared_hosts import two_clusters
 from tests.lab.upgrades import leader, paused, writer
-from tests.lab.workspace import ETCDCTL, OF_ANY_LAB, ONE_LEADER, Workspace
+from tests.lab.workspace import ETCDCTL, ONE_LEADER
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
-    from tests.lab.workspace import Run
 
 pytestmark = pytest.mark.lab
-
-NODES = ("node-1", "node-2", "node-3")
-QUOTA = {"etcd_quota_backend_bytes": 16 * MIB}
-WAIVED = {"etcd_waivers": [{"code": code, "reason": "a lab"} for code in sorted({*OF_ANY_LAB, "member.round_trip"})]}
-
-
-def deployed(lab: Lab, directory: Path, **data: object) -> Workspace:
-    workspace = Workspace(lab, directory)
-    workspace.inventory(data=safe() | SMALL | ONE_LEADER | WAIVED | data)
-    if data.get("etcd_deploy_mode") == "systemd":  # only static Pods are saved
-        workspace.deploy()
-    else:
-        workspace.deployed()
-    return workspace
-
-
-def actions(run: Run, status: str = "done") -> list[str]:
-    assert {step["status"] for step in run.cluster["plan"]} <= {status}, run.out
-    return [step["action"] for step in run.cluster["plan"]]
 
 
 @each_release_that_defragments()

@@ -12,11 +12,12 @@ from nornir_etcd.lab.clusters import KINDS, hand_made
 from tests.contract.releases import older_minor, programs
 from tests.faults.boundaries import Watched
 from tests.faults.faults import wait_for
-from tests.faults.test_controller_killed import kill_at_every_boundary, place
+from tests.faults.kills import kill_at_every_boundary, place
 from tests.lab import in_place
 from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, fragment, is_repaired, sizes
-from tests.lab.test_maintain import NODES, QUOTA, actions, deployed
+from tests.lab.maintenance import NODES, QUOTA, deployed
+from tests.lab.runs import actions
 from tests.lab.upgrades import leader, writer
 from tests.mentions import Mentions
 

@@ -7,8 +7,6 @@ import re
 import socket
 import subprocess
 import time
-from contextlib import closing, suppress
-from http.client import HTTPConnection
 from typing import TYPE_CHECKING
 
 import pytest
@@ -16,12 +14,14 @@ import yaml
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.contract.releases import programs
-from tests.lab import test_ways_to_start as ways
+from tests.lab import ways_to_start
+from tests.lab.adoption import wrong
+from tests.lab.deployments import get, scraped
+from tests.lab.host_files import ENVIRONMENT, changes, serve_kubeadm_config, texts
 from tests.lab.in_place import adopted, vary, vary_group
+from tests.lab.membership import APPLY
 from tests.lab.releases import LAST_STEP, each_upgrade
-from tests.lab.test_adopt import wrong
-from tests.lab.test_several_urls import APPLY, succeed
-from tests.lab.test_upgrade_in_place import ENVIRONMENT, changes, serve_kubeadm_config, texts
+from tests.lab.runs import succeed
 from tests.lab.workspace import MANIFEST, Workspace
 from tests.mentions import Mentions
 from tests.unit.program import ROOT
@@ -35,20 +35,6 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 HOSTS = {"node-1", "node-2", "node-3"}
-
-
-def get(address: str, port: int, path: str) -> str:
-    """The body of an answer; empty if nothing listens."""
-    with suppress(ConnectionRefusedError), closing(HTTPConnection(address, port, timeout=10)) as connection:
-        connection.request("GET", path)
-        return connection.getresponse().read().decode()
-    return ""
-
-
-def scraped(lab: Lab, *, ipv6: bool = False) -> set[str]:
-    """The hosts whose metrics the controller gets."""
-    addresses = {node.name: node.address6 if ipv6 else node.address for node in lab.nodes}
-    return {name for name, at in addresses.items() if "etcd_server_has_leader 1" in get(at, 2381, "/metrics")}
 
 
 def seen_by_prometheus(lab: Lab, folder: Path) -> list[dict[str, str]]:
@@ -161,7 +147,7 @@ def test_kubesprays_members_are_scraped_once_the_port_is_free(systemd_lab: Lab, 
 
 
 def test_members_with_a_configuration_file_are_scraped(systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace, _ = ways.adopted(systemd_lab, ways.WAYS["yaml"], tmp_path)
+    workspace, _ = ways_to_start.adopted(systemd_lab, ways_to_start.WAYS["yaml"], tmp_path)
     vary_group(workspace, etcd_metrics_address="member")
     vary(workspace, "node-3", etcd_metrics_address=systemd_lab.node("node-3").address6)
     workspace.deploy()

@@ -6,10 +6,9 @@ import time
 from typing import TYPE_CHECKING
 
 import pytest
-import yaml
 
-from nornir_etcd.lab.provision import ETCD_IMAGE
 from tests.faults.boundaries import Watched
+from tests.lab.deployments import deploy_as
 from tests.lab.in_place import adopted, writer
 from tests.lab.trials import without_trials
 from tests.mentions import Mentions
@@ -29,15 +28,6 @@ FILES = "cat /etc/systemd/system/etcd.service /etc/etcd.env; systemctl is-enable
 def kubespray(systemd_lab: Lab, tmp_path: Path) -> Workspace:
     """The workspace that `adopt` makes for a cluster that kubespray has built as services."""
     return adopted(systemd_lab, "kubespray", tmp_path)
-
-
-def deploy_as(workspace: Workspace, mode: str, **variables: object) -> None:
-    """Set the form of deployment in the inventory, as a user would."""
-    path = workspace.directory / "inventory/groups.yaml"
-    groups = yaml.safe_load(path.read_text())
-    image = {"etcd_image": f"{ETCD_IMAGE}:{{{{ etcd_version }}}}", "etcd_version": "3.5.16-0"}
-    groups["etcd"]["data"] |= {"etcd_deploy_mode": mode, **image, **variables}
-    path.write_text(yaml.safe_dump(groups))
 
 
 def files(workspace: Workspace) -> list[str]:

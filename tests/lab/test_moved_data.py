@@ -11,9 +11,9 @@ import yaml
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, KINDS, build
 from tests.contract.releases import newer_patch, programs
+from tests.lab.adoption import adopt, wrong
+from tests.lab.deployments import deploy_as
 from tests.lab.in_place import vary
-from tests.lab.test_adopt import adopt, wrong
-from tests.lab.test_move import deploy_as
 from tests.lab.workspace import MANIFEST, Workspace
 from tests.mentions import Mentions
 

@@ -15,13 +15,13 @@ from nornir_etcd.lab.provision import PAUSE_IMAGE
 from nornir_etcd.model.paths import layout
 from tests.contract.releases import newer_patch
 from tests.lab import in_place
+from tests.lab.adoption import adopt, wrong
 from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, is_repaired
 from tests.lab.every_command import APPLY, change_everything, results_without_change
 from tests.lab.namesakes import AS_NOBODY, FOLDER, forget_use, install_etcd, namesakes, start, start_hidden_etcd
-from tests.lab.test_adopt import adopt, wrong
-from tests.lab.test_several_urls import succeed
-from tests.lab.test_ways_to_start import WAYS, adopted
+from tests.lab.runs import succeed
+from tests.lab.ways_to_start import WAYS, adopted
 from tests.lab.workspace import MANIFEST, Workspace
 from tests.mentions import Mentions
 

@@ -11,8 +11,7 @@ import pytest
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.contract.releases import older_minor
 from tests.faults.faults import wait_for
-from tests.lab import in_place
-from tests.lab import test_ways_to_start as ways
+from tests.lab import in_place, ways_to_start
 from tests.lab.conftest import lab_of
 from tests.lab.trials import ask, leftovers, without_trials
 
@@ -40,9 +39,11 @@ def answers(workspace: Workspace, command: str, code: int, cause: str = "") -> N
     assert (answer.code, cause.lower() in answer.out.lower()) == (code, True), answer.out + answer.err
 
 
-@pytest.mark.parametrize("name", ways.WAYS)
+@pytest.mark.parametrize("name", ways_to_start.WAYS)
 def test_each_way_to_start_a_service(systemd_lab: Lab, tmp_path: Path, name: str) -> None:
-    workspace, _ = ways.adopted(systemd_lab, ways.WAYS[name], tmp_path, {"wal-dir": "/var/lib/etcd/log"})
+    workspace, _ = ways_to_start.adopted(
+        systemd_lab, ways_to_start.WAYS[name], tmp_path, {"wal-dir": "/var/lib/etcd/log"}
+    )
     state = "pgrep -x etcd; find /var/lib/etcd -type d -printf '%p %C@\\n'"
     before = systemd_lab.run(NODE, state).stdout
     with without_trials(systemd_lab):

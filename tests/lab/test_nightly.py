@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import KINDS
-from tests.faults.test_controller_killed import kill_at_every_boundary, place
+from tests.faults.kills import kill_at_every_boundary, place
 from tests.lab import in_place
 from tests.lab.databases import MIB, fill, fragment, is_repaired, safe, sizes
-from tests.lab.test_maintain import WAIVED, actions, deployed
+from tests.lab.maintenance import DUE, MAIL, NIGHTLY_QUOTA, deployed
+from tests.lab.runs import WAIVED, actions
 from tests.lab.upgrades import leader, writer
 from tests.mentions import Mentions
 
@@ -23,10 +24,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-MAIL = ("--only-changes", "last.json")
-DUE = ("--set", "etcd_cert_days=800", "--set", "etcd_renew_days=400")
-QUOTA = {"etcd_quota_backend_bytes": 48 * MIB}
-"""Far above the file of a fragmented database, which may have twice its free space."""
 SAVED = ["save-backup", "prove-backup"]
 
 
@@ -42,7 +39,7 @@ def days_left(run: Run) -> list[int]:
 def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal_it(
     fresh_lab: Lab, tmp_path: Path
 ) -> None:
-    workspace = deployed(fresh_lab, tmp_path, **QUOTA)
+    workspace = deployed(fresh_lab, tmp_path, **NIGHTLY_QUOTA)
     silent = workspace.run("nightly", *MAIL)
     assert (silent.code, silent.out + silent.err, actions(silent)) == (0, "", SAVED)
     assert (silent.cluster["outcome"], len(silent.findings("backup.proven", "ok"))) == ("unchanged", 1)
@@ -83,7 +80,7 @@ def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal
 
 
 def test_without_a_backup_nothing_is_changed_and_a_full_database_is_not_proven(fresh_lab: Lab, tmp_path: Path) -> None:
-    workspace = deployed(fresh_lab, tmp_path, **QUOTA)
+    workspace = deployed(fresh_lab, tmp_path, **NIGHTLY_QUOTA)
     fragment(fresh_lab)
     (tmp_path / "file").touch()
     refused = workspace.run("nightly", *DUE, "--set", "etcd_backup_store=file/store")

@@ -8,29 +8,21 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import nbclient
 import nbformat
 import pytest
 
 from nornir_etcd.etcd.log_entries import PROBE_GAP
-from tests.kernel import kernel_config
 from tests.lab.browser import Browser
+from tests.lab.notebooks import execute_notebook, load_notebook
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
 from tests.unit.tools import need
 
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
-NOTEBOOK = Path(__file__).parents[2] / "notebooks" / "ops.ipynb"
-
-
-def load(path: Path = NOTEBOOK) -> Any:
-    """Return the notebook as it is kept."""
-    return nbformat.read(path, as_version=4)  # type: ignore[no-untyped-call] # nbformat's own
-
 
 def test_the_notebook_is_kept_without_outputs_and_changes_nothing_by_itself() -> None:
-    notebook = load()
+    notebook = load_notebook()
     nbformat.validate(notebook)
     code = [cell for cell in notebook.cells if cell.cell_type == "code"]
     assert not any(cell.outputs or cell.execution_count for cell in code)
@@ -50,11 +42,11 @@ def workspace(fresh_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
 
 def shown_by(**values: str) -> tuple[dict[str, str], list[str]]:
     """Run the notebook with other values for its variables; return the output of each cell, and the progress."""
-    notebook = load()
+    notebook = load_notebook()
     cells = {cell.id: cell for cell in notebook.cells if cell.cell_type == "code"}
     for name, value in values.items():
         cells["change"].source = re.sub(f"(?m)^{name} = .*", f"{name} = {value}", cells["change"].source)
-    drawn = execute(notebook)
+    drawn = execute_notebook(notebook)
     assert not any(output.get("name") == "stderr" for cell in cells.values() for output in cell.outputs)
     return {name: outputs(cell) for name, cell in cells.items()}, drawn
 
@@ -124,21 +116,6 @@ def test_in_an_incident_it_shows_the_causes_since_when_what_to_do_and_the_log(wo
     assert begun - timedelta(seconds=PROBE_GAP) <= times[0] <= datetime.now(timezone.utc)
     assert re.match(rf"log of node-\d, a peer of {dead}: ", log)
     assert port in log
-
-
-def execute(notebook: Any) -> list[str]:
-    """Run a notebook, and return what it displayed while a cell ran."""
-    drawn: list[str] = []
-
-    class Client(nbclient.NotebookClient):
-        def process_message(self, msg: Any, cell: Any, cell_index: int) -> Any:
-            if msg["msg_type"] == "update_display_data":
-                drawn.append(msg["content"]["data"]["text/html"])
-            return super().process_message(msg, cell, cell_index)
-
-    with kernel_config() as config:
-        Client(notebook, timeout=240, kernel_name="python3", config=config).execute()
-    return drawn
 
 
 def outputs(cell: Any) -> str:

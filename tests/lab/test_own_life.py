@@ -10,8 +10,8 @@ from tests.faults.boundaries import Watched
 from tests.faults.faults import NODES, completes, nothing_is_half
 from tests.lab.databases import MIB, SMALL, fragment, safe, sizes
 from tests.lab.namesakes import namesakes
+from tests.lab.runs import WAIVED
 from tests.lab.saved_images import save_image
-from tests.lab.test_maintain import WAIVED
 from tests.lab.upgrades import leader, writer
 from tests.lab.workspace import ONE_LEADER, Run, Workspace
 

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import json
 import signal
-import sys
 import time
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 from nornir_netmiko.tasks import netmiko_send_command
@@ -15,21 +14,19 @@ from nornir_utils.plugins.tasks.files import write_file
 import nornir_etcd
 from nornir_etcd import Outcome, Run, runbook
 from nornir_etcd.checks.members.consensus import ROUND_TRIP_DUE
-from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.tasks import etcd_status, shell
-from tests.contract.releases import newer_patch, programs
+from tests.contract.releases import newer_patch
 from tests.faults.faults import NODES, wait_for
 from tests.lab import in_place
 from tests.lab import workspace as labs
+from tests.lab.own_runbooks import deployed, rebooted, script, services, start
 from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.shared_hosts import two_clusters
 from tests.lab.upgrades import hand_leadership, leader, writer
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
-from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
-    import subprocess
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
@@ -40,43 +37,12 @@ HARMLESS = ("--refresh", "true", "--pending", "test -e /etc/patched || exit 100"
 INSTALL = "test ! -e /etc/broken && touch /etc/patched && echo installed"
 
 
-def deployed(lab: Lab, folder: Path, hosts: dict[str, Any] | None = None, **data: Any) -> Workspace:
-    workspace = Workspace(lab, folder)
-    workspace.inventory(data=data, hosts=hosts)
-    require_own_pid_namespaces(workspace.nornir())
-    for node in NODES:
-        lab.run(node, "rm -f /etc/patched /etc/broken /run/reboot-required /run/nornir-etcd-patch")
-    assert script(workspace, "deploy").cluster["outcome"] == "changed"
-    return workspace
-
-
-def services(lab: Lab, folder: Path) -> Workspace:
-    source = str(programs(DEFAULT_VERSION, folder / "programs"))
-    return deployed(lab, folder, etcd_deploy_mode="systemd", etcd_programs=source, etcd_version=DEFAULT_VERSION)
-
-
-def start(workspace: Workspace, name: str, *words: str) -> subprocess.Popen[str]:
-    (workspace.directory / "report.json").unlink(missing_ok=True)
-    return workspace.launch(sys.executable, str(ROOT / "runbooks" / f"{name}.py"), *words, "--output", "report.json")
-
-
-def script(workspace: Workspace, name: str, *words: str, code: int = 0) -> labs.Run:
-    run = workspace.finish(start(workspace, name, *words))
-    assert run.code == code, f"{run.out}\n{run.err}"
-    assert "Traceback" not in run.out + run.err
-    return run
-
-
 def patch(workspace: Workspace, *words: str, install: str = INSTALL, code: int = 0) -> labs.Run:
     return script(workspace, "patch", *HARMLESS, "--install", install, *words, code=code)
 
 
 def boots(lab: Lab) -> dict[str, str]:
     return {node: lab.run(node, "cut -d ' ' -f 22 /proc/1/stat").stdout for node in NODES}
-
-
-def rebooted(run: labs.Run, status: str = "done") -> list[str]:
-    return [step["host"] for step in run.steps("reboot") if step["status"] == status]
 
 
 def await_file(lab: Lab, node: str, path: str) -> None:

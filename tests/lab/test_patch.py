@@ -12,7 +12,7 @@ from nornir_etcd.report.task_output import failure_line
 from tests.faults.faults import NODES
 from tests.lab import pages
 from tests.lab.apt import Apt
-from tests.lab.test_own_runbooks import rebooted, script, services
+from tests.lab.own_runbooks import rebooted, script, services
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
 from tests.unit.program import ROOT

@@ -8,8 +8,8 @@ from nornir import InitNornir
 from nornir_etcd.apply.hosts.reboot import reboot_host
 from nornir_etcd.lab.inventory import write_inventory
 from tests.lab.conftest import lab_of
+from tests.lab.lifecycle import index_of, traces
 from tests.lab.reboots import require_own_pid_namespaces
-from tests.lab.test_lab_life import index_of, traces
 
 pytestmark = pytest.mark.lab
 

@@ -20,9 +20,8 @@ from tests.contract import backups
 from tests.contract.releases import older_minor
 from tests.lab import in_place
 from tests.lab.databases import fragment
+from tests.lab.maintenance import DUE, MAIL, NIGHTLY_QUOTA, deployed
 from tests.lab.releases import each_release, version_setting
-from tests.lab.test_maintain import deployed
-from tests.lab.test_nightly import DUE, MAIL, QUOTA
 from tests.lab.upgrades import leader
 from tests.lab.workspace import ONE_LEADER, Run, Workspace
 
@@ -164,7 +163,7 @@ def test_hosts_keep_nothing_if_the_controller_is_killed(workspace: Workspace) ->
 
 
 def test_without_room_the_backup_is_saved_and_the_night_continues(fresh_lab: Lab, tmp_path: Path) -> None:
-    workspace = deployed(fresh_lab, tmp_path, **QUOTA)
+    workspace = deployed(fresh_lab, tmp_path, **NIGHTLY_QUOTA)
     little_memory = "echo 'MemAvailable: 204800 kB' >/run/meminfo && mount --bind /run/meminfo /proc/meminfo"
     try:
         fresh_lab.run("node-1", little_memory)

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.faults.test_upgrade_rehearsal import errors
 from tests.lab.releases import LAST_STEP, each_upgrade
-from tests.lab.test_systemd import machines, provide, workspace, write_inventory
+from tests.lab.runs import errors
+from tests.lab.services import machines, provide, workspace, write_inventory
 from tests.lab.upgrades import upgrade
 from tests.mentions import Mentions
 

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.lab.test_notebook import execute, load
+from tests.lab.notebooks import execute_notebook, load_notebook
 from tests.lab.workspace import PROGRAM
-from tests.unit.test_releases import RELEASES, copy_of
+from tests.unit.releases import RELEASES, copy_of
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -92,7 +92,7 @@ def test_a_cluster_is_restored_from_it_and_every_command_works(
 
     monkeypatch.setenv("ETCD_WORKSPACE", str(workspace))
     (workspace / "report.html").unlink(missing_ok=True)
-    execute(load(workspace / "notebooks" / "ops.ipynb"))
+    execute_notebook(load_notebook(workspace / "notebooks" / "ops.ipynb"))
     assert (workspace / "report.html").exists()
     assert shell(f"nornir-etcd lab ssh node-1 --name {fresh_lab.name} -- uname -n", workspace).strip() == "node-1"
     (workspace / "tasks.py").write_text(TASKS, encoding="utf-8")

@@ -20,8 +20,8 @@ from nornir_etcd.model.apiserver import parse_apiserver
 from tests.contract.releases import newer_release
 from tests.faults.faults import NODES, wait_for
 from tests.lab import apiserver
+from tests.lab.host_files import serve_kubeadm_config
 from tests.lab.in_place import adopted, vary
-from tests.lab.test_upgrade_in_place import serve_kubeadm_config
 from tests.lab.upgrades import upgrade, way
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, PROGRAM, Run, Workspace
 from tests.mentions import Mentions

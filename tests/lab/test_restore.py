@@ -23,7 +23,7 @@ from tests.lab.releases import each_release, version_setting
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
 from tests.mentions import Mentions
 from tests.unit.backups.samples import key_file
-from tests.unit.backups.test_snapshot import S390X, zipped
+from tests.unit.backups.snapshots import S390X, zipped
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -15,7 +15,9 @@ from tests.contract.releases import newer_patch
 from tests.faults.boundaries import Watched
 from tests.faults.faults import NODES, wait_for
 from tests.lab import apiserver
+from tests.lab.examples import reboot_example
 from tests.lab.in_place import adopted
+from tests.lab.runs import ask_safe_to_stop
 from tests.lab.upgrades import hand_leadership, leader, paused
 from tests.lab.workspace import ETCDCTL, MANIFEST, PROGRAM, Workspace
 from tests.mentions import Mentions
@@ -25,7 +27,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-PAGE = (Path(__file__).parents[2] / "docs/how-to/reboot.md").read_text(encoding="utf-8")
 CHANGE = ("--set", "etcd_snapshot_count=5000")
 
 
@@ -38,27 +39,15 @@ def workspace(fresh_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     return made
 
 
-def ask(workspace: Workspace, *words: str, code: int) -> str:
-    """Hold the command to an exit code and to one line, and return that."""
-    run = workspace.finish(workspace.start("safe-to-stop", *words))
-    assert run.code == code, run.out + run.err
-    (line,) = (run.out + run.err).splitlines()
-    return line
-
-
-def example(heading: str, number: int = 0) -> str:
-    return re.findall(r"(?s)```\w+\n(.*?)```", PAGE.partition(f"## {heading}\n")[2])[number]
-
-
 def test_a_hold_keeps_all_others_from_stopping_a_member_until_it_is_given_back(workspace: Workspace) -> None:
     containers = workspace.containers()
-    held = ask(workspace, "node-1", "--hold", "30m", "--owner", "a b", code=0)
+    held = ask_safe_to_stop(workspace, "node-1", "--hold", "30m", "--owner", "a b", code=0)
     assert re.fullmatch("yes, node-1 .*2 of 3.*held by a b .*node-1 .* UTC", held)
-    other = ask(workspace, workspace.lab.nodes[1].address, code=1)
+    other = ask_safe_to_stop(workspace, workspace.lab.nodes[1].address, code=1)
     assert other == Mentions("no, node-2", "held by a b", "node-1", "until")
     assert other.endswith("run `nornir-etcd safe-to-stop node-1 --release --owner 'a b'`")
-    ask(workspace, "node-1", "--hold", "30m", code=1)
-    ask(workspace, "node-1", "--hold", "1h", "--owner", "a b", code=0)
+    ask_safe_to_stop(workspace, "node-1", "--hold", "30m", code=1)
+    ask_safe_to_stop(workspace, "node-1", "--hold", "1h", "--owner", "a b", code=0)
     workspace.inventory(hosts={"node-3": {"etcd_member": "absent"}})
     refused = [workspace.run("members", "apply", "--accept-no-margin")]
     workspace.inventory()
@@ -70,11 +59,11 @@ def test_a_hold_keeps_all_others_from_stopping_a_member_until_it_is_given_back(w
         assert (run.code, run.cluster["plan"]) == (3, []), run.out
         assert run.cluster["refusals"][0] == Mentions("held by a b", "node-1")
     assert workspace.run("certs", "renew", "--force").code == 0, "it stops nothing"
-    assert "not released" in ask(workspace, "node-1", "--release", code=1)
-    assert ask(workspace, "node-1", "--release", "--owner", "a b", code=0) == Mentions(
+    assert "not released" in ask_safe_to_stop(workspace, "node-1", "--release", code=1)
+    assert ask_safe_to_stop(workspace, "node-1", "--release", "--owner", "a b", code=0) == Mentions(
         "node-1:", "a b", "released", lines=1
     )
-    assert ask(workspace, "node-1", "--release", code=0) == Mentions("node-1:", "no hold", lines=1)
+    assert ask_safe_to_stop(workspace, "node-1", "--release", code=0) == Mentions("node-1:", "no hold", lines=1)
     assert workspace.containers() == containers
 
     with Watched(workspace, "deploy", *CHANGE) as run:
@@ -87,18 +76,22 @@ def test_a_hold_keeps_all_others_from_stopping_a_member_until_it_is_given_back(w
 
 def test_the_answer_follows_members_and_api_servers(workspace: Workspace) -> None:
     lab = workspace.lab
-    assert ask(workspace, "node-9", code=2) == Mentions("error: host:", "node-1, node-2, node-3", "'node-9'", lines=1)
+    assert ask_safe_to_stop(workspace, "node-9", code=2) == Mentions(
+        "error: host:", "node-1, node-2, node-3", "'node-9'", lines=1
+    )
     for node in NODES[:2]:  # both use the first member
         apiserver.place(lab, node, servers=f"https://{lab.nodes[0].address}:2379")
         wait_for(lambda node=node: apiserver.alive(lab, node), "it writes")  # type: ignore[misc]
-    assert ask(workspace, "node-1", "--hold", "5m", code=1) == Mentions("no API server", "another host", "ready")
-    assert ask(workspace, "node-1", "--no-ssh", code=0).endswith("API servers were not checked")
-    assert ask(workspace, "node-2", code=0).endswith("available on node-1")
+    assert ask_safe_to_stop(workspace, "node-1", "--hold", "5m", code=1) == Mentions(
+        "no API server", "another host", "ready"
+    )
+    assert ask_safe_to_stop(workspace, "node-1", "--no-ssh", code=0).endswith("API servers were not checked")
+    assert ask_safe_to_stop(workspace, "node-2", code=0).endswith("available on node-1")
     lab.run("node-3", f"mv {MANIFEST} /root/")
     workspace.await_stop("node-3")
     wait_for(lambda: not lab.run("node-1", f"{ETCDCTL} get x", check=False).returncode, "a leader")
-    assert ask(workspace, "node-2", code=1) == Mentions("1 of 3", "quorum 2", "below", "node-3")
-    ask(workspace, "node-3", code=0)
+    assert ask_safe_to_stop(workspace, "node-2", code=1) == Mentions("1 of 3", "quorum 2", "below", "node-3")
+    ask_safe_to_stop(workspace, "node-3", code=0)
 
 
 def test_an_api_server_that_refuses_anonymous_requests_is_asked_with_a_certificate(workspace: Workspace) -> None:
@@ -108,11 +101,11 @@ def test_an_api_server_that_refuses_anonymous_requests_is_asked_with_a_certifica
     apiserver.place(lab, "node-3", more_flags=closed | {"client-ca-file": f"{apiserver.PKI}/ca.pem"})
     for node in NODES[1:]:
         wait_for(lambda node=node: apiserver.alive(lab, node), "it writes")  # type: ignore[misc]
-    assert ask(workspace, "node-1", code=0).endswith("available on node-3")
-    unknown = ask(workspace, "node-3", code=4)
+    assert ask_safe_to_stop(workspace, "node-1", code=0).endswith("available on node-3")
+    unknown = ask_safe_to_stop(workspace, "node-3", code=4)
     assert unknown == Mentions("node-2:", "/readyz", "client certificate", "HTTP 401")
     assert unknown.endswith("pass --accept-unknown to accept that")
-    assert ask(workspace, "node-3", "--accept-unknown", code=0).endswith("API servers were not checked")
+    assert ask_safe_to_stop(workspace, "node-3", "--accept-unknown", code=0).endswith("API servers were not checked")
     refused = workspace.run("apiservers", "--hosts", "node-3")
     assert refused.code == 3
     assert refused.steps("replace-etcd-servers")[0]["error"].endswith("pass --accept-downtime to accept that")
@@ -148,7 +141,7 @@ def test_the_play_of_the_page_restarts_one_host_after_the_other(workspace: Works
     wrapper.write_text(f'#!/bin/sh\n{PROGRAM} "$@"\ncode=$?\n[ $code = 0 ] || {{ {starts}; }}\nexit $code\n')
     wrapper.chmod(0o755)
     command = f"{PROGRAM} lab ssh --name {lab.name} {{{{ inventory_hostname }}}} --"
-    play = example("Ansible").replace("~/etcd", str(directory)).replace("delay: 10", "delay: 1")
+    play = reboot_example("Ansible").replace("~/etcd", str(directory)).replace("delay: 10", "delay: 1")
     reboot = f'ansible.builtin.command: {command} "{stop}"\n      delegate_to: localhost'
     (directory / "play.yaml").write_text(play.replace("ansible.builtin.reboot:\n      become: true", reboot))
     (directory / "members.ini").write_text("[etcd]\n" + "\n".join(NODES))
@@ -157,13 +150,13 @@ def test_the_play_of_the_page_restarts_one_host_after_the_other(workspace: Works
     assert run.code == 0, run.out + run.err
     for node in NODES[1:]:
         assert f"FAILED - RETRYING: [{node} -> localhost]: Wait until this host may stop" in run.out
-    assert "there is no hold" in ask(workspace, "node-3", "--release", code=0)
+    assert "there is no hold" in ask_safe_to_stop(workspace, "node-3", "--release", code=0)
 
 
 def test_the_script_for_kured_holds_only_from_the_reboot_until_the_host_is_back(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = adopted(fresh_lab, "kubeadm", tmp_path)
     addresses = ",".join(node.address for node in fresh_lab.nodes)
-    script = example("kured", 1).replace("10.0.0.1,10.0.0.2,10.0.0.3", addresses)
+    script = reboot_example("kured", 1).replace("10.0.0.1,10.0.0.2,10.0.0.3", addresses)
     script = script.replace("/usr/local/bin/nornir-etcd", f"{sys.executable} -m nornir_etcd.cli")
     script = script.replace("systemctl reboot", "touch /root/rebooted").replace("sleep 10", "sleep 1")
 

@@ -12,7 +12,7 @@ from tests.contract.registries import USER as REGISTRY_USER
 from tests.contract.registries import htpasswd, registry
 from tests.contract.releases import DEBIAN
 from tests.lab import leaks
-from tests.lab.test_users import NODES, PASSWORD, Users
+from tests.lab.users import NODES, PASSWORD, Users
 from tests.lab.workspace import Workspace
 from tests.unit.images.archives import make, pack, saved_files
 

@@ -12,8 +12,10 @@ from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.clusters.kubeadm import DAYS, certificate_paths, member_flags, write_certificates
 from nornir_etcd.lab.clusters.site import Site
 from tests.contract.releases import programs
+from tests.lab.adoption import wrong
 from tests.lab.in_place import vary, vary_group
-from tests.lab.test_adopt import wrong
+from tests.lab.membership import APPLY, LOSE_DATA
+from tests.lab.runs import succeed
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
 from tests.needs import cannot_run
@@ -23,11 +25,9 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
     from nornir_etcd.lab.node import Node
-    from tests.lab.workspace import Run
 
 pytestmark = pytest.mark.lab
 
-APPLY = ("members", "apply", "--accept-no-margin", "--yes")
 UNIT = """\
 [Service]
 Type=notify
@@ -40,7 +40,6 @@ Restart=on-failure
 WantedBy=multi-user.target
 """
 FILES = "stat -c '%N %a %U:%G' /etc/default/etcd /etc/systemd/system/etcd.service /opt/etcd/*"
-LOSE_DATA = "systemctl stop etcd && rm -rf /var/lib/etcd/member"
 
 
 def urls(node: Node, port: int) -> list[str]:
@@ -84,12 +83,6 @@ def workspace(systemd_lab: Lab, tmp_path: Path) -> Workspace:
     adopted = Workspace(systemd_lab, tmp_path / "etcd")
     vary_group(adopted, etcd_programs=str(programs(DEFAULT_VERSION, tmp_path / "programs")))
     return adopted
-
-
-def succeed(workspace: Workspace, *words: str) -> Run:
-    run = workspace.run(*words, timeout=600)
-    assert run.code == 0, run.out + run.err
-    return run
 
 
 def listed(lab: Lab) -> dict[str, set[str]]:

@@ -11,8 +11,8 @@ import pytest
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, KINDS, build
 from tests.contract.releases import newer_release, programs
 from tests.faults.faults import MANIFEST, wait_for
+from tests.lab.adoption import adopt
 from tests.lab.in_place import adopted
-from tests.lab.test_adopt import adopt
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
 

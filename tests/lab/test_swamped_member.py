@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
-from tests.lab.test_systemd import provide
+from tests.lab.services import provide
 from tests.lab.workspace import PROGRAM, Workspace
 from tests.steps.boundaries import Boundary, HeldRun
 

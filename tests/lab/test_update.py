@@ -19,12 +19,12 @@ from tests.lab import pages
 from tests.lab.conftest import need_root
 from tests.lab.controller_user import ENVIRONMENT, INSTALL_WHEELS, User, collect_wheels, without_routes
 from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
-from tests.lab.test_docs_how_to import WAIVERS
+from tests.lab.runs import WAIVERS
 from tests.lab.workspace import ETCDCTL
 from tests.needs import cannot_run
 from tests.unit.program import ROOT
+from tests.unit.releases import RELEASES
 from tests.unit.repository import publish
-from tests.unit.test_releases import RELEASES
 from tests.unit.tools import need
 
 if TYPE_CHECKING:

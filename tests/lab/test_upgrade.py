@@ -15,8 +15,8 @@ from nornir_etcd.backups.catalogue import backup_manifest_of, backups
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.backup_manifest import DATABASE
+from tests.contract.backups import client_of, restore
 from tests.contract.releases import programs
-from tests.contract.test_backup_create import client_of, restore
 from tests.faults.boundaries import Watched
 from tests.lab.conftest import lab_of
 from tests.lab.releases import FIRST_STEP, LAST_STEP, each_downgrade, each_path, each_upgrade

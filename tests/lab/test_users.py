@@ -6,110 +6,27 @@ import os
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
-import yaml
 from nornir.core.configuration import Config
-from nornir.core.inventory import ConnectionOptions, Host
-from nornir.core.plugins.connections import ConnectionPluginRegister
+from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import CommandTimeout, ConnectionLost
 from nornir_etcd.ssh.push import WriteFile, push_items
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.session import CONNECTION_NAME, EtcdSsh
-from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
+from tests.lab.users import HOME, NODES, PASSWORD, SHELLS, USER, Users
+from tests.lab.workspace import ETCDCTL, MANIFEST
 from tests.mentions import Mentions
-from tests.unit.cli.test_passwords import Terminal
+from tests.unit.cli.terminal import Terminal
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Run
 
 pytestmark = pytest.mark.lab
-
-NODES = ("node-1", "node-2", "node-3")
-USER = "operator-1"
-PASSWORD = "Ünd so-weiter 'NOT SHOWN' $(exit)"  # noqa: S105 - the point of the tests
-HOME = f"/opt/{USER}"
-SHELLS = {"node-1": "zsh", "node-2": "fish", "node-3": "tcsh"}
-NOISY = {"zsh": ".zshenv", "fish": ".config/fish/config.fish", "tcsh": ".tcshrc", "bash": ".bashrc", "dash": ".profile"}
-
-
-class Users:
-    """A user on every host of the lab, and what is done to it."""
-
-    def __init__(self, workspace: Workspace) -> None:
-        self.workspace = workspace
-        self.lab = workspace.lab
-        self.key = self.lab.key_file
-
-    def add(self, node: str, *, shell: str = "dash", sudo: str = "NOPASSWD: ALL") -> None:
-        """Add the user, its key and its rule in sudoers; its start-up file prints, and sets a wide umask."""
-        path = shutil.which(shell)
-        public = self.key.with_suffix(".pub").read_text()
-        noise = f"{HOME}/{NOISY[shell]}"
-        rule = f"{USER} ALL=(ALL) {sudo}" if sudo else ""
-        self.lab.run(
-            node,
-            f"useradd -m -d {HOME} -s {path} {USER} && mkdir -p -m 700 {HOME}/.ssh && mkdir -p $(dirname {noise})\n"
-            f"chpasswd <<'END'\n{USER}:{PASSWORD}\nEND\n"
-            f"cat >{HOME}/.ssh/authorized_keys <<'END'\n{public}END\n"
-            f"printf 'echo Welcome to the machine\\numask 0\\n' >{noise}; chown -R {USER} {HOME}\n"
-            f"echo '{rule}' >/etc/sudoers.d/lab; chmod 440 /etc/sudoers.d/lab",
-        )
-
-    def remove(self, node: str) -> None:
-        self.lab.run(node, f"rm -f /etc/sudoers.d/lab; userdel -r {USER} 2>/dev/null || true", check=False)
-
-    def inventory(self, hosts: dict[str, dict[str, Any]] | None = None, **extras: Any) -> None:
-        """Write an inventory in which the user logs in; `hosts` changes the extras of single ones."""
-        self.workspace.inventory()
-        path = self.workspace.directory / "hosts.yaml"
-        found = yaml.safe_load(path.read_text())
-        for name, host in found.items():
-            own = extras | (hosts or {}).get(name, {})
-            host["username"] = own.pop("username", USER)
-            host["data"] = own.pop("data", {})
-            host["connection_options"] = {"netmiko": {"extras": own}}
-            if "port" in own:
-                host["port"] = own.pop("port")
-            if "password" in own:
-                host["password"] = own.pop("password")
-        path.write_text(yaml.safe_dump(found))
-
-    def told(self, run: Run) -> str:
-        """Everything that a run has told anyone."""
-        files = ("nornir.log", "report.json")
-        return run.out + run.err + "".join((self.workspace.directory / name).read_text() for name in files)
-
-
-@pytest.fixture
-def by_sudo(users: Users) -> Iterator[tuple[Host, Config]]:
-    """The first host as a user whose sudo wants a password sees it, with a pty of sudo's own (Debian's default)."""
-    users.add("node-1", sudo="ALL")
-    users.lab.run("node-1", f"echo 'Defaults:{USER} use_pty' >>/etc/sudoers.d/lab")
-    extras = {"key_file": str(users.key), "alt_key_file": str(users.lab.known_hosts), "secret": PASSWORD}
-    ConnectionPluginRegister.register(CONNECTION_NAME, EtcdSsh)
-    options = {"netmiko": ConnectionOptions(extras=extras)}
-    host = Host("node-1", hostname=users.lab.nodes[0].address, username=USER, connection_options=options)
-    yield host, Config()
-    host.close_connections()
-
-
-@pytest.fixture
-def users(fresh_lab: Lab, tmp_path: Path) -> Iterator[Users]:
-    if missing := [name for name in ("sudo", *SHELLS.values()) if shutil.which(name) is None]:
-        pytest.skip(f"not installed: {', '.join(missing)}; .ci/packages lab installs them")
-    made = Users(Workspace(fresh_lab, tmp_path))
-    for node in NODES:
-        made.remove(node)
-    yield made
-    for node in NODES:
-        made.remove(node)
 
 
 def healthy(run: Run) -> bool:

@@ -9,9 +9,10 @@ import pytest
 
 from nornir_etcd.lab.clusters import build
 from tests.contract.releases import newer_release, programs
+from tests.lab.adoption import adopt, wrong
 from tests.lab.conftest import fresh
 from tests.lab.in_place import vary_group
-from tests.lab.test_adopt import adopt, wrong
+from tests.lab.ways_to_start import WITHOUT_TLS
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
@@ -20,12 +21,6 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
 pytestmark = pytest.mark.lab
-
-WITHOUT_TLS = r"""
-systemctl stop etcd && rm -rf /var/lib/etcd/member /etc/etcd/pki &&
-sed -Ei 's,https://,http://,g; s/--(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth)=\S*//' \
-    /etc/systemd/system/etcd.service && systemctl daemon-reload
-"""
 
 
 def test_a_plain_cluster_is_read_and_maintained_and_its_backup_is_restored(systemd_lab: Lab, tmp_path: Path) -> None:

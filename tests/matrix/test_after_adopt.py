@@ -13,11 +13,11 @@ import pytest
 from tests.lab import kubeadm_again
 from tests.lab.conftest import lab_of
 from tests.lab.in_place import adopted, writer
-from tests.lab.test_addresses import move
+from tests.lab.membership import move
 from tests.lab.upgrades import versions, way
 from tests.lab.workspace import MANIFEST
 from tests.matrix.clusters import clean
-from tests.matrix.test_matrix import changes, faults, harm, state
+from tests.matrix.verdict import changes, faults, harm, state
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

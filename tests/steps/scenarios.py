@@ -13,12 +13,12 @@ from tests.faults.faults import wait_for
 from tests.faults.images import forget_image
 from tests.kubernetes.shop import Shop
 from tests.lab import apiserver, databases
+from tests.lab.certificates import start_apiserver
 from tests.lab.databases import MIB, SMALL, safe
 from tests.lab.membership import switch_off
 from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.releases import NO_UPGRADE, upgrade_paths
-from tests.lab.test_certs_apiserver import start as start_apiserver
-from tests.lab.test_maintain import WAIVED
+from tests.lab.runs import WAIVED
 from tests.lab.workspace import ETCDCTL, MANIFEST, PROGRAM
 from tests.needs import cannot_run
 from tests.steps.stage import THREE

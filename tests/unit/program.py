@@ -27,6 +27,18 @@ TIMEOUT = 300
 """Seconds until a run counts as hanging. In CI it has the lowest priority, and may have to compile its imports."""
 INHERITED = ("PATH", "HOME", "LANG", "TMPDIR")
 """What a run gets of this process's environment: nothing that changes how rich or Nornir behave."""
+HEAVY_MODULES = (
+    "nornir",
+    "netmiko",
+    "paramiko",
+    "grpc",
+    "cryptography",
+    "pydantic",
+    "rich",
+    "jinja2",
+    "yaml",
+    "nornir_etcd.lab",
+)
 
 
 @dataclass(frozen=True)

@@ -4,24 +4,21 @@ from __future__ import annotations
 
 import ast
 import re
-import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
-import typer
 
 import nornir_etcd
 from nornir_etcd.checks import KINDS
-from nornir_etcd.cli.main import app
 from tests.faults.remedies import BY_HAND, TYPED
+from tests.unit.advice import OWN, unknown_words
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 PACKAGE = Path(nornir_etcd.__file__).parent
 TESTS = Path(__file__).parent.parent
-OWN = r"`(nornir-etcd [\w{][^`]*)`"
 NAMES = "adopt|backup|certs|deploy|hosts trust|maintain|members apply|recover|restore|rotate-ca|upgrade|verify"
 HALF = rf"\b(?:run|then|runbook) `?(?:{NAMES})\b|`(?:{NAMES})\b"
 """A command without the program's name, which nobody can paste into a shell."""
@@ -43,26 +40,6 @@ def messages() -> Iterator[tuple[str, str]]:
             else:
                 continue
             yield f"{path.relative_to(PACKAGE)}:{node.lineno}", text
-
-
-def unknown_words(line: str) -> list[str]:
-    """Return the words of a command line that the program does not know."""
-    command = typer.main.get_command(app)
-    context = typer.Context(command)
-    wrong = []
-    words = iter(shlex.split(line)[1:])
-    for word in words:
-        if word.startswith("-"):
-            option = next((one for one in command.params if word.partition("=")[0] in one.opts), None)
-            if option is None:
-                wrong.append(word)
-            elif "=" not in word and not getattr(option, "is_flag", False):
-                next(words, None)
-        elif found := getattr(command, "get_command", lambda *_: None)(context, word):
-            command = found
-        elif not [one for one in command.params if one.param_type_name == "argument"]:
-            wrong.append(word)
-    return wrong
 
 
 @pytest.mark.costly

@@ -13,7 +13,7 @@ from nornir_etcd.engine import groups
 from nornir_etcd.engine.nornir_config import load_workspace
 from nornir_etcd.util import yaml_limits
 from tests.mentions import Mentions
-from tests.unit.backups.test_snapshot import claiming, zeros, zstd
+from tests.unit.backups.snapshots import claiming, zeros, zstd
 from tests.unit.program import Done, run
 
 MIB = 2**20

@@ -28,11 +28,11 @@ from nornir_etcd.report.document import from_json
 from nornir_etcd.workspace import lay_out
 from tests import public
 from tests.mentions import Mentions
+from tests.unit.folders import files_of
 from tests.unit.program import PROGRAM, ROOT, run
-from tests.unit.test_workspace import files_of
+from tests.unit.releases import RELEASES, copy_of
 from tests.unit.tools import need
 
-RELEASES = sorted((ROOT / "tests" / "data" / "releases").iterdir())
 LISTS = {
     "45a4f7b": "9a5525c536c057ed1f44bfc6c7a019cddee014b4ba9030cfe77f0ecd0268c21c",
     "927b9dc": "10784223e7ba929d32fe618ea03cba0d0982400af178c0163f8d6387b7d6950e",
@@ -75,16 +75,6 @@ def release(request: pytest.FixtureRequest) -> Path:
 def workspace(release: Path, tmp_path: Path) -> Path:
     """A copy of its workspace, with the modes that Git does not keep."""
     return copy_of(release, tmp_path / "etcd")
-
-
-def copy_of(release: Path, folder: Path) -> Path:
-    """Copy a release's workspace as its user had it. Keys, backups and snapshots are readable by their owner only."""
-    shutil.copytree(release / "workspace", folder)
-    secret = [folder / "backup.key", *(folder / name for name in ("backups", "certs", "kept"))]
-    for root in filter(Path.exists, secret):
-        for path in (root, *root.rglob("*")):
-            path.chmod(0o700 if path.is_dir() else 0o600)
-    return folder
 
 
 def test_the_list_of_a_release_never_changes() -> None:

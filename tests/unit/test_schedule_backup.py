@@ -11,7 +11,7 @@ import pytest
 from cronsim import CronSim
 
 from tests.unit.program import PROGRAM, run
-from tests.unit.test_schedule import CRONJOB, CRONTAB, INSTALLED, SCHEDULE, WORKSPACE, loaded, options, tool, unit
+from tests.unit.schedules import CRONJOB, CRONTAB, INSTALLED, SCHEDULE, WORKSPACE, loaded, options, tool, unit
 
 BACKUP_CRONTAB = CRONTAB.with_name("nornir-etcd-nightly")
 BACKUP_JOB = CRONJOB.with_name("backup.yaml")

@@ -22,7 +22,7 @@ from nornir_etcd.workspace import lay_out
 from tests.mentions import Mentions
 from tests.unit.builders import deployed
 from tests.unit.program import run
-from tests.unit.run.test_rendering import whole
+from tests.unit.run.hosts import whole
 from tests.unit.source_files import MODULES
 
 if TYPE_CHECKING:

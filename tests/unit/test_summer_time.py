@@ -14,7 +14,7 @@ from zoneinfo import ZoneInfo, available_timezones
 import pytest
 from cronsim import CronSim
 
-from tests.unit.test_schedule import SCHEDULE, loaded, unit
+from tests.unit.schedules import SCHEDULE, loaded, unit
 from tests.unit.tools import need
 
 if TYPE_CHECKING:

@@ -18,6 +18,7 @@ from nornir_etcd.pki.leaf import apiserver_request, client_request, issue, membe
 from nornir_etcd.signers.store import CertificateStore
 from nornir_etcd.workspace import lay_out
 from tests.mentions import Mentions
+from tests.unit.folders import files_of
 from tests.unit.program import PROGRAM, ROOT, run
 from tests.unit.tools import need
 
@@ -41,12 +42,6 @@ LAID_OUT = [
     "schedule/systemd/nornir-etcd-verify.timer",
     "templates/etcd.yaml.j2",
 ]
-
-
-def files_of(directory: Path) -> dict[str, bytes]:
-    """Every file of a directory, by its path in it."""
-    found = (path for path in directory.rglob("*") if path.is_file())
-    return {str(path.relative_to(directory)): path.read_bytes() for path in found}
 
 
 def test_init_lays_out_the_whole_workspace_and_shows_what_is_next(tmp_path: Path) -> None:

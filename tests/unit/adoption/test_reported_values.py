@@ -10,7 +10,7 @@ from nornir_etcd.adoption.origin import Origin
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import InventoryError
-from tests.unit.adoption.test_variables import found, inventory, member
+from tests.unit.adoption.samples import found, inventory, member
 
 
 @pytest.mark.parametrize(

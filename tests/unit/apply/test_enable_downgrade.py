@@ -16,7 +16,7 @@ from nornir_etcd.etcd_client import rpc
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.run.hosts import nornir
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -22,9 +22,9 @@ from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.backups.samples import database, manifest, sources
 from tests.unit.builders import NOW, World, deployed
-from tests.unit.cli.test_backup import CONFIG, HOSTS, LAST, backup
+from tests.unit.cli.workspaces import CONFIG, HOSTS, LAST, backup
 from tests.unit.commands import RESTORE, desired_by
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.run.hosts import nornir
 
 if TYPE_CHECKING:
     from collections.abc import Generator

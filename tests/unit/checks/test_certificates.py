@@ -23,7 +23,7 @@ from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed, full_store, make_cluster, pair
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, bad, endpoint, findings, host
-from tests.unit.plan.test_ansible_role import RolesWorld
+from tests.unit.plan.deployments import RolesWorld
 from tests.unit.refused import Refused
 
 if TYPE_CHECKING:

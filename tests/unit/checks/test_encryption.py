@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -31,6 +30,7 @@ from tests.effort import examples
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import ADVICE, CRITICAL, OK, UNKNOWN, WARNING, evidence
+from tests.unit.texts.pod_samples import manifest
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -149,11 +149,6 @@ def servers_with(*flags: str) -> tuple[ServerKeys, ...]:
     world = deployed()
     world[1].apiserver = ApiServerState(parse_apiserver(manifest(*flags)), ())
     return storing_servers(evidence(world).state)
-
-
-def manifest(*flags: str) -> str:
-    container = {"name": "kube-apiserver", "command": ["kube-apiserver", *flags]}
-    return json.dumps({"kind": "Pod", "spec": {"containers": [container]}})
 
 
 def test_the_flags_show_what_an_api_server_stores_here() -> None:

@@ -10,7 +10,7 @@ from nornir_etcd.plan.certificates.ca_rotation import Rotation
 from tests.mentions import Mentions
 from tests.unit.builders import World, deployed, empty_store
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, findings
-from tests.unit.plan.test_ca_rotation import next_plan
+from tests.unit.plan.ca_rotation import next_plan
 
 MAX_ROUNDS = 20
 

@@ -11,24 +11,14 @@ import pytest
 from nornir_etcd.backups.folder import FolderStore
 from tests.mentions import Mentions
 from tests.unit.backups.samples import database, key_file, stored
-from tests.unit.program import PROGRAM, run
+from tests.unit.cli.workspaces import CONFIG, HOSTS, LAST, backup
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.unit.program import Done
 
-CONFIG = """
-inventory:
-  plugin: SimpleInventory
-  options: {host_file: hosts.yaml, group_file: groups.yaml}
-logging: {enabled: false}
-"""
-HOSTS = "node-1: {hostname: 127.0.0.1, port: 1, groups: [etcd], data: {deploy_name: east, etcd_address: 192.0.2.11}}\n"
 FIRST = "20260102T030405Z"
 SECOND = "20260102T040405Z"
-LAST: tuple[str, ...] = ("--set", "etcd_backup_keep_last=1", "--set", "etcd_backup_keep_hourly=0")
-LAST += ("--set", "etcd_backup_keep_daily=0", "--set", "etcd_backup_keep_weekly=0")
 
 
 @pytest.fixture
@@ -40,10 +30,6 @@ def workspace(tmp_path: Path) -> Path:
     stored(store, content=database(512))
     stored(store, [key_file(tmp_path / "key")], hours=1, content=database(512))
     return tmp_path
-
-
-def backup(workspace: Path, *words: str) -> Done:
-    return run(PROGRAM, "backup", *words, cwd=workspace)
 
 
 @pytest.mark.costly

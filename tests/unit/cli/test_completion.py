@@ -16,11 +16,10 @@ import pytest
 
 from nornir_etcd.cli.completion import FILES
 from nornir_etcd.cli.main import COMPLETED
-from tests.unit.cli.test_main import HEAVY
-from tests.unit.program import PROGRAM, ROOT, run
+from tests.unit.program import HEAVY_MODULES, PROGRAM, ROOT, run
 
 SHELLS = ("bash", "zsh", "fish")
-NOT_LOADED = sorted({*HEAVY} - {"pydantic"})  # Typer reads values with pydantic
+NOT_LOADED = sorted({*HEAVY_MODULES} - {"pydantic"})  # Typer reads values with pydantic
 TYPED = [
     ("", "ver", "verify "),
     ("members", "ap", "apply "),

@@ -16,7 +16,7 @@ import pytest
 
 from nornir_etcd.cli.progress import Transfers
 from tests.mentions import Mentions
-from tests.unit.cli.test_passwords import Terminal
+from tests.unit.cli.terminal import Terminal
 from tests.unit.program import PROGRAM, run, start
 
 if TYPE_CHECKING:

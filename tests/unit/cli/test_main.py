@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.mentions import Mentions
-from tests.unit.program import PROGRAM, ROOT, RUNBOOKS, TIMEOUT, Done, full_device, run, start
+from tests.unit.program import HEAVY_MODULES, PROGRAM, ROOT, RUNBOOKS, TIMEOUT, Done, full_device, run, start
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -37,18 +37,6 @@ node-2: {hostname: 192.0.2.12, groups: [etcd]}
 node-3: {hostname: 192.0.2.13, groups: [etcd]}
 bastion: {hostname: 192.0.2.1}
 """
-HEAVY = (
-    "nornir",
-    "netmiko",
-    "paramiko",
-    "grpc",
-    "cryptography",
-    "pydantic",
-    "rich",
-    "jinja2",
-    "yaml",
-    "nornir_etcd.lab",
-)
 
 CHANGES = (
     "grpc",
@@ -409,7 +397,7 @@ def test_the_shipped_workspace_is_sound(tmp_path: Path) -> None:
 
 @pytest.mark.costly
 def test_help_loads_nothing_that_it_does_not_need(tmp_path: Path) -> None:
-    code = f"import sys, nornir_etcd.cli.main; print([name for name in {HEAVY} if name in sys.modules])"
+    code = f"import sys, nornir_etcd.cli.main; print([name for name in {HEAVY_MODULES} if name in sys.modules])"
     assert run(sys.executable, "-c", code, cwd=tmp_path).out == "[]\n"
 
 

@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import os
 import pty
-import select
 import signal
 import subprocess
-import termios
-import threading
-import time
 from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.mentions import Mentions
+from tests.unit.cli.terminal import Terminal
 from tests.unit.program import PROGRAM, run, start
 
 if TYPE_CHECKING:
@@ -34,46 +31,6 @@ def workspace(tmp_path: Path) -> Path:
     logging = "{log_file: nornir.log, level: DEBUG, loggers: [nornir, nornir_etcd, netmiko, paramiko]}"
     (tmp_path / "config.yaml").write_text(f"logging: {logging}\n")
     return tmp_path
-
-
-class Terminal:
-    """The program with a terminal of its own."""
-
-    def __init__(self, folder: Path, *words: str, **environment: str) -> None:
-        self.controller, self.end = pty.openpty()
-        streams = {"stdin": self.end, "stdout": self.end, "stderr": self.end}
-        self.process = start(PROGRAM, *words, cwd=folder, env=environment, start_new_session=True, **streams)
-        self.shown = b""
-
-    def read_until(self, text: bytes) -> None:
-        deadline = time.monotonic() + 30
-        while text not in self.shown:
-            assert time.monotonic() < deadline, self.shown
-            assert self.process.poll() is None, self.shown
-            if select.select([self.controller], [], [], 0.1)[0]:
-                self.shown += os.read(self.controller, 4096)
-
-    def ended(self) -> int:
-        reader = threading.Thread(target=self._drain)
-        reader.start()
-        code = self.process.wait(90)
-        os.write(self.end, b"\0end\0")
-        reader.join(30)
-        return code
-
-    def _drain(self) -> None:
-        while not self.shown.endswith(b"\0end\0"):
-            self.shown += os.read(self.controller, 4096)
-
-    def close(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        os.close(self.controller)
-        os.close(self.end)
-
-    @property
-    def echoes(self) -> bool:
-        return bool(termios.tcgetattr(self.end)[3] & termios.ECHO)
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from nornir_etcd.report.model import ClusterReport, Outcome, Severity
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, RUNBOOKS, Done, full_device, run
 from tests.unit.report import samples
-from tests.unit.report.test_tasks import patch
+from tests.unit.report.tasks import patch
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -2,41 +2,12 @@
 
 from __future__ import annotations
 
-import json
-from typing import Any
-
 import pytest
 
 from nornir_etcd.etcd.log import damage, fatal_messages, initial_check, quoted_message, unnamed_addresses
 from tests.mentions import Mentions
+from tests.unit.etcd.log_samples import DAMAGED, END, NEW, OLD, capnslog, differs, zap
 
-SNAPSHOT = "failed to find database snapshot file (snap: snapshot file doesn't exist)"
-TOCOMMIT = "tocommit(309) is out of range [lastIndex(157)]. Was the raft log corrupted, truncated, or lost?"
-
-
-def zap(level: str, msg: str, error: str = "", **more: Any) -> str:
-    return json.dumps({"level": level, "msg": msg, **({"error": error} if error else {}), **more})
-
-
-def capnslog(level: str, said: str) -> str:
-    return f"2026-11-26 00:33:02.421071 {level} | etcdmain: {said}"
-
-
-DAMAGED = (
-    zap("fatal", "discovery failed", "walpb: crc mismatch"),
-    zap("fatal", "failed to read WAL, cannot be repaired", "walpb: crc mismatch: expected: 1 computed: 2"),
-    zap("panic", "failed to open database", "invalid database", path="/var/lib/etcd/member/snap/db"),
-    zap("panic", "failed to open database", "checksum error"),
-    zap("panic", "failed to recover v3 backend from snapshot", SNAPSHOT),
-    zap("panic", TOCOMMIT),
-    capnslog("C", "walpb: crc mismatch"),
-    capnslog("C", "cannot open database at /var/lib/etcd/member/snap/db (invalid database)"),
-    capnslog("C", f"recovering backend from snapshot error: {SNAPSHOT}"),
-    f"panic: {TOCOMMIT}",
-    "panic: cannot use none as id",
-    "panic: freepages: failed to get all reachable pages (page 0: invalid type: unknown<00>)",
-    "panic: assertion failed: Page expected to be: 42, but self identifies as 0",
-)
 ELSE = (
     zap("panic", "failed to open database", "open /var/lib/etcd/member/snap/db: permission denied"),
     zap("panic", "failed to open database", "version mismatch"),
@@ -95,14 +66,6 @@ def test_what_is_quoted_is_one_line_of_bearable_length() -> None:
     assert quoted_message("x" * 1000) == "x" * 200 + "..."
 
 
-def differs(number: object, urls: object) -> str:
-    more = {"remote-peer-hash": number, "remote-peer-endpoints": urls}
-    return zap("warn", "found different hash values from remote peer", **more)
-
-
-END = zap("fatal", "discovery failed", "f0fcb810e2ac2354 found data inconsistency with peers")
-
-
 def test_the_initial_check_gives_the_hashes_of_the_peers() -> None:
     lines = [differs(1, ["https://a"]), differs(1, ["https://b"]), differs(2, ["https://c"]), END]
     assert initial_check(lines) == {1: {"https://a", "https://b"}, 2: {"https://c"}}
@@ -120,19 +83,6 @@ def test_the_initial_check_gives_the_hashes_of_the_peers() -> None:
 )
 def test_a_log_without_a_peers_hash_has_no_initial_check(lines: list[str]) -> None:
     assert initial_check(lines) is None
-
-
-NEW = (
-    '{"level":"warn","ts":"2026-12-18T02:35:08.306929Z","caller":"embed/config_logging.go:161",'
-    '"msg":"rejected connection on peer endpoint","remote-addr":"10.77.0.121:53996","server-name":"",'
-    '"ip-addresses":["10.77.0.12"],"dns-names":["node-2"],"error":"tls: \\"10.77.0.121\\" does not match any of '
-    'DNSNames [\\"node-2\\"] (lookup node-2 on 192.0.2.53:53: no such host)"}'
-)
-OLD = (
-    '2026-12-18 02:35:05.474859 I | embed: rejected connection from "10.77.0.122:40406" (error "tls: '
-    '\\"10.77.0.122\\" does not match any of DNSNames [\\"node-3\\"] (lookup node-3 on 192.0.2.53:53: no such host)", '
-    'ServerName "", IPAddresses ["10.77.0.13"], DNSNames ["node-3"])'
-)
 
 
 def test_addresses_that_a_peers_certificate_does_not_name_are_found_in_the_log() -> None:

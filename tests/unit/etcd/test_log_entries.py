@@ -14,17 +14,11 @@ from nornir_etcd import MemberLog
 from nornir_etcd.etcd.log_entries import PROBED, LogEntry, entries, folded, lost_at, raised_at
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests.effort import examples
+from tests.unit.etcd.log_samples import line
 
 AT = datetime(2026, 12, 25, 18, 22, 37, tzinfo=timezone.utc)
 LOST = "peer became inactive (message send to peer failed)"
 REACHED = "peer became active"
-
-
-def line(message: str, second: int = 37, **fields: str) -> str:
-    named = {name.replace("_", "-"): value for name, value in fields.items()}
-    return json.dumps(
-        {"level": "warn", "ts": f"2026-12-25T18:22:{second:02}.5Z", "caller": "a.go:1", "msg": message, **named}
-    )
 
 
 @pytest.mark.parametrize(

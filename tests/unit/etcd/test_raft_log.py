@@ -4,60 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-import google_crc32c
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.etcd.raft_log import RaftLog, decode_write, read_raft_log
-from nornir_etcd.etcd.wal import wal_message
 from tests.mentions import Mentions
-
-METADATA, ENTRY, STATE, CRC, SNAPSHOT = range(1, 6)
-
-
-def frame(record: bytes) -> bytes:
-    """Return a record as etcd's encoder frames it: length, record, padding to 8 bytes."""
-    padding = -len(record) % 8
-    length = len(record) | ((0x80 | padding) << 56 if padding else 0)
-    return length.to_bytes(8, "little") + record + bytes(padding)
-
-
-class Wal:
-    """Writes WAL files as etcd does."""
-
-    def __init__(self) -> None:
-        self.files: list[bytearray] = []
-        self.crc = 0
-        self.cut()
-
-    def cut(self) -> Wal:
-        """Begin another file."""
-        self.files.append(bytearray())
-        self.files[-1] += frame(wal_message("Record")(type=CRC, crc=self.crc).SerializeToString())
-        return self.add(METADATA, b"\x08\x07\x10\x09")
-
-    def add(self, kind: int, data: bytes) -> Wal:
-        self.crc = google_crc32c.extend(self.crc, data)
-        self.files[-1] += frame(wal_message("Record")(type=kind, crc=self.crc, data=data).SerializeToString())
-        return self
-
-    def entry(self, term: int, index: int, data: bytes = b"", kind: int = 0) -> Wal:
-        return self.add(ENTRY, wal_message("Entry")(type=kind, term=term, index=index, data=data).SerializeToString())
-
-    def commit(self, term: int, index: int) -> Wal:
-        return self.add(STATE, wal_message("HardState")(term=term, vote=7, commit=index).SerializeToString())
-
-    def snapshot(self, term: int, index: int) -> Wal:
-        return self.add(SNAPSHOT, wal_message("Snapshot")(term=term, index=index).SerializeToString())
-
-    def read(self, last: int = 0, applied: tuple[int, int] = (0, 0)) -> RaftLog:
-        return read_raft_log([bytes(one) for one in self.files[-last:]], applied)
-
-
-def put(key: bytes, value: bytes = b"value") -> bytes:
-    request = wal_message("PutRequest")(key=key, value=value).SerializeToString()
-    return bytes(wal_message("InternalRaftRequest")(put=request).SerializeToString())
+from tests.unit.etcd.wal_files import Wal, put
 
 
 def keys(log: RaftLog) -> list[str]:

@@ -7,33 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.etcd.wal import HEAD_BYTES, identify
+from tests.unit.etcd.wal_files import frame, record, wal
 
 ids = st.integers(1, 2**64 - 1)
-
-
-def varint(number: int) -> bytes:
-    out = bytearray()
-    while number > 0x7F:
-        out.append(number & 0x7F | 0x80)
-        number >>= 7
-    return bytes([*out, number])
-
-
-def frame(record: bytes) -> bytes:
-    """Return a record as etcd's encoder frames it: length, record, padding to 8 bytes."""
-    padding = -len(record) % 8
-    length = len(record) | ((0x80 | padding) << 56 if padding else 0)
-    return length.to_bytes(8, "little") + record + bytes(padding)
-
-
-def record(kind: int, data: bytes | None = None, crc: int = 0) -> bytes:
-    body = b"\x08" + varint(kind) + b"\x10" + varint(crc)
-    return body if data is None else body + b"\x1a" + varint(len(data)) + data
-
-
-def wal(node_id: int, cluster_id: int) -> bytes:
-    metadata = b"\x08" + varint(node_id) + b"\x10" + varint(cluster_id)
-    return frame(record(4)) + frame(record(1, metadata, crc=123456789)) + frame(record(5, b"\x08\x00"))
 
 
 METADATA_END = len(wal(2**63, 2**64 - 1)) - len(frame(record(5, b"\x08\x00")))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from difflib import ndiff
 from typing import Any
 
 import pytest
@@ -13,19 +12,18 @@ from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.flags import flag_faults, translate_flags
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.in_place import as_found, kept, newest_tag, reasons, replaced_by_packages
 from nornir_etcd.model.kubeadm_config import with_image_tag
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.observation import HostObservation, Process
+from nornir_etcd.model.observation import Process
 from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.plan.deployment import origin
-from nornir_etcd.settings import HostVariables
 from tests.mentions import Mentions
 from tests.refusal_lines import as_line
+from tests.unit.forms.members import changes, member
 from tests.unit.program import ROOT
-from tests.unit.texts.test_unit import KUBESPRAY
+from tests.unit.texts.unit_samples import KUBESPRAY
 
 PKI = "/etc/kubernetes/pki/etcd"
 KUBEADM = f"""\
@@ -56,23 +54,6 @@ spec:
   - hostPath: {{path: /var/lib/etcd}}
     name: data
 """
-
-
-def member(text: str, **data: Any) -> MemberState:
-    """A member with this text, as an observation shows it."""
-    data = {"etcd_preset": "kubeadm", **data}
-    (cluster,), _ = load_clusters([HostVariables("cp1", "192.0.2.1", (("host cp1", data),))])
-    (one,) = cluster.members
-    settings = as_found(one, text)
-    state = MemberState.of(one, HostObservation("cp1"))
-    found = MemberState(**{**vars(one), "settings": settings}, host=state.host)
-    found.host.texts[found.paths.definition] = text
-    return found
-
-
-def changes(before: str, after: str) -> list[str]:
-    """The lines that differ, with their signs."""
-    return [line for line in ndiff(before.splitlines(), after.splitlines()) if line[0] in "+-"]
 
 
 def test_a_member_stays_as_it_is_if_the_inventory_sets_nothing() -> None:

@@ -16,19 +16,10 @@ from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.settings import HostVariables
+from tests.unit.forms.members import SERVICE, SSL
 from tests.unit.rendered import expected_text
 
 START = FirstStart("etcd1=https://192.0.2.11:2380,etcd2=https://192.0.2.12:2380", joining=True)
-SSL = "/etc/ssl/etcd/ssl"
-SERVICE = {
-    "etcd_preset": "found",
-    "etcd_deploy_mode": "systemd",
-    "etcd_server_certificate": f"{SSL}/member-{{{{ inventory_hostname }}}}.pem",
-    "etcd_server_key": f"{SSL}/member-{{{{ inventory_hostname }}}}-key.pem",
-    "etcd_peer_certificate": "{{ etcd_server_certificate }}",
-    "etcd_peer_key": "{{ etcd_server_key }}",
-    "etcd_client_certificates": [f"{SSL}/admin-{{{{ inventory_hostname }}}}.pem"],
-}
 POD = """\
 apiVersion: v1
 kind: Pod

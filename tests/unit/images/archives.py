@@ -117,3 +117,8 @@ def layout_files(
         entries = [{**platforms[0], "annotations": annotations}]
     top = json.dumps({"schemaVersion": 2, "manifests": entries}).encode()
     return {"oci-layout": b'{"imageLayoutVersion": "1.0.0"}', "index.json": top, **files}
+
+
+def program(machine: int = 62, content: bytes = b"") -> bytes:
+    """Return a file with the header of a program. 62 is amd64, 183 arm64."""
+    return b"\x7fELF\x02\x01\x01".ljust(18, b"\0") + machine.to_bytes(2, "little") + content

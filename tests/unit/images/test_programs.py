@@ -11,16 +11,12 @@ import pytest
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images.programs import from_path
 from tests.mentions import Mentions
+from tests.unit.images.archives import program
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 PLATFORM = "linux/amd64"
-
-
-def program(machine: int = 62, content: bytes = b"") -> bytes:
-    """Return a file with the header of a program. 62 is amd64, 183 arm64."""
-    return b"\x7fELF\x02\x01\x01".ljust(18, b"\0") + machine.to_bytes(2, "little") + content
 
 
 @pytest.fixture(autouse=True)

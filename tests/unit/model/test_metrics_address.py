@@ -21,14 +21,14 @@ from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.settings import HostVariables
 from tests.mentions import Mentions
 from tests.unit.builders import make_cluster, template_of
-from tests.unit.forms.test_in_place import changes, member
+from tests.unit.forms.members import changes, member
 from tests.unit.program import ROOT
 from tests.unit.rendered import render
-from tests.unit.texts.test_unit import KUBESPRAY
+from tests.unit.texts.pod_samples import KUBEADM_ETCD
+from tests.unit.texts.unit_samples import KUBESPRAY
 
 LOCAL = "http://127.0.0.1:2381"
 OWN = "http://192.0.2.1:2381"
-KUBEADM = (ROOT / "tests/data/kubeadm/etcd.yaml").read_text().replace("10.90.0.11", "192.0.2.1")
 TEMPLATES = [*ROOT.glob("templates/etcd.*.j2"), *ROOT.glob("tests/data/releases/*/workspace/templates/etcd.*.j2")]
 
 
@@ -103,7 +103,7 @@ def test_each_socket_is_bound_once_and_other_ports_stay(address: str, present: l
 
 def kubeadms(urls: str, probed: str = "127.0.0.1") -> str:
     """kubeadm's manifest with other URLs for the metrics, and another host in its probes."""
-    return KUBEADM.replace(LOCAL, urls).replace("host: 127.0.0.1", f"host: '{probed}'")
+    return KUBEADM_ETCD.replace(LOCAL, urls).replace("host: 127.0.0.1", f"host: '{probed}'")
 
 
 @pytest.mark.parametrize(

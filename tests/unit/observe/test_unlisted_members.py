@@ -17,7 +17,7 @@ from nornir_etcd.observe import peers
 from nornir_etcd.observe.peers import AT_ONCE, observe_unlisted
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import deployed
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.run.hosts import nornir
 
 PEER = ("https://192.0.2.99:2380",)
 

@@ -10,14 +10,13 @@ from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.deployment.runtimes.systemd import Systemd
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput
 from nornir_etcd.observe.scripts.processes import parse_processes
-from tests.unit.observe.scripts.test_processes import listing
-from tests.unit.observe.scripts.test_survey import TOKEN, answer
+from tests.unit.observe.scripts.hosts import TOKEN, answer, listing
 from tests.unit.parsers.mutations import as_text, of_text, rough
 from tests.unit.parsers.reader import Reader
 from tests.unit.parsers.scenes import scenes
 from tests.unit.parsers.texts import DATA, PER_BYTE
 from tests.unit.parsers.trees import of_json
-from tests.unit.runtimes.test_systemd import RUN
+from tests.unit.runtimes.samples import RUN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

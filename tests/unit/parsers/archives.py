@@ -26,7 +26,7 @@ from nornir_etcd.exceptions import BackupError, ImageError
 from nornir_etcd.images.archive import images_in
 from nornir_etcd.images.blob import HEADERS, blobs
 from nornir_etcd.model.backup_manifest import Backup, BackupManifest, _with_sha256
-from tests.unit.backups.test_snapshot import SNAPSHOT, age, sha256_of, tar, zipped, zstd
+from tests.unit.backups.snapshots import SNAPSHOT, age, sha256_of, tar, zipped, zstd
 from tests.unit.builders import NOW
 from tests.unit.images.archives import layout_files, make, saved_files, sha
 from tests.unit.parsers.disks import as_path, snapshots

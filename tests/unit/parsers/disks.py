@@ -28,9 +28,8 @@ from nornir_etcd.exceptions import BackupError
 from nornir_etcd.report.console import report_view
 from nornir_etcd.report.outputs import FORMS
 from nornir_etcd.runbooks.commands.saved_usage import file_usage
-from tests.unit.etcd import test_membership
-from tests.unit.etcd.test_raft_log import Wal, put
-from tests.unit.etcd.test_wal import varint
+from tests.unit.etcd import wal_files
+from tests.unit.etcd.wal_files import Wal, put, varint
 from tests.unit.parsers.mutations import EDGES, WIDE_EDGES, binary_number, flipped, overwritten, rough
 from tests.unit.parsers.reader import Reader
 from tests.unit.parsers.texts import DATA
@@ -271,9 +270,9 @@ def _other_record(content: bytes, chance: Random) -> bytes:
 
 
 def memberships() -> list[Reader]:
-    snapshot = test_membership.SNAPSHOT
-    log = test_membership.log_of(6, 7)
-    names = test_membership.names
+    snapshot = wal_files.SNAPSHOT_FILE
+    log = wal_files.log_of(6, 7)
+    names = wal_files.names
     mutations = (rough, flipped, binary_number)
     return [
         Reader([snapshot], mutations, lambda content: names(content, log)),

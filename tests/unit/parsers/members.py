@@ -18,7 +18,7 @@ from nornir_etcd.pki import certificate, keys
 from nornir_etcd.runbooks.commands.member_log import MemberLog
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.unknown import Unknown
-from tests.unit.etcd import test_log, test_log_entries, test_metrics
+from tests.unit.etcd import log_samples, metric_samples
 from tests.unit.parsers.disks import as_path
 from tests.unit.parsers.mutations import as_file, binary_number, flipped, number, of_text, replaced
 from tests.unit.parsers.reader import Reader
@@ -42,7 +42,7 @@ def _scrape() -> bytes:
     rows = [f'{metrics.ACTIVE_PEERS}{{Local="{ids[0]}",Remote="{peer}"}} 1\n' for peer in ids[1:]]
     rows += [f"{name} 5\n" for name in singles]
     trips = {peer: {"0.001": 2, "0.002": 9, "+Inf": 9} for peer in ids[1:]}
-    return test_metrics.text(trips=trips) + "".join(rows).encode()
+    return metric_samples.text(trips=trips) + "".join(rows).encode()
 
 
 def _figure(content: bytes, chance: Random) -> bytes:
@@ -85,7 +85,7 @@ def _log_lines(content: bytes) -> list[str]:
 
 def _logs() -> list[bytes]:
     peer = hexadecimal(scene().world.ids[1][HOST])
-    line = test_log_entries.line
+    line = log_samples.line
     milestones = (
         line(log_entries.REACHED, 1, peer_id=peer),
         line(log_entries.PROBED, 30, remote_peer_id=peer),
@@ -93,8 +93,8 @@ def _logs() -> list[bytes]:
         line(log_entries.RAISED, alarm="NOSPACE"),
     )
     console = f"2026-12-25T18:22:37.5Z\twarn\traft\ta.go:7\tslow\t{json.dumps({'error': 'EOF'})}"
-    differs = (test_log.differs(1, ["https://192.0.2.12:2380"]), test_log.END)
-    made = (milestones, test_log.DAMAGED, differs, (test_log.NEW, test_log.OLD, console))
+    differs = (log_samples.differs(1, ["https://192.0.2.12:2380"]), log_samples.END)
+    made = (milestones, log_samples.DAMAGED, differs, (log_samples.NEW, log_samples.OLD, console))
     return [*("\n".join(lines).encode() for lines in made), (DATA / "crictl/logs-stderr.txt").read_bytes()]
 
 

@@ -15,7 +15,7 @@ import yaml
 from nornir_etcd.model.definition import trusted_ca
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.yaml_text import BROKEN, LOADER
-from tests.unit.observe.scripts.test_survey import answer
+from tests.unit.observe.scripts.hosts import answer
 from tests.unit.parsers.answers import PART_MUTATIONS, in_part
 from tests.unit.parsers.mutations import as_file, as_text, cut
 from tests.unit.parsers.reader import Reader

@@ -30,8 +30,8 @@ from tests.refusal_lines import as_lines
 from tests.unit import commands
 from tests.unit.builders import NOW, deployed, make_cluster, template_of
 from tests.unit.checks.seen import check
-from tests.unit.etcd.test_wal import wal
-from tests.unit.observe.scripts.test_survey import TOKEN, answer
+from tests.unit.etcd.wal_files import wal
+from tests.unit.observe.scripts.hosts import TOKEN, answer
 from tests.unit.parsers.texts import DATA
 from tests.unit.report import samples
 

@@ -26,17 +26,17 @@ from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util import yaml_document
 from tests.unit.backups import samples as backups
-from tests.unit.backups.test_snapshot import header
-from tests.unit.etcd import test_metrics
-from tests.unit.etcd.test_raft_log import Wal
+from tests.unit.backups.snapshots import header
+from tests.unit.etcd import metric_samples
+from tests.unit.etcd.wal_files import Wal
 from tests.unit.parsers import disks
 from tests.unit.parsers.archives import signed
 from tests.unit.parsers.reader import watchdog
 from tests.unit.parsers.scenes import HOST, scene, scenes
 from tests.unit.parsers.texts import DATA
 from tests.unit.report.samples import deep_verify
-from tests.unit.runtimes.test_systemd import RUN, SYSTEMD
-from tests.unit.texts.test_service import ETCD, READS, VARIABLES, service
+from tests.unit.runtimes.samples import RUN, SYSTEMD
+from tests.unit.texts.services import ETCD, READS, VARIABLES, service
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -207,7 +207,7 @@ def test_a_transaction_that_is_nested_very_deeply_counts_as_a_write() -> None:
 
 @pytest.mark.parametrize("bound", ["1e308", "-Inf"])
 def test_a_bucket_with_an_impossible_bound_makes_metrics_unknown(bound: str) -> None:
-    assert isinstance(metrics.parse_metrics(test_metrics.text(fsync={bound: 9, "+Inf": 9})), Unknown)
+    assert isinstance(metrics.parse_metrics(metric_samples.text(fsync={bound: 9, "+Inf": 9})), Unknown)
 
 
 def test_a_level_that_is_no_text_is_no_exit() -> None:

@@ -16,12 +16,11 @@ from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.observe.encryption import parse_output
 from nornir_etcd.util import textfile, yaml_document
 from tests.unit.builders import manifests
-from tests.unit.model import test_apiserver
 from tests.unit.parsers.mutations import as_file, of_text
 from tests.unit.parsers.reader import Reader
 from tests.unit.parsers.trees import of_yaml
 from tests.unit.program import ROOT
-from tests.unit.texts import test_config_file, test_service, test_unit
+from tests.unit.texts import config_samples, pod_samples, services, unit_samples
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -138,7 +137,7 @@ def _use_definition(text: str, chance: Random) -> None:
 
 def units() -> list[Reader]:
     own = manifests(etcd_deploy_mode="systemd")["master-1"]
-    texts = (own, test_unit.KUBESPRAY, test_unit.BY_HAND, test_unit.DROP_IN, *test_service.SHAPES.values())
+    texts = (own, unit_samples.KUBESPRAY, unit_samples.BY_HAND, unit_samples.DROP_IN, *services.SHAPES.values())
     return [
         Reader(_encoded(texts), UNIT_MUTATIONS, _definition, (ValueError,), _use_definition, memory_per_byte=PER_BYTE)
     ]
@@ -156,9 +155,9 @@ def apiserver_manifests() -> list[Reader]:
 
     def use(text: str, _chance: Random) -> None:
         with suppress(ValueError):
-            parse_apiserver(edited_manifest(text, flags=test_apiserver.FLAGS, annotations=test_apiserver.TRUST))
+            parse_apiserver(edited_manifest(text, flags=pod_samples.FLAGS, annotations=pod_samples.TRUST))
 
-    samples = _encoded((test_apiserver.KUBEADM, test_apiserver.ARGS, test_apiserver.JSON))
+    samples = _encoded((pod_samples.KUBEADM, pod_samples.ARGS, pod_samples.JSON))
     return [Reader(samples, POD_MUTATIONS, read, (ValueError,), use)]
 
 
@@ -171,7 +170,7 @@ def etcd_configurations() -> list[Reader]:
         with suppress(ValueError):
             edited_config(text, chance.choice(_CHANGES))
 
-    samples = _encoded(test_config_file.SHAPES.values())
+    samples = _encoded(config_samples.SHAPES.values())
     return [Reader(samples, of_yaml(), read, (ValueError,), use, _short, memory_per_byte=PER_BYTE)]
 
 

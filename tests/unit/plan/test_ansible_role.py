@@ -3,57 +3,22 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.lab.clusters.role import role_manifest
-from nornir_etcd.model.observation import FileState
-from nornir_etcd.pki.store_content import Pair
-from nornir_etcd.plan.certificates.issue import leaf_request
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
-from tests.unit.builders import World, authority, deployed, digest, full_store, make_cluster, pair
+from tests.unit.builders import World, deployed
 from tests.unit.commands import CERTS, UPGRADE
+from tests.unit.plan.deployments import PKI, RolesWorld
 from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
-    from nornir_etcd.plan.step import Step
     from tests.unit.builders import Node
-
-PKI = "/etc/kubernetes/pki"
-
-
-class RolesWorld(World):
-    """Three members with one certificate, started with the role's manifest; its files are replaced by placing ours."""
-
-    def __init__(self) -> None:
-        super().__init__(3, full_store()._replace(leaves={}, client=Pair()))
-        addresses = tuple(node.member.address for node in self.nodes.values())
-        request = leaf_request(self[1].member)._replace(dns_names=(), ip_addresses=addresses)
-        self.shared = shared = pair(authority(), request)
-        for node in self.nodes.values():
-            node.manifest = roles_manifest(node)
-            node.ca = node.trusts = authority().pem
-            node.images = frozenset({node.member.settings.etcd_image})
-            node.data = node.bootstrapped(self.cluster)
-            node.up = node.published = True
-            for name, content in (("etcd.pem", shared.certificate), ("etcd-key.pem", shared.key)):
-                node.files[f"{PKI}/{name}"] = FileState("file", 0o644, "0:0", sha256=digest(content))
-
-    def carry_out_step(self, step: Step) -> None:
-        if step.action == "place-files":
-            self.nodes[step.host].files.clear()
-        super().carry_out_step(step)
-
-
-def roles_manifest(node: Node) -> str:
-    host: Any = SimpleNamespace(name=node.name, address=node.member.address)
-    return role_manifest(host, node.member.settings.etcd_image, make_cluster().initial_cluster)
 
 
 def flagged(node: Node, *flags: str) -> None:

@@ -10,7 +10,6 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
-from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.observation import ApiServerState, FileState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, live_list
@@ -26,39 +25,21 @@ from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import EMPTY, World, deployed, make_cluster
-from tests.unit.model.test_apiserver import KUBEADM
+from tests.unit.plan.apiservers import BALANCER, M1, M2, M3, M4, OWN, with_manifest
+from tests.unit.texts.pod_samples import KUBEADM
 
 if TYPE_CHECKING:
     from nornir_etcd.model.observation import ClusterObservation
     from nornir_etcd.unknown import Maybe
 
 OLD = MemberInfo(0x77, "old", ("https://198.51.100.9:2380",), ("https://198.51.100.9:2379",), is_learner=False)
-OWN = "https://127.0.0.1:2379"
-M1, M2, M3, M4 = (f"https://192.0.2.{number}:2379" for number in (11, 12, 13, 14))
 GONE = "https://198.51.100.1:2379"
-BALANCER = "https://etcd.example.org:2379"
 
 
 def seen(world: World, *servers: str, number: int = 1, more: str = "") -> ClusterObservation:
     """Return an observation with an API server on one host that has these endpoints."""
     flags = f"--etcd-servers={','.join(servers)}{more}"
     return with_manifest(world, KUBEADM.replace("--etcd-servers=https://127.0.0.1:2379", flags), number)
-
-
-def with_manifest(
-    world: World, text: str, number: int = 1, before: ClusterObservation | None = None
-) -> ClusterObservation:
-    observation = before or world.observe()
-    node = world[number]
-    path = layout(node.member.settings).apiserver_manifest
-    host = observation.hosts[node.name]
-    host = replace(
-        host,
-        texts={**host.texts, path: text},
-        files={**host.files, path: FileState("file", 0o600)},
-        apiserver=ApiServerState(parse_apiserver(text), ()),
-    )
-    return replace(observation, hosts={**observation.hosts, node.name: host})
 
 
 def stale(world: World, *servers: str) -> StaleClient | None:

@@ -9,8 +9,8 @@ import pytest
 from tests.mentions import Mentions
 from tests.unit.builders import NOW
 from tests.unit.commands import UPGRADE
-from tests.unit.plan.test_moves import served_by_services
-from tests.unit.plan.upgrade.test_planner import upgrading
+from tests.unit.plan.deployments import served_by_services
+from tests.unit.plan.upgrade.clusters import upgrading
 
 
 @pytest.mark.parametrize(

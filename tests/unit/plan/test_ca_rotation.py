@@ -20,6 +20,7 @@ from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import World, authority, deployed, differ, empty_store, more_authorities
 from tests.unit.commands import command_of
+from tests.unit.plan.ca_rotation import ALL, next_plan
 from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
@@ -46,17 +47,12 @@ spec:
     hostPath:
       path: /etc/kubernetes/pki
 """
-ALL = Rotation(clients_trust_new=True, clients_use_new=True)
 MAX_ROUNDS = 20
 
 
 def rotating(size: int = 3) -> World:
     """Return a healthy cluster with the cluster's CA, whose inventory asks for one of its own."""
     return deployed(size, etcd_ca="dedicated")
-
-
-def next_plan(world: World, said: Rotation = ALL) -> Plan:
-    return world.plan(command=command_of("certs_rotate_ca", **said._asdict()), accept_downtime=len(world.nodes) == 1)
 
 
 def nobody_is_refused(world: World, step: Step) -> None:

@@ -20,7 +20,7 @@ from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import endpoint, evidence, findings, found, metrics
-from tests.unit.plan.test_maintenance import QUOTA, cluster, ids, planned
+from tests.unit.plan.maintenance import QUOTA, cluster, ids, planned
 
 if TYPE_CHECKING:
     from tests.unit.builders import World

@@ -26,7 +26,7 @@ from tests.unit.builders import NOW
 from tests.unit.commands import CERTS, DEPLOY, MAINTAIN, MEMBERS, MOVE_LEADER, RESTORE, UPGRADE, desired_by
 from tests.unit.refused import Refused
 from tests.unit.rendered import expected_text
-from tests.unit.texts.test_service import CONFIG, ETCD, READS, SHAPES, UNIT, VARIABLES, service
+from tests.unit.texts.services import CONFIG, ETCD, READS, SHAPES, UNIT, VARIABLES, service
 
 if TYPE_CHECKING:
     from nornir_etcd.engine.command import Command

@@ -18,10 +18,10 @@ from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import UPGRADE, desired_by
-from tests.unit.forms.test_in_place import member
+from tests.unit.forms.members import member
 from tests.unit.plan.others import PKI, Others, kubeadms, kubesprays
 from tests.unit.refused import Refused
-from tests.unit.texts.test_unit import KUBESPRAY
+from tests.unit.texts.unit_samples import KUBESPRAY
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState

@@ -16,8 +16,8 @@ from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import found, host, status
 from tests.unit.commands import RESTORE, desired_by, plan_of
-from tests.unit.plan.test_maintenance import MIB, cluster, planned
-from tests.unit.plan.test_restore import BACKUP
+from tests.unit.plan.maintenance import MIB, cluster, planned
+from tests.unit.plan.restores import BACKUP
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState

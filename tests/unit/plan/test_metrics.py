@@ -23,9 +23,9 @@ from nornir_etcd.unknown import Maybe, Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed, make_cluster
 from tests.unit.commands import DEPLOY, command_of, desired_by
-from tests.unit.forms.test_in_place import member
-from tests.unit.model.test_metrics_address import KUBEADM
+from tests.unit.forms.members import member
 from tests.unit.refused import Refused
+from tests.unit.texts.pod_samples import KUBEADM_ETCD
 
 SECOND = "198.51.100.7"
 EXPORTER = Listener(2381, SECOND, 4711, "exporter")
@@ -112,7 +112,7 @@ def test_what_kubeadm_cannot_keep_is_refused(values: list[str | None], config: M
     ],
 )
 def test_a_note_shows_how_to_keep_it(value: str, remedies: list[str], *, updates: bool) -> None:
-    found = member(KUBEADM, etcd_metrics_address=value)
+    found = member(KUBEADM_ETCD, etcd_metrics_address=value)
     command = command_of("deploy", update_kubeadm_config=updates)
     notes = tool_notes([found], desired_by(command, make_cluster(), {"cp1": kept(found)}, frozenset(), NOW))
     assert len(notes) == len(remedies)

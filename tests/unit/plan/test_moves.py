@@ -3,57 +3,21 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.deployment.files import unit
-from nornir_etcd.model.definition import command_flags
-from nornir_etcd.model.observation import FileState, Listener
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.step import Step
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
-from tests.unit.builders import NOW, World, deployed
+from tests.unit.builders import World, deployed
 from tests.unit.commands import UPGRADE
+from tests.unit.plan.deployments import FILE, NONE, POD, UNIT, served_by_services, service
 from tests.unit.refused import Refused
 
-if TYPE_CHECKING:
-    from nornir_etcd.model.observation import HostObservation
-
-UNIT = "/etc/systemd/system/etcd.service"
-PROGRAM = "/usr/local/bin/etcd"
-POD = "/etc/kubernetes/manifests/etcd.yaml"
 UNIT_MOVING = "/etc/systemd/etcd.service.moving"
 UNIT_FORMER = "/etc/systemd/etcd.service.former"
-FILE = FileState("file", 0o600, "0:0", mtime=NOW.timestamp() - 5)
-NONE = FileState("absent")
-
-
-def service(manifest: str, **more: str) -> str:
-    """Return the text of a service with the flags of a static Pod."""
-    words = [PROGRAM, *(f"--{name}={value}" for name, value in (command_flags(manifest) | more).items())]
-    content = f"[Service]\nUser=etcd\nExecStart={' '.join(words)}\n\n[X-nornir-etcd]\nTrustedCA=x\n"
-    return unit.joined({UNIT: content, PROGRAM: "etcd Version: 3.5.16\n"})
-
-
-def as_service(host: HostObservation, text: str) -> HostObservation:
-    """Return a host whose etcd is a service, and that never had a static Pod."""
-    files = host.files | {POD: NONE, UNIT: FILE}
-    texts = {path: found for path, found in host.texts.items() if path != POD} | {UNIT: text}
-    listeners = (Listener(2379, "127.0.0.1", 7, "etcd", "0::/system.slice/etcd.service", 999),)
-    return replace(host, files=files, texts=texts, containers=(), listeners=listeners)
-
-
-def served_by_services(*numbers: int, **flags: str) -> World:
-    """Return a healthy cluster whose members are services on some hosts; on all, if none is named."""
-    world = deployed()
-    world.seen = world.observe()
-    for number in numbers or (1, 2, 3):
-        name = f"master-{number}"
-        world.seen.hosts[name] = as_service(world.seen.hosts[name], service(world.expected[name], **flags))
-    return world
 
 
 def interrupted(world: World, name: str, *, placed: bool) -> None:

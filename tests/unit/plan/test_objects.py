@@ -11,48 +11,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.exceptions import InventoryError, StepFailed
-from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource, Stored, id_of
-from nornir_etcd.plan.undelete.choice import choose
-from nornir_etcd.plan.undelete.item import CLAIMS
-from nornir_etcd.plan.undelete.item import Item
-from nornir_etcd.plan.undelete.item import Present
-from nornir_etcd.plan.undelete.item import VOLUMES
-from nornir_etcd.plan.undelete.item import file_name
+from nornir_etcd.model.objects import DEFINITIONS, ObjectId, Stored, id_of
+from nornir_etcd.plan.undelete.item import CLAIMS, VOLUMES, file_name
 from nornir_etcd.plan.undelete.rejection import rejection
-from nornir_etcd.plan.undelete.request import Selection
-from nornir_etcd.plan.undelete.request import Target
-from nornir_etcd.plan.undelete.request import selection_for
-from nornir_etcd.plan.undelete.request import targets_in
+from nornir_etcd.plan.undelete.request import Selection, Target, selection_for, targets_in
 from tests.mentions import Mentions
-
-CATALOGUE = Catalogue(
-    (
-        Resource("", "v1", "namespaces", "Namespace", is_namespaced=False, aliases=("ns",)),
-        Resource("", "v1", "services", "Service", is_namespaced=True, aliases=("svc",)),
-        Resource("", "v1", "pods", "Pod", is_namespaced=True),
-        Resource("apps", "v1", "deployments", "Deployment", is_namespaced=True, aliases=("deploy",)),
-        Resource("batch", "v1", "jobs", "Job", is_namespaced=True),
-        Resource("networking.k8s.io", "v1", "ingresses", "Ingress", is_namespaced=True),
-        Resource("example.com", "v1", "widgets", "Widget", is_namespaced=True),
-        Resource("serving.knative.dev", "v1", "services", "Service", is_namespaced=True, aliases=("ksvc",)),
-    )
-)
-WIDGETS = "widgets.example.com"
-VERSIONS = {"Widget": "example.com/v1", "Job": "batch/v1", "Pod": "v1"}
-
-
-def stored(resource: str, name: str = "a", owners: tuple[str, ...] = (), **fields: Any) -> Stored:
-    references = [
-        {"apiVersion": VERSIONS.get(kind, "apps/v1"), "kind": kind, "name": owner, "uid": "old", "controller": True}
-        for kind, _, owner in (text.partition("/") for text in owners)
-    ]
-    metadata = {"name": name, "uid": "old", "ownerReferences": references, **fields.pop("metadata", {})}
-    namespace = "" if resource in {VOLUMES, DEFINITIONS, "namespaces"} else "shop"
-    return Stored(ObjectId(resource, namespace, name), "backup", {"metadata": metadata, **fields})
-
-
-def chosen(*objects: Stored, creates: bool = True, **present: Any) -> dict[str, Item]:
-    return {str(item.id): item for item in choose(objects, Present(CATALOGUE, **present), creates=creates)}
+from tests.unit.plan.objects import CATALOGUE, WIDGETS, chosen, stored, volume
 
 
 @pytest.mark.parametrize(
@@ -160,11 +124,6 @@ def test_an_object_follows_an_owner_that_is_left_out_or_unreadable_and_loses_one
 )
 def test_only_what_is_made_again_or_has_ended_is_left_out(deleted: Stored, state: str) -> None:
     assert [item.state for item in chosen(deleted).values()] == [state]
-
-
-def volume(policy: str = "Retain", **reference: str) -> dict[str, Any]:
-    claim = {"namespace": "shop", "name": "a", "uid": "old", **reference}
-    return {"metadata": {"name": "disk"}, "spec": {"persistentVolumeReclaimPolicy": policy, "claimRef": claim}}
 
 
 @pytest.mark.parametrize(

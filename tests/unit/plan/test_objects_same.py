@@ -11,15 +11,11 @@ from nornir_etcd.model.objects import ObjectId, Stored
 from nornir_etcd.plan.undelete.admission import would_block
 from nornir_etcd.plan.undelete.differences import differences
 from nornir_etcd.plan.undelete.finished import has_finished
-from nornir_etcd.plan.undelete.helm import releases_of
-from nornir_etcd.plan.undelete.helm import with_releases
-from nornir_etcd.plan.undelete.item import BINDINGS
-from nornir_etcd.plan.undelete.item import CLAIMS
-from nornir_etcd.plan.undelete.item import Item
-from nornir_etcd.plan.undelete.item import VOLUMES
+from nornir_etcd.plan.undelete.helm import releases_of, with_releases
+from nornir_etcd.plan.undelete.item import BINDINGS, CLAIMS, VOLUMES, Item
 from nornir_etcd.plan.undelete.managers import restored_managers
 from tests.mentions import Mentions
-from tests.unit.plan.test_objects import WIDGETS, chosen, stored, volume
+from tests.unit.plan.objects import WIDGETS, chosen, stored, volume
 
 TIME = "2026-01-01T00:00:00Z"
 

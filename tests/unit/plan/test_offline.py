@@ -19,7 +19,7 @@ from tests.mentions import Mentions
 from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import found
-from tests.unit.plan.test_maintenance import COMPACTION, IN_TURN, QUOTA, cluster, desired, ids, planned
+from tests.unit.plan.maintenance import COMPACTION, IN_TURN, QUOTA, cluster, desired, ids, planned
 from tests.unit.refused import Refused
 
 STOPS = [step.replace("defragment", "defragment-offline") for step in IN_TURN]

@@ -17,7 +17,6 @@ from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.model.kubeadm_config import etcd_servers, with_etcd_servers
 from nornir_etcd.model.observation import ApiServerState, FileState
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.pki.leaf import apiserver_request
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import stopping_apiservers
 from nornir_etcd.plan.deployment.restart_method import restart_method
@@ -27,31 +26,14 @@ from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
-from tests.unit.builders import NOW, World, deployed, differ, pair
+from tests.unit.builders import NOW, World, deployed, differ
 from tests.unit.commands import APISERVERS
-from tests.unit.model.test_apiserver import KUBEADM
+from tests.unit.plan.apiservers import ALL, BALANCER, M1, M2, M3, OWN, with_apiservers
 from tests.unit.plan.gate.situations import ENABLED, with_host
-from tests.unit.plan.test_apiserver_endpoints import BALANCER, M1, M2, M3, OWN, with_manifest
 
 if TYPE_CHECKING:
     from nornir_etcd.model.state import ClusterState
     from nornir_etcd.plan.step import Plan
-
-ALL = f"{M1},{M2},{M3}"
-
-
-def with_apiservers(world: World, *servers: str) -> World:
-    """Let the controller see ready API servers with these endpoints, on the first hosts; empty: none on that one."""
-    ready = {f"master-{number}" for number, urls in enumerate(servers, 1) if urls}
-    leaves = {name: pair(world.signer, apiserver_request()) for name in ready}
-    world.store = world.store._replace(apiservers=leaves)
-    for name, leaf in leaves.items():
-        world.nodes[name].place_for_apiserver(leaf)
-    seen = world.observe()
-    for number, urls in enumerate(servers, 1):
-        seen = with_manifest(world, KUBEADM.replace(OWN, urls), number, seen) if urls else seen
-    world.seen = replace(seen, ready_apiservers=frozenset(ready))
-    return world
 
 
 def state_of(world: World) -> ClusterState:

@@ -2,65 +2,29 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.model import apiserver
-from nornir_etcd.model.backup_manifest import BackedUpMember, BackupManifest, File
+from nornir_etcd.model.backup_manifest import BackedUpMember, File
 from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import interrupted_hosts, source_in_progress
-from nornir_etcd.plan.data.restoration import BUMP, Restoration
-from nornir_etcd.plan.data.restore import EXCHANGE, restore_token, undo_restore
+from nornir_etcd.plan.data.restoration import BUMP
+from nornir_etcd.plan.data.restore import EXCHANGE, undo_restore
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
-from tests.unit.builders import NOW, Node, World, deployed, empty_store
-from tests.unit.commands import RESTORE, desired_by, plan_of
+from tests.unit.builders import Node, World, deployed, empty_store
+from tests.unit.plan.restores import API, BACKUP, MANIFEST, planned, running
 from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.step import Plan, Step
 
-API = ApiServerState(
-    apiserver.parse_apiserver("kind: Pod\nspec: {containers: [{name: kube-apiserver, command: [kube-apiserver]}]}"), ()
-)
 KEPT = FileState("file", 0o600, "0:0")
 ABSENT = FileState("absent")
-CREATED = NOW - timedelta(hours=5)
-MANIFEST = BackupManifest(
-    cluster="example",
-    cluster_id="1",
-    created_at=CREATED,
-    member="master-1",
-    etcd_version="3.5.16",
-    image="",
-    revision=100,
-    last_revision=100,
-    compact_revision=1,
-    keys=50,
-    hash_kv=1,
-    quota=2**31,
-    members=(),
-)
-BACKUP = Restoration(f"backup {MANIFEST.backup.id}", "", 10_000_000, "ab", MANIFEST)
-
-
-def running() -> World:
-    world = deployed()
-    for node in world.nodes.values():
-        node.apiserver = API
-    world.carry_out(world.plan())  # its certificates
-    return world
-
-
-def planned(world: World, restoration: Restoration = BACKUP, chosen: str = "1") -> tuple[Restoration, Plan]:
-    restoration = restoration._replace(token=restore_token(world.state, restoration, chosen))
-    desired = desired_by(RESTORE, world.cluster, world.expected, frozenset(), NOW).with_inputs(restoration)
-    return restoration, plan_of(RESTORE, desired, world.observe(), world.store)
 
 
 def carry_out(world: World, step: Step, token: str) -> None:

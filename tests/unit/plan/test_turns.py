@@ -11,8 +11,8 @@ from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.outages import Outage, outage_refusal, outages
 from nornir_etcd.plan.turns import machine_refusal
 from tests.mentions import Mentions
+from tests.unit.plan.apiservers import OWN
 from tests.unit.plan.gate.situations import FOLLOWER, OTHER, cluster, observed, with_apiserver
-from tests.unit.plan.test_apiserver_endpoints import OWN
 
 
 def state_of(size: int, *down: str) -> ClusterState:

@@ -8,12 +8,9 @@ import pytest
 
 from nornir_etcd.model.objects import Body, Catalogue, ObjectId
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.plan.undelete.holds import Terminating
-from nornir_etcd.plan.undelete.holds import holds
+from nornir_etcd.plan.undelete.holds import Terminating, holds
 from nornir_etcd.plan.undelete.item import Item
-from nornir_etcd.plan.undelete.planner import Choice
-from nornir_etcd.plan.undelete.planner import failure
-from nornir_etcd.plan.undelete.planner import plan_undelete
+from nornir_etcd.plan.undelete.planner import Choice, failure, plan_undelete
 from nornir_etcd.plan.undelete.request import Request
 from tests.mentions import Mentions
 

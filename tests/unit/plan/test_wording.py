@@ -6,7 +6,7 @@ from nornir_etcd.model.backup_manifest import File
 from nornir_etcd.plan.deployment.rolling_restart import plan_starts
 from tests.mentions import Mentions
 from tests.unit.builders import deployed, empty_store
-from tests.unit.plan.test_restore import BACKUP, MANIFEST, planned, running
+from tests.unit.plan.restores import BACKUP, MANIFEST, planned, running
 
 
 def test_a_restore_that_brings_the_old_ca_back_announces_no_new_one() -> None:

@@ -9,7 +9,7 @@ from docs.generator import ROOT, findings
 from nornir_etcd.checks import KINDS
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, Finding, always
 from nornir_etcd.settings.defaults import Settings
-from tests.unit.test_advice import OWN, unknown_words
+from tests.unit.advice import OWN, unknown_words
 
 CODES = {kind.code for kind in KINDS}
 TEXT = " ".join(" ".join(kind.description for kind in KINDS).split())

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import io
 import re
 import unicodedata
 from typing import TYPE_CHECKING
 
 import pytest
-from rich.console import Console
 
-from nornir_etcd.report.console import SPARE, print_report, report_view
+from nornir_etcd.report.console import SPARE, print_report
 from nornir_etcd.report.document import to_json
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import Cause, ClusterReport, Finding, Outcome, Report, Severity
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run, run_on_terminal
 from tests.unit.report import samples
+from tests.unit.report.terminal import drawn
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -29,14 +28,6 @@ EVERY = pytest.mark.parametrize("sample", samples.SAMPLES.values(), ids=samples.
 @pytest.fixture(autouse=True)
 def _no_columns(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("COLUMNS", raising=False)  # workers of pytest-xdist have it
-
-
-def drawn(report: Report, width: int = 120, *, verbose: bool = False, colours: bool = False) -> str:
-    """Return what a terminal of that width shows."""
-    stream = io.StringIO()
-    console = Console(file=stream, width=width, force_terminal=colours, color_system="truecolor" if colours else None)
-    console.print(report_view(report, verbose=verbose))
-    return stream.getvalue()
 
 
 def logged(report: Report, capsys: pytest.CaptureFixture[str], *, verbose: bool = False) -> str:

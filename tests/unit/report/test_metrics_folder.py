@@ -9,42 +9,22 @@ from itertools import permutations
 from typing import TYPE_CHECKING
 
 import pytest
-from typer.main import get_command
 
 from nornir_etcd import runbooks
-from nornir_etcd.cli.main import app
 from nornir_etcd.report.document import from_json
 from nornir_etcd.report.model import BackupReport, ClusterReport, Outcome, Report
 from nornir_etcd.report.prometheus import VERIFICATIONS, to_prometheus
-from tests.public import commands
 from tests.unit.commands import command_of
 from tests.unit.program import ROOT
 from tests.unit.report import samples
-from tests.unit.report.test_prometheus import full, names, parsed
-from tests.unit.report.test_usage import counted, objects
-from tests.unit.test_schedule import RULES, broken, fired
+from tests.unit.report.metrics import full, names, parsed
+from tests.unit.report.metrics_folder import COMMANDS, OFFLINE, WRITERS, collected, file_of, written_by
+from tests.unit.schedules import RULES, broken, fired
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-COMMANDS = [
-    name.removeprefix("nornir-etcd ")
-    for name, options in commands(get_command(app), "nornir-etcd")
-    if "--output" in options
-]
-OFFLINE = "usage --from"
-WRITERS = [*COMMANDS, OFFLINE]
 RELEASE = ROOT / "tests" / "data" / "releases" / "aa3f642"
-
-
-def written_by(writer: str, name: str = "example") -> Report:
-    """A report of a command with everything that any report can have."""
-    usage = counted(objects("secrets/team/", 2, 10, revisions=2), live=writer != OFFLINE)
-    return samples.report(writer.removesuffix(" --from"), full().model_copy(update={"usage": usage, "name": name}))
-
-
-def file_of(writer: str, folder: Path) -> Path:
-    return folder / f"{writer.replace(' ', '_')}.prom"
 
 
 def series_in(path: Path) -> set[object]:
@@ -130,10 +110,6 @@ def repaired(command: str) -> Report:
     members = [samples.member("a", "10.0.0.1")]
     cluster = ClusterReport(name="blue", outcome=Outcome.CHECKED, members=members, backup=backup)
     return samples.report(command, cluster).model_copy(update={"started_at": now, "finished_at": now})
-
-
-def collected(folder: Path) -> str:
-    return "".join(path.read_text(encoding="utf-8") for path in folder.glob("*.prom"))
 
 
 @pytest.mark.costly

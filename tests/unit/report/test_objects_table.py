@@ -25,8 +25,7 @@ from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import Outcome, Report
 from nornir_etcd.report.summary import summary_line
 from nornir_etcd.report.undelete.console import question_text
-from nornir_etcd.report.undelete.outline import attention_groups
-from nornir_etcd.report.undelete.outline import other_groups
+from nornir_etcd.report.undelete.outline import attention_groups, other_groups
 from tests.mentions import Mentions
 from tests.unit.report.undeleted import ACCIDENT, ROLES, ROLES_COMMAND, report_of, reports, row
 

@@ -18,7 +18,7 @@ from nornir_etcd.report.document import from_json, to_json
 from tests.unit.builders import deployed
 from tests.unit.program import run
 from tests.unit.report import pages, samples
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.run.hosts import nornir
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -19,7 +19,7 @@ from nornir_etcd.report.document import to_json, to_json_lines
 from nornir_etcd.report.model import Report
 from tests.effort import examples
 from tests.mentions import Mentions
-from tests.unit.backups.test_snapshot import S390X
+from tests.unit.backups.snapshots import S390X
 from tests.unit.program import PROGRAM, run
 from tests.unit.report.samples import two_clusters
 

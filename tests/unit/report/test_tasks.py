@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import re
 from html import unescape
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 from xml.etree import ElementTree as ET
 
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from nornir_etcd import ClusterReport, Outcome, Report, StepReport, StepStatus, news
+from nornir_etcd import ClusterReport, Report, news
 from nornir_etcd.cli.progress import ProgressProcessor
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.report.events import Announcer
@@ -23,36 +23,16 @@ from nornir_etcd.report.summary import summary_line
 from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.util.escape import harmless
 from tests.effort import examples
-from tests.unit.report import samples
-from tests.unit.report.test_console import drawn
+from tests.unit.report.tasks import COMMAND, patch
+from tests.unit.report.terminal import drawn
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-COMMAND = "apt-get update; apt-get -y upgrade; true"
 HOSTILE = "[red]x[/] </pre><script>alert(1)</script> ``` ]]> {{ 7*7 }}\r\n\x1b[2J\x00\u202e\n````\nexample OK: fine"
 LONG = "".join(f"line {number}\n" for number in range(1, 41))
 CONTROLS = "[\x00-\x08\x0b-\x1f\x7f-\x9f\u202e]"
 TEXTS = st.lists(st.sampled_from(HOSTILE.split(" ")) | st.text(), max_size=6).map("".join).map("start{}end".format)
-
-
-def task(host: str, action: str = "task", reason: str = COMMAND, **fields: Any) -> StepReport:
-    return samples.step(host, action, reason, precondition="", proof="", undo="", **fields)
-
-
-def patch(outcome: str, output: str = "2 upgraded", reason: str = COMMAND) -> Report:
-    """Return a run of a user's runbook with this outcome."""
-    first = {"host": "master-2", "reason": reason, "output": output}
-    error = "master-2: the command failed: expected exit code 0, found exit code 100"
-    plans = {
-        "checked": [task(**first, changed=False), task(**first | {"host": "master-3"}, changed=False)],
-        "changed": [task(**first, changed=True), task("master-2", "reboot", "reboot", disruptive=True, changed=True)],
-        "planned": [task(**first, status=StepStatus.PLANNED, seconds=0.0)],
-        "failed": [task(**first, status=StepStatus.FAILED, changed=True, error=error)],
-    }
-    members = [samples.member(name, address) for name, address in samples.HOSTS.items()]
-    cluster = ClusterReport(name="example", outcome=Outcome(outcome), members=members, plan=plans[outcome])
-    return samples.report("patch", cluster, dry_run=outcome == "planned")
 
 
 STATES = {"checked": "unchanged", "changed": "changed", "planned": "planned", "failed": "failed"}

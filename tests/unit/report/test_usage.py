@@ -2,65 +2,40 @@
 
 from __future__ import annotations
 
-import io
 import json
 from collections import Counter
 from itertools import combinations
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import jsonschema
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from prometheus_client.parser import text_string_to_metric_families
-from rich.console import Console
 
 from nornir_etcd.etcd.keys import LONGEST, TOP, key_text, place_of
-from nornir_etcd.report.console import report_view
 from nornir_etcd.report.document import from_json, report_schema, to_json
 from nornir_etcd.report.html import to_cell
-from nornir_etcd.report.model import ClusterReport, Outcome, Report
+from nornir_etcd.report.model import Report
 from nornir_etcd.report.outputs import FORMS
 from nornir_etcd.report.usage import tally
-from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.growth import with_growth
-from nornir_etcd.report.usage.model import OTHER, UsageReport
+from nornir_etcd.report.usage.model import OTHER
 from nornir_etcd.report.usage.text import usage_sentence
 from nornir_etcd.report.usage.treemap import HEIGHT, WIDTH, Box, squarified, treemap
 from tests.mentions import Mentions
 from tests.unit.report import samples
+from tests.unit.report.terminal import printed
+from tests.unit.report.usage import MIB, counted, objects, report_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from nornir_etcd.etcd.keys import StoredKey
 
-MIB = 1024 * 1024
 SEGMENTS = st.sampled_from([b"", b"registry", b"secrets", b"a.b", b"services", b"specs"]) | st.binary(max_size=3)
 NAMES = st.builds(bytes.__add__, st.sampled_from([b"", b"/registry/"]), st.lists(SEGMENTS, max_size=5).map(b"/".join))
 KEYS = st.dictionaries(NAMES, st.tuples(st.integers(1, 2**21), st.integers(0, 5)), max_size=40).map(
     lambda keys: [(key, size, former + 1, former * size, "") for key, (size, former) in keys.items()]
 )
-
-
-def counted(keys: Iterable[StoredKey], **changes: Any) -> UsageReport:
-    revisions = {"revision": 9, "last_revision": 9, "compact_revision": 5}
-    source = {"source": "backup 20260102T030405Z", "live": False, "taken_at": samples.STARTED, "db_size": 2048 * MIB}
-    return with_advice(tally.Tally(sorted(keys)).report(**source | revisions | changes))
-
-
-def objects(prefix: str, count: int, size: int, revisions: int = 1) -> list[StoredKey]:
-    return [(f"/registry/{prefix}{n}".encode(), size, revisions, (revisions - 1) * size, "") for n in range(count)]
-
-
-def report_of(usage: UsageReport | None, name: str = "example") -> Report:
-    return samples.report("usage", ClusterReport(name=name, outcome=Outcome.CHECKED, members=[], usage=usage))
-
-
-def printed(report: Report) -> str:
-    text = io.StringIO()
-    Console(file=text, width=1000).print(report_view(report))
-    return text.getvalue()
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,8 @@ from nornir_etcd.report.html import to_cell
 from nornir_etcd.report.outputs import FORMS
 from nornir_etcd.report.usage.clients import member_usage
 from nornir_etcd.report.usage.model import MemberUsage
-from tests.unit.report.test_usage import counted, printed, report_of
+from tests.unit.report.terminal import printed
+from tests.unit.report.usage import counted, report_of
 
 
 def test_an_impossible_gauge_is_unknown_and_spoils_no_other() -> None:

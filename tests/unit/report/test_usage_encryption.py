@@ -22,7 +22,8 @@ from nornir_etcd.report.usage.tally import Tally
 from nornir_etcd.report.usage.text import ROWS, usage_sections
 from tests.mentions import Mentions
 from tests.unit.report import samples
-from tests.unit.report.test_usage import counted, printed, report_of
+from tests.unit.report.terminal import printed
+from tests.unit.report.usage import counted, report_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

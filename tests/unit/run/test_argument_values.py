@@ -9,7 +9,7 @@ import pytest
 
 from nornir_etcd import InventoryError, runbooks
 from nornir_etcd.runbooks.argument_values import read_arguments
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.run.hosts import nornir
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.model import StepStatus
 from tests.mentions import Mentions
 from tests.unit.builders import World, deployed
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.run.hosts import nornir
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

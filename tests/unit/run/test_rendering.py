@@ -9,7 +9,7 @@ import jinja2
 import pytest
 from nornir_jinja2.plugins.tasks import template_string
 
-from nornir_etcd import WholeInventory, deploy, verify
+from nornir_etcd import deploy, verify
 from nornir_etcd.apply.deployment import template
 from nornir_etcd.engine import workers
 from nornir_etcd.engine.inventory import clusters_in
@@ -18,23 +18,18 @@ from nornir_etcd.tasks import write_manifest
 from nornir_etcd.workspace import templates
 from tests.mentions import Mentions
 from tests.unit.builders import deployed
-from tests.unit.run.test_typed_plans import _hosts  # noqa: F401 - a fixture
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.run.hosts import (
+    _hosts,  # noqa: F401 - a fixture
+    whole,
+)
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from nornir.core import Nornir
     from nornir.core.task import Result, Task
 
 NAMES = {"master-1", "master-2", "master-3"}
 LABEL = "    tier: control-plane\n"
-
-
-def whole(**data: Any) -> Nornir:
-    nr = nornir(**data)
-    nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
-    return nr
 
 
 def own_template(workspace: Path, text: str) -> None:

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from nornir_etcd import InventoryError, safe_to_stop
 from nornir_etcd.apply.locks.holder import read_holder, this_run
 from nornir_etcd.runbooks.commands.safe_to_stop import LONGEST_HOLD, _duration, _holder
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.run.hosts import nornir
 
 
 @pytest.mark.parametrize(

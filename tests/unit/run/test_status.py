@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd import WholeInventory, members_status
 from nornir_etcd.engine import reading
 from tests.unit.builders import deployed
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.run.hosts import nornir
 
 if TYPE_CHECKING:
     import pytest

@@ -2,24 +2,22 @@
 
 from __future__ import annotations
 
-import socket
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from nornir.core.inventory import Host
 
 from nornir_etcd import WholeInventory, deploy, restore, upgrade
 from nornir_etcd.backups.archive import save_archive
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.engine import changes, reading
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.signers.store import store_of
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.backups import samples
-from tests.unit.backups.test_snapshot import SNAPSHOT, WHOLE
-from tests.unit.builders import deployed
-from tests.unit.run.test_upgrade import nornir
+from tests.unit.backups.snapshots import SNAPSHOT, WHOLE
+from tests.unit.run.hosts import (
+    _hosts,  # noqa: F401 - a fixture
+    nornir,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -27,22 +25,6 @@ if TYPE_CHECKING:
 
     from nornir_etcd.model.backup_manifest import BackupManifest
     from nornir_etcd.report.model import ClusterReport, Report
-
-
-@pytest.fixture(autouse=True)
-def _hosts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """A healthy cluster on hosts with the byte order of the sample."""
-    world = deployed()
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
-    monkeypatch.setattr(type(store_of(world.cluster)), "read", lambda *_, **__: world.store)
-    monkeypatch.setattr("nornir_etcd.engine.reading.observe_exposures", lambda *_, **__: {})
-    monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
-    monkeypatch.setattr("nornir_etcd.runbooks.commands.upgrade.observe_v2store", lambda *_: {})
-    monkeypatch.setattr(changes, "write_refusals", lambda *_: [])
-    monkeypatch.setattr("nornir_etcd.runbooks.commands.restore.platform_of", lambda *_: "linux/s390x")
-    monkeypatch.setattr(Host, "open_connection", lambda *_, **__: pytest.fail("a host was contacted"))
-    monkeypatch.setattr(socket.socket, "connect", lambda *_: pytest.fail("a host was contacted"))
 
 
 def planned(runbook: Callable[..., Report] = restore, **arguments: Any) -> ClusterReport:

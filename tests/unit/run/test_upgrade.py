@@ -11,10 +11,7 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from nornir.core import Nornir
-from nornir.core.inventory import Defaults, Group, Groups, Host, Hosts, Inventory, ParentGroups
 from nornir.core.task import Result, Task
-from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd.apply import gate, steps, waves
 from nornir_etcd.apply.locks.cluster import ClusterLocks
@@ -43,6 +40,7 @@ from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, differ
 from tests.unit.commands import UPGRADE, desired_by
 from tests.unit.plan.rollout import planned
+from tests.unit.run.hosts import nornir
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -56,18 +54,6 @@ if TYPE_CHECKING:
 DONE = StepStatus.DONE
 FAILED = StepStatus.FAILED
 SKIPPED = StepStatus.SKIPPED
-
-
-def nornir(size: int = 3, **data: Any) -> Nornir:
-    """Return Nornir with the hosts of such a world, which nobody is to reach."""
-    etcd = Group("etcd", data=data)
-    hosts = {
-        f"master-{number}": Host(
-            f"master-{number}", hostname=f"192.0.2.{10 + number}", groups=ParentGroups([etcd]), defaults=Defaults()
-        )
-        for number in range(1, size + 1)
-    }
-    return Nornir(Inventory(Hosts(hosts), Groups({"etcd": etcd}), Defaults()), runner=SerialRunner())
 
 
 class Ground:

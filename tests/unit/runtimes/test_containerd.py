@@ -20,16 +20,12 @@ from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests.effort import SHELLS
 from tests.mentions import Mentions
+from tests.unit.runtimes.samples import RECORDED, named, recorded
 
-RECORDED = Path(__file__).parents[2] / "data" / "crictl"
 CONTAINERD = runtime("containerd")
 RUNNING = "c9a03226666785441703ba4d8ddd3ff9ffc5538b70e9041bc06dfdae32717cd1"
 CRASHED = "599cf024fa88898c248d860424d876a2b15406011099802116e59dcaca00ec8b"
 IMAGE = "sha256:9747768c9be01a94e45125d9493e74bfb5743261c894bb855c039b9eab6e4c90"
-
-
-def recorded(name: str) -> str:
-    return (RECORDED / name).read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("name", ["ps.json", "ps-all.json", "ps-name-etcd.json"])
@@ -329,15 +325,6 @@ def test_an_image_is_quoted_and_the_log_is_read_from_stderr() -> None:
     assert CONTAINERD.pull("a';id").startswith("crictl pull 'a'\"'\"';id' >&2")
     assert CONTAINERD.load("/var/x.part") == "ctr --namespace k8s.io images import '/var/x.part' >&2"
     assert CONTAINERD.last_lines("abc", 20) == "crictl logs --tail 20 'abc' 2>&1"
-
-
-def named(name: str) -> str:
-    """Return a listing as of one more container: a real one of etcd, and the same again under another name."""
-    document = json.loads(recorded("ps-all.json"))
-    other = json.loads(recorded("ps-all-crashed.json"))["containers"][0]
-    other["metadata"]["name"] = other["labels"]["io.kubernetes.container.name"] = name
-    other["labels"]["io.kubernetes.pod.name"] = f"{name}-node-1"
-    return json.dumps({"containers": [other, *document["containers"]]})
 
 
 def test_containers_of_etcd_and_of_an_api_server_are_listed_at_once_and_distinguished() -> None:

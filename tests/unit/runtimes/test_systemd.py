@@ -4,22 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nornir_etcd.deployment.runtimes import runtime
-from nornir_etcd.deployment.runtimes.systemd import Systemd
-
-SYSTEMD = Systemd("etcd.service", runtime("containerd"))
-# `systemctl show` of systemd 252, and the SHA-256 of the program.
-RUN = """\
-NRestarts=2
-ExecMainStartTimestamp=Mon 2026-12-21 04:46:37 UTC
-InvocationID=019f5063bcf14d1ea1b6a0b5d6a1d3a7
-ActiveState={}
-SubState={}
-MainPID=2357
-Program=5eed
-
-### pods
-"""
+from tests.unit.runtimes.samples import RUN, SYSTEMD
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import ast
 import datetime as dt
 import inspect
 import itertools
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -15,33 +15,11 @@ from nornir_etcd.settings import HostVariables, Settings, load_settings
 from nornir_etcd.settings.layers import near_miss
 from nornir_etcd.settings.problems import shortened
 from tests.mentions import Mentions
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
+from tests.unit.settings.hosts import host, load, problems
 
 VARIABLE = "etcd_sudo_password_env"
 CA_VARIABLE = "etcd_ca_passphrase_env"
 CA_FILE = "etcd_ca_passphrase_file"
-
-
-def host(name: str = "master-1", hostname: str | None = "192.0.2.11", **layers: Mapping[str, Any]) -> HostVariables:
-    """Return a host with data in the layers own, group and defaults."""
-    named = {"own": f"host {name}", "group": "group etcd", "defaults": "defaults"}
-    return HostVariables(name, hostname, tuple((named[layer], layers.get(layer, {})) for layer in named))
-
-
-def load(overrides: Mapping[str, str] | None = None, /, **data: Any) -> Settings:
-    settings, warnings = load_settings([host(own=data)], overrides)
-    assert warnings == ()
-    return settings["master-1"]
-
-
-def problems(overrides: Mapping[str, str] | None = None, /, **data: Any) -> tuple[str, ...]:
-    with pytest.raises(InventoryError) as caught:
-        load_settings([host(own=data)], overrides)
-    assert all(line and "\n" not in line for line in caught.value.problems)
-    return caught.value.problems
 
 
 def test_the_defaults_are_the_roles() -> None:

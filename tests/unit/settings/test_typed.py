@@ -13,7 +13,7 @@ from nornir_etcd.settings.load import CONTROLLER_PATHS
 from nornir_etcd.settings.problems import shortened
 from tests.effort import examples
 from tests.mentions import Mentions
-from tests.unit.settings.test_settings import host, load, problems
+from tests.unit.settings.hosts import host, load, problems
 
 AGE = "age1" + "q" * 58
 SSH = "ssh-ed25519 AAAA" + "C" * 64

@@ -15,10 +15,10 @@ import pytest
 from nornir_etcd.ssh.push import Item, MakeDirectory, MakeLink, SwitchDirectory, WriteFile, build_script
 from nornir_etcd.ssh.run import _build_stdin
 from tests.mentions import Mentions
+from tests.unit.folders import everything, mode
+from tests.unit.ssh.tokens import LATER, TOKEN
 
 pytestmark = pytest.mark.costly  # each shell runs each script
-TOKEN = "20260102T030405Z-0011aabb"  # noqa: S105 - names a push
-LATER = "20260102T030406Z-0011aabb"
 KEY = b"-----BEGIN\x00\xff\n'\"$(exit 9)\n\n"
 
 
@@ -69,24 +69,6 @@ def shell(request: pytest.FixtureRequest, tmp_path: Path) -> Shell:
         )
 
     return run
-
-
-def mode(path: Path) -> int:
-    return stat.S_IMODE(path.stat().st_mode)
-
-
-def everything(root: Path) -> dict[str, object]:
-    """All that is under a folder: kind, mode, content or target."""
-    found: dict[str, object] = {}
-    for path in sorted(root.rglob("*")):
-        name = str(path.relative_to(root))
-        if path.is_symlink():
-            found[name] = str(path.readlink())
-        elif path.is_dir():
-            found[name] = mode(path)
-        else:
-            found[name] = (mode(path), path.read_bytes())
-    return found
 
 
 def layout(root: Path, key: bytes = KEY) -> list[Item]:

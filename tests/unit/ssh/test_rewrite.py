@@ -16,7 +16,8 @@ from nornir_etcd.ssh.push import RewriteFile, RunScript, build_script
 from nornir_etcd.ssh.run import _build_stdin
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from tests.needs import cannot_run
-from tests.unit.ssh.test_push_script import LATER, TOKEN, everything
+from tests.unit.folders import everything
+from tests.unit.ssh.tokens import LATER, TOKEN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

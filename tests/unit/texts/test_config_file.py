@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from typing import Any
 
 import pytest
@@ -15,35 +14,8 @@ from nornir_etcd.deployment.files.config_edit import edited_config
 from nornir_etcd.deployment.files.config_file import config_flags
 from nornir_etcd.deployment.files.config_keys import as_read, place, stored
 from tests.effort import examples
+from tests.unit.texts.config_samples import BLOCK, SHAPES
 
-BLOCK = """\
-# the first member
-name: 'm1'   # as in the member list
-wal-dir:
-
-# bytes
-quota-backend-bytes: 100
-proxy: off
-proxy-refresh-interval: 30000
-client-transport-security:
-  # for clients
-  cert-file: /tls/server.crt
-  key-file:
-  client-cert-auth: yes
-
-peer-transport-security:
-  cert-file: "/tls/peer.crt"
-  # the last of the section
-
-log-outputs: [stderr]
-cipher-suites: [
-  A,
-  B
-]
-grpc-keepalive-interval: 60000000000
-auto-compaction-retention: "1"
-# the end
-"""
 FLAGS = {
     "name": "m1",
     "quota-backend-bytes": "100",
@@ -56,25 +28,6 @@ FLAGS = {
     "cipher-suites": "A,B",
     "grpc-keepalive-interval": "60s",
     "auto-compaction-retention": "1",
-}
-SETTINGS = yaml.safe_load(BLOCK) | {"proxy": "off"}
-SHAPES = {
-    "block": BLOCK,
-    "windows": "\ufeff" + BLOCK.replace("\n", "\r\n"),
-    "marked": f"---\n{BLOCK}...\n",
-    "two documents": f"{BLOCK}---\nname: other\n",
-    "indented": re.sub("(?m)^(?=.)", "  ", BLOCK),
-    "tabs": BLOCK.replace(": ", ":\t").replace("   #", "\t#"),
-    "no last newline": BLOCK.removesuffix("\n# the end\n"),
-    "folded": BLOCK.replace('retention: "1"\n', "retention: >-\n  1\n\n"),
-    "repeated keys": f"name: old\nquota-backend-bytes: 1\n{BLOCK}",
-    "capitals": BLOCK.replace("name:", "Name:"),
-    "dashes": yaml.safe_dump(SETTINGS),
-    "flow": yaml.safe_dump(SETTINGS, default_flow_style=True),
-    "flow with comments": json.dumps(SETTINGS, indent=1).replace(",\n", ", # why\n").replace("\n}", ",\n}"),
-    "json": json.dumps(SETTINGS, indent=2),
-    "json with tabs": json.dumps(SETTINGS, indent="\t"),
-    "json on one line": json.dumps(SETTINGS, separators=(",", ":")),
 }
 
 _texts = st.text(st.characters(codec="utf-8"), min_size=1, max_size=8) | st.sampled_from(["true", "1", "~", "a: #b"])

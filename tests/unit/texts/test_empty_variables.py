@@ -12,7 +12,7 @@ from nornir_etcd.deployment.files.unit_edit import edited_unit
 from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.etcd.flags import translate_flags
 from nornir_etcd.etcd.versions import Version
-from tests.unit.texts.test_unit import BY_HAND, KUBESPRAY
+from tests.unit.texts.unit_samples import BY_HAND, KUBESPRAY
 
 SWITCH = "ETCD_CLIENT_CERT_AUTH"
 

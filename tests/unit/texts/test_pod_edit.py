@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-import difflib
 import json
 from typing import TYPE_CHECKING, Any
 
@@ -16,16 +15,10 @@ from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.plan.apiserver.endpoints import pointed_at
-from tests.unit.model.test_apiserver import ARGS, FLAGS, JSON, KUBEADM, TRUST
+from tests.unit.texts.pod_samples import ARGS, FLAGS, JSON, KUBEADM, TRUST, changes
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-
-
-def changes(before: str, after: str) -> list[str]:
-    """Return the lines that were taken away and added, with their signs."""
-    diff = difflib.ndiff(before.splitlines(keepends=True), after.splitlines(keepends=True))
-    return [line.rstrip("\r\n") for line in diff if line[0] in "+-"]
 
 
 def test_an_edit_of_kubeadms_manifest_changes_its_lines_and_no_others() -> None:

@@ -14,7 +14,7 @@ from nornir_etcd.observe.scripts.preflight import TOOLS
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from tests.effort import SHELLS
 from tests.unit.builders import make_layout
-from tests.unit.observe.scripts.test_survey import Tree
+from tests.unit.observe.scripts.hosts import Tree
 
 if TYPE_CHECKING:
     from pathlib import Path

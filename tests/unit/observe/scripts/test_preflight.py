@@ -14,18 +14,17 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.model.observation import HostDetails, Manifests
+from nornir_etcd.model.observation import Manifests
 from nornir_etcd.observe.scripts import preflight as script
 from nornir_etcd.observe.scripts.preflight import TOOLS as NEEDED
 from nornir_etcd.unknown import Unknown
 from tests.effort import SHELLS
-from tests.unit.observe.scripts.test_survey import IMAGE, Tree
-from tests.unit.observe.scripts.test_survey import TOOLS as SURVEYED
+from tests.unit.observe.scripts.hosts import IMAGE, OWN, Tree, host_details
+from tests.unit.observe.scripts.hosts import TOOLS as SURVEYED
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-OWN = ("df", "grep", "sed", "timeout", "tr")
 LISTENS, SILENT = (f"127.77.{os.getpid() % 250}.{number}" for number in (1, 2))  # another process has others
 
 
@@ -35,12 +34,6 @@ def tree(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     probe = ("nc",) if request.param == "busybox" else ("bash",)
     tools = {*SURVEYED, *NEEDED, *OWN, *probe}
     return Tree(tmp_path, shell=request.param, tools=tools, peers=[SILENT], host_details=True)
-
-
-def host_details(tree: Tree) -> HostDetails:
-    found = tree.survey().host_details
-    assert isinstance(found, HostDetails)
-    return found
 
 
 @contextmanager

@@ -9,16 +9,9 @@ from hypothesis import strategies as st
 from nornir_etcd.etcd.metrics import connected_peers, server_id
 from nornir_etcd.observe.scripts.processes import parse_processes
 from nornir_etcd.unknown import Unknown
+from tests.unit.observe.scripts.hosts import listing
 
 URL = "https://192.0.2.11:2382"
-
-
-def listing(*words: str, more: str = "", program: str = "etcd") -> str:
-    return (
-        f"process 41\nprogram {program}\n"
-        + "".join(f"word {word}\n" for word in ("/usr/local/bin/etcd", *words))
-        + more
-    )
 
 
 @pytest.mark.parametrize(

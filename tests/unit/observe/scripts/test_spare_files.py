@@ -9,8 +9,7 @@ import pytest
 
 from nornir_etcd.observe.scripts.preflight import TOOLS as NEEDED
 from tests.effort import SHELLS
-from tests.unit.observe.scripts.test_preflight import OWN, host_details
-from tests.unit.observe.scripts.test_survey import TOOLS, Tree
+from tests.unit.observe.scripts.hosts import OWN, TOOLS, Tree, host_details
 
 
 @pytest.mark.costly

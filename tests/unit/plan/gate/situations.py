@@ -17,8 +17,8 @@ from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed, pair
-from tests.unit.model.test_apiserver import KUBEADM
-from tests.unit.plan.test_apiserver_endpoints import OWN
+from tests.unit.plan.apiservers import OWN
+from tests.unit.texts.pod_samples import KUBEADM
 
 if TYPE_CHECKING:
     from collections.abc import Callable

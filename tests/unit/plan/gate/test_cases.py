@@ -24,6 +24,7 @@ from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import NOW
+from tests.unit.plan.apiservers import BALANCER, M1, M2, M3
 from tests.unit.plan.gate.situations import (
     DISABLED,
     FOLLOWER,
@@ -35,7 +36,6 @@ from tests.unit.plan.gate.situations import (
     with_apiserver,
     with_host,
 )
-from tests.unit.plan.test_apiserver_endpoints import BALANCER, M1, M2, M3
 
 FOLLOWERS = ["master-1", "master-3", "master-4", "master-5"]
 ALL = f"{M1},{M2},{M3}"

@@ -21,7 +21,7 @@ from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import World, deployed
-from tests.unit.forms.test_joining import SERVICE
+from tests.unit.forms.members import SERVICE
 from tests.unit.refused import Refused
 
 if TYPE_CHECKING:

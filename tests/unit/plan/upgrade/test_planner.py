@@ -26,6 +26,7 @@ from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, empty_store
 from tests.unit.commands import MEMBERS, ROTATE, UPGRADE, desired_by
 from tests.unit.plan.rollout import End, planned, run
+from tests.unit.plan.upgrade.clusters import NEW, OLD, done, upgrading
 from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
@@ -33,29 +34,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.engine.command import Command
 
-OLD = "3.5.30-0"
-NEW = "3.5.36-0"
 HOUR = timedelta(hours=1)
-
-
-def upgrading(size: int = 3, old: str = OLD, new: str = NEW) -> World:
-    """Return a healthy cluster, the image of the expected version on its hosts, and a snapshot just taken."""
-    world = deployed(size, etcd_version=old)
-    world.want(etcd_version=new)
-    world.backups = (NOW,)
-    for node in world.nodes.values():
-        assert not isinstance(node.images, Unknown)
-        node.images |= {node.member.settings.etcd_image}
-    return world
-
-
-def done(*numbers: int, size: int = 3, old: str = OLD, new: str = NEW) -> World:
-    """Return such a cluster with the change of some members behind it."""
-    world = upgrading(size, old, new)
-    for number in numbers:
-        world.write(world[number])
-        world.settle()
-    return world
 
 
 def ids(plan: Plan) -> list[str]:

@@ -11,9 +11,9 @@ from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.upgrade.rehearsal import Rehearsal, flags_for_copy
 from tests.unit.builders import deployed, manifests
 from tests.unit.commands import UPGRADE, command_of
+from tests.unit.plan.apiservers import OWN, with_apiservers
 from tests.unit.plan.rollout import planned
-from tests.unit.plan.test_restarts import OWN, with_apiservers
-from tests.unit.plan.upgrade.test_planner import done, upgrading
+from tests.unit.plan.upgrade.clusters import done, upgrading
 from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
