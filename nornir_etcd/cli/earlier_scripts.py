@@ -1,6 +1,7 @@
-"""What the scripts and the notebook that `init` of 927b9dc wrote import.
+"""Keeps the scripts and the notebook working that `init` of release 927b9dc wrote into workspaces.
 
-The main function of a script gets one object with all options.
+They import this module as `nornir_etcd.options` or `nornir_etcd.progress`. The main function of such a script gets one
+object with all options.
 """
 
 from __future__ import annotations
@@ -19,8 +20,11 @@ from nornir_etcd.report.model import Report, Severity
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-_LATER = ("executor", "results", "canary", "batch", "max_failures")
-"""These scripts pass the same arguments to several runbooks, which do not all take these."""
+_NEWER_ARGUMENTS = ("executor", "results", "canary", "batch", "max_failures")
+"""Arguments of later releases, which the old scripts do not offer as options.
+
+A script passes the same arguments to several runbooks, and not every runbook takes these.
+"""
 
 
 class Options:
@@ -38,7 +42,7 @@ class Options:
 
     @contextmanager
     def nornir(self) -> Iterator[Nornir]:
-        """Yield Nornir as configured."""
+        """Yield the Nornir object that the command line has loaded."""
         yield self._nr
 
     def arguments(self, _nr: Nornir) -> dict[str, Any]:
@@ -83,21 +87,21 @@ class VerifyOptions(Options):
 
 
 def script(main: Callable[[Any], Report], kind: type[Options] | None = None) -> None:
-    """Run a script.
+    """Run an old script's main function as a command line.
 
     Args:
-        main: gets the options and returns the report.
-        kind: the type of these options; `Options` if None.
+        main: the function that gets the options and returns the report.
+        kind: the class of these options; `Options` if None.
     """
     kind = kind or Options
 
     def runbook(nr: Nornir, *, options: SimpleNamespace, **keywords: Any) -> Report:
         return main(kind(nr, options, keywords))
 
-    offered = signature(kind.runbook)
-    known = [parameter for name, parameter in offered.parameters.items() if name not in _LATER]
-    everything = Parameter("options", Parameter.KEYWORD_ONLY)
-    runbook.__signature__ = offered.replace(parameters=[*known, everything])  # type: ignore[attr-defined]  # as functools.wraps leaves it
+    runbook_signature = signature(kind.runbook)
+    parameters = [parameter for name, parameter in runbook_signature.parameters.items() if name not in _NEWER_ARGUMENTS]
+    options_parameter = Parameter("options", Parameter.KEYWORD_ONLY)
+    runbook.__signature__ = runbook_signature.replace(parameters=[*parameters, options_parameter])  # type: ignore[attr-defined]  # as functools.wraps leaves it
     runbook.__name__ = kind.runbook.__name__
     runbook.__doc__ = main.__doc__
     run_script(runbook)
@@ -107,10 +111,10 @@ ResultProcessor = progress.ResultProcessor
 
 
 class ProgressProcessor(progress.ProgressProcessor):
-    """The progress display for programs that know four severities. In their reports, advice is ok."""
+    """The progress display for old programs, which do not know the severity `advice`."""
 
     def adapted(self, report: Report) -> Report:
-        """Return the report for such a program."""
+        """Return a copy of the report in which findings with the severity `advice` have the severity `ok`."""
         clusters = [
             cluster.model_copy(
                 update={

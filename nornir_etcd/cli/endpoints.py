@@ -23,8 +23,8 @@ from nornir_etcd.pki import keys
 from nornir_etcd.settings.addresses import endpoint
 from nornir_etcd.settings.problems import Unwanted, shortened
 
-_READ_BY: dict[str, Callable[[bytes], object]]
-_READ_BY = {"cacert": certificates.load_all, "cert": certificates.load_certificate, "key": keys.load_key}
+_PEM_LOADERS: dict[str, Callable[[bytes], object]]
+_PEM_LOADERS = {"cacert": certificates.load_all, "cert": certificates.load_certificate, "key": keys.load_key}
 
 
 def nornir_for(
@@ -62,29 +62,29 @@ def nornir_for(
         )
     inventory = EndpointInventory(hosts, Groups({GROUP: group}), Defaults())
     ConnectionPluginRegister.auto_register()
-    # Like InitNornir, but without a log file in the working directory.
+    # InitNornir would do the same, but would also create a log file in the working directory.
     runner = ThreadedRunner(num_workers=len(hosts))
     return Nornir(inventory, runner=runner, config=Config(), data=GlobalState(dry_run=False))
 
 
 def _tls_variables(text: str, files: Mapping[str, str]) -> dict[str, str]:
-    """Return how an endpoint is asked. Its peer URL is unknown, and most likely has the same scheme."""
+    """Return the TLS settings for an endpoint. Its peer URL is unknown, and is assumed to have the same scheme."""
     if is_plain(text):
         return {"etcd_client_tls": "none", "etcd_peer_tls": "none"}
     return {} if "cert" in files else {"etcd_client_tls": "server"}
 
 
 def _endpoint_problems(endpoints: Sequence[str], texts: dict[tuple[str, int], str]) -> Iterator[str]:
-    """Yield the problems of the endpoints, and add the valid ones to `found`, by address and port."""
+    """Yield the problems of the endpoints, and add each valid endpoint to `texts`, by address and port."""
     for text in endpoints:
         try:
-            place = endpoint(text.strip(), CLIENT_PORT)
+            address_and_port = endpoint(text.strip(), CLIENT_PORT)
         except Unwanted as unwanted:
             yield f"endpoint: {unwanted.against(shortened(text))}"
             continue
-        if place in texts:
-            yield f"endpoint: expected each once, found {shortened(text)} after {shortened(texts[place])}"
-        texts.setdefault(place, text)
+        if address_and_port in texts:
+            yield f"endpoint: expected each once, found {shortened(text)} after {shortened(texts[address_and_port])}"
+        texts.setdefault(address_and_port, text)
     if not endpoints:
         yield "endpoint: pass at least one address"
 
@@ -103,13 +103,13 @@ def _file_problems(files: Mapping[str, str], endpoints: Sequence[str]) -> Iterat
     if ("cert" in files) != ("key" in files):
         yield "cert and key: pass both, or neither"
         return
-    checks = [partial(load_pem_file, "", path, _READ_BY[name]) for name, path in files.items()]
+    checks = [partial(load_pem_file, "", path, _PEM_LOADERS[name]) for name, path in files.items()]
     faults: dict[str, None] = {}
     for check in (*checks, partial(channel_credentials, "", files)):
         try:
             check()
         except PkiError as error:  # noqa: PERF203 - all problems are reported at once
-            error.remedy = error.remedy.replace(FILES, "")  # it only applies to an inventory
+            error.remedy = error.remedy.replace(FILES, "")  # That part of the remedy only applies to an inventory.
             faults[str(error)] = None
     yield from faults
     info = None

@@ -1,4 +1,4 @@
-"""The layout of --help: commands and options in groups. It is plain text, because rich makes it slower by half."""
+"""The layout of --help: commands and options in groups. It is plain text, because rich makes it 50 % slower."""
 
 from collections.abc import Mapping, Sequence
 from inspect import cleandoc
@@ -12,7 +12,7 @@ COMMAND_GROUPS = {
     "Routine": ("backup", "certs", "upgrade", "members", "maintain", "nightly"),
     "Disaster": ("undelete", "restore", "recover"),
 }
-"""The commands of `nornir-etcd` by heading, in the order of its help. All others follow under `MORE`."""
+"""The commands of `nornir-etcd` by heading, in the order of its help. Other commands appear under "More"."""
 MORE = "More"
 
 WITHOUT_INVENTORY = "Options without an inventory"
@@ -21,13 +21,13 @@ OPTION_GROUPS = {
     WITHOUT_INVENTORY: ("endpoints", "cacert", "cert", "key"),
     "Options for many clusters": ("canary", "batch", "max_failures", "processes", "dask"),
 }
-"""The arguments of runbooks whose options follow the usual ones, by heading."""
+"""The extra headings in a command's help, each with the runbook arguments whose options appear under it."""
 
 _Rows = list[tuple[str, str]]
 
 
 def option_group(argument: str) -> str | None:
-    """Return the heading of an argument's option; None for the usual ones."""
+    """Return the heading under which --help lists an argument's option, or None for the default heading."""
     return next((heading for heading, arguments in OPTION_GROUPS.items() if argument in arguments), None)
 
 
@@ -36,7 +36,7 @@ class CommandWithHelp(TyperCommand):
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
         """Write the arguments and options."""
-        _write(formatter, _option_rows(self, ctx))
+        _write_sections(formatter, _option_rows(self, ctx))
 
 
 class GroupWithHelp(TyperGroup):
@@ -56,11 +56,11 @@ class GroupWithHelp(TyperGroup):
     def format_options(self, ctx: Any, formatter: Any) -> None:
         """Write the subcommands, then the options."""
         names = self.list_commands(ctx)
-        width = max(map(len, names))  # the summaries of all groups begin in one column
+        width = max(map(len, names))  # The summaries of all groups begin in the same column.
         rows = {name: (name.ljust(width), self.get_command(ctx, name).short_help) for name in names}
         groups = self.command_groups(names)
-        _write(formatter, {heading: [rows[name] for name in group] for heading, group in groups.items()})
-        _write(formatter, _option_rows(self, ctx))
+        _write_sections(formatter, {heading: [rows[name] for name in group] for heading, group in groups.items()})
+        _write_sections(formatter, _option_rows(self, ctx))
 
 
 def _first_sentence(text: str) -> str:
@@ -74,12 +74,12 @@ def _option_rows(command: Any, context: Any) -> dict[str, _Rows]:
     rows: dict[str, _Rows] = {heading: [] for heading in ("Arguments", "Options", *OPTION_GROUPS)}
     for parameter in command.get_params(context):
         if row := parameter.get_help_record(context):
-            usual = "Arguments" if parameter.param_type_name == "argument" else "Options"
-            rows[getattr(parameter, "rich_help_panel", None) or usual].append(row)
+            default_heading = "Arguments" if parameter.param_type_name == "argument" else "Options"
+            rows[getattr(parameter, "rich_help_panel", None) or default_heading].append(row)
     return rows
 
 
-def _write(formatter: Any, sections: Mapping[str, _Rows]) -> None:
+def _write_sections(formatter: Any, sections: Mapping[str, _Rows]) -> None:
     for heading, rows in sections.items():
         if rows:
             with formatter.section(heading):

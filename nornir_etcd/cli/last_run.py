@@ -5,20 +5,22 @@ from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
 from pathlib import Path
 
+from nornir_etcd.cli.saved_report import read_report
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
+from nornir_etcd.report.news import news, work
 from nornir_etcd.report.outputs import check_outputs, save_report
 from nornir_etcd.util import textfile
 
 NO_CLUSTER = "(workspace)"
-"""A run that could not begin is kept as the failure of a cluster with this name, which no inventory allows."""
+"""The cluster name under which the error of a run that could not begin is saved. No inventory allows this name."""
 
 
 def checked(path: Path) -> Path:
-    """Return the path, if the report of a run can be kept there.
+    """Check that a report can be saved as JSON at the path of --only-changes, and return the path.
 
     Raises:
-        InventoryError: it cannot.
+        InventoryError: the path is not a .json file, or cannot be written.
     """
     if path.suffix.lower() != ".json" or textfile.is_device(path):
         raise InventoryError(f"--only-changes: expected a file whose name ends in .json, found {path}")
@@ -28,15 +30,15 @@ def checked(path: Path) -> Path:
 
 @contextmanager
 def news_since(path: Path, report: Report) -> Iterator[list[str]]:
-    """Yield what is new in a report. It is kept only after the block, so that an interrupted run loses no news.
+    """Yield the lines that say what is new since the report saved at `path`, then save `report` there.
+
+    The report is saved only after the block, so that an interrupted run loses no news.
 
     Raises:
         NornirEtcdError: the file cannot be written.
     """
-    from nornir_etcd.report.news import news, work
-
     before = read(path)
-    if before and (error := _failure(before)):
+    if before and (error := _saved_error(before)):
         yield [report.headline, f"the run works again; the last one failed with: {error}", *work(report)]
     else:
         yield news(before, report)
@@ -44,7 +46,7 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
 
 
 def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
-    """Keep why a run has no report, and return whether the last run did not fail for the same reason."""
+    """Save the error of a run that produced no report. Return False if the last run failed with the same error."""
     before = read(path)
     error = "; ".join(lines)
     now = datetime.now(tz=timezone.utc)
@@ -52,19 +54,17 @@ def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
     report = Report(
         tool="nornir-etcd", runbook=runbook, dry_run=False, started_at=now, finished_at=now, clusters=[failed]
     )
-    with suppress(NornirEtcdError):  # then it is reported again
+    with suppress(NornirEtcdError):  # If the error cannot be saved, the next run reports it again.
         save_report(report, path, as_json=True)
-    return before is None or _failure(before) != error
+    return before is None or _saved_error(before) != error
 
 
 def read(path: Path) -> Report | None:
-    """Return the last report; None if there is none, or it cannot be read. Then every problem is new."""
-    from nornir_etcd.cli.saved_report import read_report
-
+    """Read the report of the last run. Return None if it is missing or unreadable: then every problem is new."""
     with suppress(InventoryError):
-        return read_report(path, lambda _: None)  # this run replaces the file
+        return read_report(path, lambda _: None)  # Warnings are dropped, because this run replaces the file.
     return None
 
 
-def _failure(report: Report) -> str:
+def _saved_error(report: Report) -> str:
     return next((cluster.error for cluster in report.clusters if cluster.name == NO_CLUSTER), "")

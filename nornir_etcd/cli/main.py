@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shlex
 import sys
 import warnings
 from collections.abc import Callable, Mapping, Sequence
@@ -14,66 +13,65 @@ import typer
 from typer.main import get_command, get_group
 
 from nornir_etcd import runbooks
-from nornir_etcd.cli import prompts
+from nornir_etcd.cli import adopt, backup, completion, hosts, images, prompts, report, safe_to_stop
 from nornir_etcd.cli.command import SETTINGS, command, commands, group, rarely_collect_garbage, run_app
 from nornir_etcd.cli.help import COMMAND_GROUPS, MORE, CommandWithHelp, GroupWithHelp
-from nornir_etcd.cli.interrupt import held
-from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks import catalogue
-from nornir_etcd.spelling import spelled_as_options
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 COMPLETED = "_NORNIR_ETCD_COMPLETES"
-"""The shell's completion sets this variable. The arguments are then the words up to the cursor."""
+"""The environment variable that a shell sets to ask for completion. The arguments are the words up to the cursor."""
 
 
-class _Commands(GroupWithHelp):
-    """Loads the commands with their own module when one is called, listed or completed, and `lab` only when called."""
+class _TopLevelCommands(GroupWithHelp):
+    """The top-level commands of `nornir-etcd`.
+
+    Commands with a module of their own are built only when one is called, listed or completed. `lab` is imported only
+    when it is called.
+    """
 
     def command_groups(self, names: Sequence[str]) -> Mapping[str, Sequence[str]]:
         grouped = {name for group in COMMAND_GROUPS.values() for name in group}
         return {**COMMAND_GROUPS, MORE: sorted(set(names) - grouped)}
 
     def list_commands(self, ctx: Any) -> list[str]:
-        self._load()
+        self._add_module_commands()
         return super().list_commands(ctx)
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
         if cmd_name not in self.commands:
-            self._load()
+            self._add_module_commands()
         return super().get_command(ctx, cmd_name)
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         if args[0] == "lab":
-            from nornir_etcd.lab.cli import app as lab_app
+            from nornir_etcd.lab.cli import app as lab_app  # noqa: PLC0415 - keeps --help quick
 
             self.commands["lab"] = get_group(lab_app)
         return super().resolve_command(ctx, args)
 
-    def _load(self) -> None:
-        from nornir_etcd.cli import adopt, backup, hosts, images, report, safe_to_stop
-
+    def _add_module_commands(self) -> None:
         for module in (safe_to_stop, adopt, backup, report, hosts, images):
             self.commands[module.__name__.rpartition(".")[2].replace("_", "-")] = get_command(module.app)
 
 
 app = typer.Typer(
     name="nornir-etcd",
-    cls=_Commands,
+    cls=_TopLevelCommands,
     help="Deploy, verify and operate the etcd of a Kubernetes control plane.",
     epilog="Run 'nornir-etcd COMMAND --help' for the details and options of a command.",
     no_args_is_help=True,
     add_completion=False,
     pretty_exceptions_enable=False,
-    rich_markup_mode=None,  # plain help: rich makes it slower by half
+    rich_markup_mode=None,  # The help is plain text, because rich makes it 50 % slower.
     context_settings=SETTINGS,
 )
 
 
 @app.callback(invoke_without_command=True)
-def _program(
+def _handle_global_options(
     *,
     version: Annotated[bool, typer.Option("--version", help="Show the version and exit.")] = False,
     install_completion: Annotated[
@@ -84,12 +82,10 @@ def _program(
     ] = False,
 ) -> None:
     if version:
-        from importlib.metadata import version as installed
+        from importlib.metadata import version as installed  # noqa: PLC0415 - keeps --help quick
 
         prompts.say(f"nornir-etcd {installed('nornir-etcd')}")
     elif install_completion or show_completion:
-        from nornir_etcd.cli import completion
-
         with prompts.errors_reported():
             sys.stdout.write(
                 completion.install() if install_completion else completion.completion_script(completion.shell())
@@ -101,8 +97,8 @@ def _program(
 
 def _subcommands(group_name: str) -> dict[str, Callable[..., Report]]:
     """Return the runbooks of a group by subcommand: `certs_renew` is `certs renew`."""
-    of_group = {name: runbook for name, runbook in catalogue.commands().items() if name.startswith(f"{group_name}_")}
-    return {name.removeprefix(f"{group_name}_").replace("_", "-"): runbook for name, runbook in of_group.items()}
+    in_group = {name: runbook for name, runbook in catalogue.commands().items() if name.startswith(f"{group_name}_")}
+    return {name.removeprefix(f"{group_name}_").replace("_", "-"): runbook for name, runbook in in_group.items()}
 
 
 for name, runbook in catalogue.commands().items():
@@ -145,96 +141,17 @@ def init(
 
     In an existing workspace, offers the files that are new or updated in this version. Keeps files that you changed.
     """
-    from nornir_etcd.workspace import is_workspace, lay_out
+    from nornir_etcd.cli.handlers.init import init_workspace  # noqa: PLC0415 - keeps --help quick
 
-    with prompts.errors_reported():
-        if to_verify:
-            _lay_out_to_verify(directory, config)
-            return
-        if is_workspace(directory) and not from_ansible:
-            _offer(directory, confirmed=yes)
-            return
-        files_of_ansible, not_converted = _of_ansible(from_ansible or [], playbook, group)
-        with held():
-            lay_out(directory, files_of_ansible)
-    for line in not_converted:
-        prompts.say(f"not carried over: {line}")
-    for line in _next_steps(directory, is_imported=bool(files_of_ansible)):
-        prompts.say(line)
-
-
-def _next_steps(directory: Path, *, is_imported: bool) -> list[str]:
-    """Return the steps from a new workspace to a running cluster."""
-    hosts = "Check the imported hosts in" if is_imported else "Enter your hosts in"
-    return [
-        f"Created the workspace {directory}. To get a running cluster:",
-        "",
-        f"1. cd {shlex.quote(str(directory))}",
-        f"2. {hosts} inventory/hosts.yaml. Each needs a kubelet and",
-        "   containerd or Docker. For hosts without these, set etcd_deploy_mode: systemd.",
-        f"3. {'Check' if is_imported else 'Set'} the SSH user and key, etcd_version and the registry in",
-        "   inventory/groups.yaml. The default registry is a private one. To use the",
-        "   public registry of Kubernetes instead, set:",
-        "     registry: registry.k8s.io",
-        '     registry_project: ""',
-        "     etcd_version: 3.5.34-0",
-        "4. nornir-etcd hosts trust       # confirm the SSH keys of the hosts",
-        "5. nornir-etcd deploy --dry-run  # check the hosts and show the plan",
-        "6. nornir-etcd deploy            # create the cluster",
-    ]
-
-
-def _offer(directory: Path, *, confirmed: bool) -> None:
-    """Show what this version has for an existing workspace, and add it if the user agrees."""
-    from nornir_etcd.workspace import accept, offer
-
-    offered = offer(directory)
-    if not offered.new and not offered.updates:
-        prompts.say(f"{directory}: this workspace has all files of this version")
-        return
-    for word, names in (("new", offered.new), ("update", offered.updates), ("keep", offered.kept)):
-        for name in names:
-            prompts.say(f"{word:8}{name}")
-    if any(name.startswith("templates/") for name in offered.updates):
-        prompts.say("With new templates, the next deploy may restart members: deploy --dry-run shows what changes")
-    if not confirmed and not prompts.is_there():
-        raise InventoryError(f"{directory}: nothing was changed, because there is no terminal to ask on; pass --yes")
-    if confirmed or prompts.confirm("This adds what is new, and keeps your own changes."):
-        with held():
-            accept(directory, offered)
-
-
-def _lay_out_to_verify(directory: Path, config: Path) -> None:
-    from nornir_etcd.engine import verifier
-    from nornir_etcd.engine.nornir_config import init_nornir
-    from nornir_etcd.workspace import working_in
-
-    nr = init_nornir(config, prompts.warn)
-    with working_in(config.parent):
-        files, outside = verifier.files_of(Path(config.name), nr)
-    with held():
-        verifier.write_verifier_workspace(directory, files)
-    prompts.say(f"{directory}: copied {len(files)} files; the client key is the only private key")
-    if logins := [host.name for host in nr.inventory.hosts.values() if host.password]:
-        prompts.say(f"copied the inventory with its SSH passwords; use SSH keys instead ({', '.join(logins)})")
-    for path in outside:
-        prompts.say(f"not copied, because it is outside this workspace: {path}")
-
-
-def _of_ansible(inventories: list[Path], playbook: Path | None, group: str) -> tuple[dict[str, str], list[str]]:
-    """Return workspace files made from an Ansible inventory, and what was not converted."""
-    if not inventories:
-        if playbook or group:
-            raise InventoryError(f"{'--playbook' if playbook else '--group'}: requires --from-ansible")
-        return {}, []
-    if playbook and group:
-        raise InventoryError("--group: cannot be used with --playbook, whose plays name the group")
-    from nornir_etcd.ansible.members import GROUP, load_members
-    from nornir_etcd.ansible.nornir_inventory import inventory_files, left_out
-
-    with spelled_as_options({"group": "--group"}):
-        carried = load_members(inventories, playbook, group or GROUP, secrets=False)
-    return inventory_files(carried), left_out(carried)
+    init_workspace(
+        directory,
+        from_ansible=from_ansible,
+        group=group,
+        playbook=playbook,
+        to_verify=to_verify,
+        config=config,
+        yes=yes,
+    )
 
 
 @app.command()
@@ -242,27 +159,26 @@ def checks(
     form: Annotated[Literal["table", "markdown", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """List the checks of verify, with severities and settings."""
-    from nornir_etcd.engine.checks_list import catalogue
-    from nornir_etcd.report.catalogue import FORMS
+    from nornir_etcd.cli.handlers.checks import print_checks  # noqa: PLC0415 - keeps --help quick
 
-    FORMS[form](catalogue())
+    print_checks(form)
 
 
 @app.command()
 def lab() -> None:
-    """Create test hosts on this machine (requires root)."""  # for the list; `_Commands` loads the real one
+    """Create test hosts on this machine (requires root)."""
+    # This placeholder only appears in the list of commands. `_TopLevelCommands` loads the real command.
 
 
 def main() -> None:
     """Run the command line."""
-    if not sys.warnoptions:  # library warnings, for example about an odd certificate on a host, are for developers
+    # Warnings of libraries, for example about an odd certificate on a host, are only meant for developers.
+    if not sys.warnoptions:
         warnings.simplefilter("ignore")
     rarely_collect_garbage()
     if COMPLETED in os.environ:
-        from nornir_etcd.cli.completion import complete_words
-
-        raise SystemExit(complete_words(app, sys.argv[1:]))
-    # Typer would build the options of all commands, which takes 30 ms.
+        raise SystemExit(completion.complete_words(app, sys.argv[1:]))
+    # Keep only the command that is called. Typer would build the options of all commands, which takes 30 ms.
     if called := [info for info in app.registered_commands if [info.name] == sys.argv[1:2]]:
         app.registered_commands = called
         app.registered_groups = []

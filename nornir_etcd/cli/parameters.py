@@ -19,36 +19,39 @@ NEEDS = (
     | dict.fromkeys(("endpoints", "cacert", "cert", "key", "lock", "quiet", "only_changes"), "ssh")
     | dict.fromkeys(("processes", "dask"), "executor")
 )
-"""The argument that a runbook must have for an option of `CommonOptions`. All runbooks have the others."""
+"""For some options of `CommonOptions`, the argument that a runbook must take to get that option.
+
+Every runbook gets the options that are not listed here.
+"""
 ALSO = {
-    ("members_plan", "ask_ca_passphrase"),  # preflight checks that the CA can sign the planned certificates
+    ("members_plan", "ask_ca_passphrase"),  # Its preflight checks that the CA can sign the planned certificates.
 }
-"""The exceptions: runbooks, each with an option that it has anyway."""
+"""Pairs of a runbook and an option that it gets although it lacks the required argument."""
 JOBS = ("maintain", "nightly")
 FOR_JOBS = ("lock", "quiet", "only_changes")
-"""The options for a timer, which these commands and users' own runbooks have."""
+"""The options for scheduled runs. `maintain`, `nightly` and users' own runbooks always get them."""
 
 
-def _annotated(runbook: Callable[..., Any]) -> dict[str, Parameter]:
-    """Return a runbook's parameters by name. Its signature does not show their options."""
+def _annotated_parameters(runbook: Callable[..., Any]) -> dict[str, Parameter]:
+    """Return a runbook's parameters by name, with the `Option` annotations that its public signature omits."""
     annotations = runbook.__annotations__
     parameters = signature(runbook).parameters.values()
     return {argument.name: argument.replace(annotation=annotations.get(argument.name)) for argument in parameters}
 
 
 @cache
-def _arguments() -> dict[str, Parameter]:
-    """Return the arguments of all runbooks that are options, by name."""
+def _built_in_arguments() -> dict[str, Parameter]:
+    """Return every argument of the built-in runbooks that has a command-line option, by name."""
     arguments = {}
     for runbook in commands().values():
-        for argument in _annotated(runbook).values():
+        for argument in _annotated_parameters(runbook).values():
             option = option_of(argument.annotation)
             if option and option.text and (option.is_shared or argument.name not in arguments):
                 arguments[argument.name] = argument
     return arguments
 
 
-def _session() -> dict[str, Parameter]:
+def _common_parameters() -> dict[str, Parameter]:
     """Return the options of `CommonOptions`, by name."""
     return {
         name: Parameter(name, Parameter.KEYWORD_ONLY, default=default, annotation=CommonOptions.__annotations__[name])
@@ -57,36 +60,40 @@ def _session() -> dict[str, Parameter]:
 
 
 def option_names() -> dict[str, str]:
-    """Return the option for each argument of the runbooks, for messages."""
-    return {name: _names(parameter)[-1] for name, parameter in (_arguments() | _session()).items()}
+    """Return the long option for each argument name, so that messages can say `--dry-run` instead of `dry_run`."""
+    return {
+        name: _option_spellings(parameter)[-1]
+        for name, parameter in (_built_in_arguments() | _common_parameters()).items()
+    }
 
 
 def own_arguments(runbook: Callable[..., Any]) -> tuple[str, ...]:
-    """Return the arguments that a user's `@runbook` has added. They mean nothing to this program."""
+    """Return the names of the arguments that a user's `@runbook` has added. Their values are passed on unchanged."""
     names: tuple[str, ...] = getattr(runbook, "own_arguments", ())
     return names
 
 
 def offered(runbook: Callable[..., Any]) -> list[Parameter]:
-    """Return the options for a runbook, as Typer parameters. Those of earlier releases are not in the help."""
-    arguments = _annotated(runbook)
-    shipped = _arguments()
-    session = _session()
-    options = {name: session[name] for name in ("config", "filters") if NEEDS.get(name) in {None, *arguments}}
+    """Return a runbook's options as Typer parameters. Options kept only for earlier releases are hidden in --help."""
+    arguments = _annotated_parameters(runbook)
+    built_in = _built_in_arguments()
+    common = _common_parameters()
+    options = {name: common[name] for name in ("config", "filters") if NEEDS.get(name) in {None, *arguments}}
     for name, argument in arguments.items():
-        if (own := option_of(argument.annotation)) and not own.text:
+        if (declared := option_of(argument.annotation)) and not declared.text:
             continue
-        if own or (name in shipped and _is_shared(shipped[name])):  # functions of users need no annotations
-            options[name] = argument if own else shipped[name]
-    options.setdefault("events", shipped["events"])
-    if taken := sorted(session.keys() & set(own_arguments(runbook))):
+        # A user's function needs no annotation for an argument that the built-in runbooks share.
+        if declared or (name in built_in and _is_shared(built_in[name])):
+            options[name] = argument if declared else built_in[name]
+    options.setdefault("events", built_in["events"])
+    if taken := sorted(common.keys() & set(own_arguments(runbook))):
         raise InventoryError(f"@runbook {runbook.__name__}: every script has the option {taken[0]}; rename it")
-    for name, option in session.items():
+    for name, option in common.items():
         is_for_jobs = name in FOR_JOBS and (runbook.__name__ in JOBS or getattr(runbook, "is_job", False))
         if NEEDS.get(name) in {None, *arguments} or (runbook.__name__, name) in ALSO or is_for_jobs:
             options.setdefault(name, option)
     earlier = [name for name in EARLIER.get(runbook.__name__, ()) if name not in options]
-    hidden = [_typer_option((shipped | session)[name], hidden=True) for name in earlier]
+    hidden = [_typer_option((built_in | common)[name], hidden=True) for name in earlier]
     return [*map(_typer_option, options.values()), *hidden]
 
 
@@ -95,12 +102,12 @@ def _is_shared(parameter: Parameter) -> bool:
     return option is not None and option.is_shared
 
 
-def _names(parameter: Parameter) -> list[str]:
+def _option_spellings(parameter: Parameter) -> list[str]:
     """Return the names of an argument's option, the long one last."""
     name = f"--{parameter.name.replace('_', '-')}"
     option = option_of(parameter.annotation)
     if option is None or not option.name:
-        return [name]  # Typer's default would add a --no-...
+        return [name]  # Without an explicit name, Typer would add a --no-... to each flag.
     return [option.name] if option.name.startswith("--") else [option.name, name]
 
 
@@ -108,7 +115,7 @@ def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
     option = option_of(parameter.annotation) or Option("")
     kind = option.kind or get_args(parameter.annotation)[0]
     default = {str: "", bool: False}.get(kind) if option.kind else parameter.default
-    default = ... if default is Parameter.empty else default  # Typer's mark for a required option
+    default = ... if default is Parameter.empty else default  # An ellipsis is Typer's mark for a required option.
     text = option.text
     if option.is_operand:
         operand = typer.Argument(None, metavar=option.value, help=text, show_default=False)
@@ -119,7 +126,7 @@ def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
         text += " Repeatable."
     typer_option = typer.Option(
         default,
-        *_names(parameter),
+        *_option_spellings(parameter),
         metavar=option.value,
         help=text,
         min=0 if option.value == "N" else None,
@@ -134,6 +141,9 @@ def _is_list(placeholder: str | None) -> bool:
 
 
 def option_values(options: Sequence[Parameter], typed: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what Typer has read, with each list of names as one text, as the scripts of 927b9dc expect it."""
+    """Return the values that Typer has parsed, with each list of names joined by commas.
+
+    The scripts of release 927b9dc expect such a list as one string.
+    """
     lists = [option.name for option in options if _is_list(option.default.metavar)]
     return {**typed, **{name: ",".join(typed.get(name) or ()) for name in lists}}

@@ -1,4 +1,4 @@
-"""Messages and questions on a terminal. Text from hosts and files must not control the terminal."""
+"""Messages and questions on a terminal. Control characters are escaped, because texts may come from hosts."""
 
 from __future__ import annotations
 
@@ -9,21 +9,16 @@ import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from nornir_etcd.cli.interrupt import answerable
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
-from nornir_etcd.report.exit_codes import USAGE
+from nornir_etcd.report.exit_codes import NAGIOS_UNKNOWN, USAGE, status_line
 from nornir_etcd.util.escape import harmless
 
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-
-
 ASKING = threading.Lock()
-"""Clusters run in parallel, but only one question is shown at a time."""
+"""The lock that is held during a question. Clusters run in parallel, but only one may ask at a time."""
 OFFER_SECONDS = 60
-"""Time to accept an offer. A job in a terminal that nobody watches must continue."""
+"""The time to answer an optional question. A job in a terminal that nobody watches must continue."""
 
 
 def say(line: str) -> None:
@@ -32,20 +27,29 @@ def say(line: str) -> None:
 
 
 def warn(line: str) -> None:
-    """Print one line on stderr. The command continues."""
+    """Print a warning as one line on stderr."""
     print("warning:", harmless(line.replace("\n", " ")), file=sys.stderr, flush=True)  # noqa: T201 - as above
 
 
 def refuse(code: int, *lines: str) -> int:
-    """Print errors on stderr, one line each, and return the exit code."""
+    """Print errors on stderr, one line each, and return `code` for the caller to exit with."""
     for line in lines:
         print("error:", harmless(line.replace("\n", " ")), file=sys.stderr, flush=True)  # noqa: T201 - as above
     return code
 
 
+def print_failure(style: str, code: int, *lines: str) -> int:
+    """Print why the report is missing or incomplete, and return the exit code: 3 (unknown) for Nagios."""
+    refuse(code, *lines)
+    if style != "nagios":
+        return code
+    say(status_line(NAGIOS_UNKNOWN, "; ".join(lines)))
+    return NAGIOS_UNKNOWN
+
+
 @contextmanager
 def errors_reported() -> Iterator[None]:
-    """Print each problem on its own line and exit."""
+    """Catch a `NornirEtcdError` in the block, print each of its problems as one line, and exit with code 2."""
     try:
         yield
     except NornirEtcdError as error:
@@ -65,7 +69,7 @@ def confirm(question: str) -> bool:
 
 
 def offer(question: str) -> bool:
-    """Ask a question whose answer does not end the run, and return whether it is yes. Without an answer, it is no."""
+    """Ask an optional question, and return whether the answer is yes. No answer in `OFFER_SECONDS` counts as no."""
     with ASKING, answerable():
         print(f"{harmless(question)} [y/N, no in {OFFER_SECONDS} s] ", end="", file=sys.stderr, flush=True)  # noqa: T201 - as above
         if select.select([sys.stdin], [], [], OFFER_SECONDS)[0]:
@@ -107,37 +111,3 @@ def ask(option: str, secret: str, *, instead: str, twice: bool = False) -> str:
     if answer != again:
         raise InventoryError(f"{option}: the two entries of the {secret} differ")
     return answer
-
-
-def ask_sudo_password(nr: Nornir) -> None:
-    """Ask for the sudo password and make it netmiko's default `secret`. A host's own `secret` takes precedence.
-
-    Args:
-        nr: Nornir, before the first connection.
-
-    Raises:
-        InventoryError: there is no terminal, or the answer is empty.
-    """
-    from nornir.core.inventory import ConnectionOptions
-
-    from nornir_etcd.ssh.options import OPTIONS_NAME
-
-    instead = "name an environment variable in etcd_sudo_password_env"
-    password = ask("--ask-sudo-password", "password for sudo on the hosts", instead=instead)
-    options = nr.inventory.defaults.connection_options.setdefault(OPTIONS_NAME, ConnectionOptions())
-    options.extras = (options.extras or {}) | {"secret": password}
-
-
-def ask_ca_passphrase() -> None:
-    """Ask twice for the passphrase of the CA key, because a typing error would lock the key of a new CA.
-
-    The answer takes precedence over the settings.
-
-    Raises:
-        InventoryError: there is no terminal, the answer is empty, or the two answers differ.
-    """
-    from nornir_etcd.signers import passphrase
-
-    instead = "name a file in etcd_ca_passphrase_file, or an environment variable in etcd_ca_passphrase_env"
-    answer = ask("--ask-ca-passphrase", "passphrase of the CA's key", instead=instead, twice=True)
-    passphrase.entered[:] = [os.fsencode(answer)]

@@ -1,21 +1,17 @@
-"""`nornir-etcd safe-to-stop`: one line and an exit code, for drains and reboots."""
+"""`nornir-etcd safe-to-stop`: tells scripts that drain or reboot a host whether it can stop without an outage."""
 
-import logging
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from nornir_etcd.cli.help import WITHOUT_INVENTORY, CommandWithHelp
-from nornir_etcd.cli.options import CommonOptions, ConfigOption, SettingsOption, check_command_options, split_pairs
-from nornir_etcd.cli.prompts import errors_reported, say
-from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.spelling import spelled_as_options
+from nornir_etcd.cli.options import CommonOptions, ConfigOption, SettingsOption
 
 app = typer.Typer(add_completion=False, rich_markup_mode=None)
 
 
-def _file(text: str) -> object:
+def _tls_file_option(text: str) -> object:
     return typer.Option(metavar="FILE", help=f"{text} Requires --endpoints.", rich_help_panel=WITHOUT_INVENTORY)
 
 
@@ -49,9 +45,9 @@ def safe_to_stop(
             rich_help_panel=WITHOUT_INVENTORY,
         ),
     ] = None,
-    cacert: Annotated[Path | None, _file("CA certificate of etcd.")] = None,
-    cert: Annotated[Path | None, _file("Client certificate.")] = None,
-    key: Annotated[Path | None, _file("Private key of the client certificate.")] = None,
+    cacert: Annotated[Path | None, _tls_file_option("CA certificate of etcd.")] = None,
+    cert: Annotated[Path | None, _tls_file_option("Client certificate.")] = None,
+    key: Annotated[Path | None, _tls_file_option("Private key of the client certificate.")] = None,
     ask_sudo_password: Annotated[
         bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password.")
     ] = False,
@@ -64,24 +60,10 @@ def safe_to_stop(
     Prints one line. Exit code 0: safe. 1: not safe. 2: wrong usage. 4: unknown. Until a hold (--hold) expires or is
     released, no other host is reported as safe, and deploy, upgrade and members do not stop a member.
     """
-    from nornir_etcd.runbooks.commands import safe_to_stop as question
-    from nornir_etcd.workspace import working_in
+    from nornir_etcd.cli.handlers.safe_to_stop import print_answer  # noqa: PLC0415 - keeps --help quick
 
-    options = {"hold": "--hold", "owner": "--owner", "accept_unknown": "--accept-unknown"}
-    logging.lastResort = logging.NullHandler()  # messages from Nornir and paramiko belong only in the log
     addresses = ",".join(endpoints or ())
     session = CommonOptions(config, None, addresses, cacert, cert, key, ask_sudo_password=ask_sudo_password, quiet=True)
-    with errors_reported(), spelled_as_options(options):
-        if release and hold is not None:
-            raise InventoryError("--release: cannot be used with --hold")
-        check_command_options(session, {"overrides": settings})
-        overrides = dict(split_pairs("--set", settings))
-        with session.with_progress(session.nornir()) as nr, working_in(session.workspace()):
-            if release:
-                answer = question.release_hold(nr, host, owner=owner, ssh=not no_ssh, overrides=overrides)
-            else:
-                answer = question.safe_to_stop(
-                    nr, host, hold=hold, owner=owner, ssh=not no_ssh, overrides=overrides, accept_unknown=accept_unknown
-                )
-    say(answer.line)
-    raise SystemExit(answer.exit_code)
+    print_answer(
+        host, session, settings, hold=hold, release=release, owner=owner, no_ssh=no_ssh, accept_unknown=accept_unknown
+    )

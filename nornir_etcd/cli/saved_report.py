@@ -9,30 +9,30 @@ from nornir_etcd.report.model import Report
 from nornir_etcd.util import textfile
 
 MAX_BYTES = 512 * textfile.MIB
-"""`verify` writes 81 kB for each cluster of three members, and PowerShell saves twice as many."""
+"""The size limit for a saved report. `verify` writes 81 kB for a cluster of three, and PowerShell doubles that."""
 
 
 def read_report(path: Path, warn: Callable[[str], None]) -> Report:
-    """Return the report in a file, see `from_json`.
+    """Read the report in a file. `from_json` describes what the file may contain.
 
     Args:
-        path: the file.
-        warn: called with a line for each kind of text that is left out.
+        path: the file or pipe.
+        warn: a function that gets a warning if parts of the file are skipped.
 
     Raises:
         InventoryError: the file cannot be read, or has no report.
     """
     with textfile.errors_named(path):
         try:
-            return from_json(_text(path), lambda note: warn(f"{path}: {note}"))
+            return from_json(_read_text(path), lambda note: warn(f"{path}: {note}"))
         except ValueError as error:
             raise InventoryError(f"{path}: expected a report of nornir-etcd, found {error}") from None
         except MemoryError:
-            pass  # its traceback holds all that was read, and a message needs memory too
+            pass  # The traceback holds all that was read. Raising a new error frees that memory for the message.
         raise MemoryError
 
 
-def _text(path: Path) -> str:
+def _read_text(path: Path) -> str:
     content = textfile.read_bytes(path, MAX_BYTES)
     if not content:
         raise ValueError("no JSON: the file is empty")

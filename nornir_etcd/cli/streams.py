@@ -1,7 +1,7 @@
-"""Output to a pipe whose reader has ended, as with `| head -1`, is discarded.
+"""Discards output to a pipe whose reader has ended, as with `| head -1`.
 
-The command still finishes its work, and its exit code is its own. Ending it with SIGPIPE, as usual, would stop a
-deployment when a connection to a host breaks.
+The command still finishes its work and exits with its normal code. The usual solution, dying of SIGPIPE, would also
+stop a deployment when a connection to a host breaks.
 """
 
 import io
@@ -18,7 +18,7 @@ class _Pipe(io.FileIO):
 
 
 def outlive_readers() -> None:
-    """Replace stdout and stderr, unless they are terminals."""
+    """Replace stdout and stderr with streams that ignore a broken pipe. Terminals are left as they are."""
     for name in ("stdout", "stderr"):
         stream = getattr(sys, name)
         if isinstance(stream, io.TextIOWrapper) and not stream.isatty():

@@ -1,7 +1,7 @@
-"""Reads the words of a command line before Typer does, for what Typer would pass over.
+"""Looks at the command line before Typer does: expands ~ in paths, and warns about values that have no effect.
 
-Of an option that takes one value, Typer keeps the last. Scripts rely on that to override their own defaults, so it is
-a warning and not an error.
+If an option that takes one value is repeated, Typer keeps the last value. Scripts rely on that to override their own
+defaults, so it is a warning and not an error.
 """
 
 import os
@@ -15,55 +15,65 @@ from typer.main import get_command
 from nornir_etcd.util.foreign_paths import is_remote
 from nornir_etcd.util.lists import items_in
 
-_PATHS = ("FILE", "DIR", "PATH", "BACKUP")
-_SELECTIONS = ("NAME,...", "ADDRESS,...", "ID,...", "ID", "CLUSTER", "BACKUP")
-"""Placeholders of options that choose what a command works on. An unset variable of the shell leaves them empty."""
+_PATH_METAVARS = ("FILE", "DIR", "PATH", "BACKUP")
+_SELECTION_METAVARS = ("NAME,...", "ADDRESS,...", "ID,...", "ID", "CLUSTER", "BACKUP")
+"""The metavars of options that select what a command works on.
+
+An empty value gets a warning, because it may come from an unset shell variable.
+"""
 
 
 class CommandLine(NamedTuple):
-    """The words for Typer, and what has no effect in them."""
+    """The arguments to pass to Typer, and the warnings about them."""
 
     words: list[str]
     warnings: list[str]
 
 
 def read_words(app: typer.Typer, words: Sequence[str]) -> CommandLine:
-    """Return a command line with ~ expanded in its paths, which no shell does in --output=~/report.json."""
-    if _is_plain(words):  # building the options a second time takes up to 30 ms
+    """Return the arguments with ~ expanded in paths, and their warnings. No shell expands --output=~/report.json."""
+    if _is_plain(words):  # The closer look builds the options a second time, which takes up to 30 ms.
         return CommandLine(list(words), [])
-    command, rest = _called(app, list(words))
+    command, arguments = _find_subcommand(app, list(words))
     repeatable = {parameter.name for parameter in command.params if parameter.multiple}
-    typed = _typed_values(command, rest)
-    paths = [value for parameter, values in typed.items() if parameter.metavar in _PATHS for value in values]
+    typed = _parse_all_values(command, arguments)
+    paths = [value for parameter, values in typed.items() if parameter.metavar in _PATH_METAVARS for value in values]
     options = {parameter: values for parameter, values in typed.items() if isinstance(parameter, TyperOption)}
-    is_quiet = "--quiet" in rest or any(option.name == "only_changes" for option in options)
-    warnings = [] if is_quiet else [*_lost_values(options, repeatable), *_remote_folders(typed)]
-    return CommandLine([_expanded(word, paths) for word in words], warnings)
+    is_quiet = "--quiet" in arguments or any(option.name == "only_changes" for option in options)
+    warnings = [] if is_quiet else [*_ignored_value_warnings(options, repeatable), *_remote_folder_warnings(typed)]
+    return CommandLine([_expand_home(word, paths) for word in words], warnings)
 
 
 def _is_plain(words: Sequence[str]) -> bool:
-    """Whether no option is repeated, short (it has a second name) or empty, and no path can be odd."""
+    """Return whether the arguments certainly need neither a warning nor an expansion.
+
+    That is so if no option is repeated or short (it might repeat a long option), and no value is empty, begins with ~
+    or looks like a path on another machine.
+    """
     names = [word.partition("=")[0] for word in words if word.startswith("-")]
     are_different = len(set(names)) == len(names) and all(name.startswith("--") for name in names)
     values = [word.partition("=")[2] if word.startswith("--") and "=" in word else word for word in words]
     return are_different and all(items_in(value) and value[0] != "~" and not is_remote(value) for value in values)
 
 
-def _called(app: typer.Typer, words: list[str]) -> tuple[Any, list[str]]:
-    """Return the command that some words call, and the words after its name."""
+def _find_subcommand(app: typer.Typer, words: list[str]) -> tuple[Any, list[str]]:
+    """Return the subcommand that a command line calls, and the arguments after its name."""
     command: Any = get_command(app)
     while isinstance(command, TyperGroup) and words and not words[0].startswith("-"):
         context = command.make_context("", [], resilient_parsing=True)
-        _, subcommand, rest = command.resolve_command(context, words)
+        _, subcommand, arguments = command.resolve_command(context, words)
         if subcommand is None:
             break
         command = subcommand
-        words = rest
+        words = arguments
     return command, words
 
 
-def _typed_values(command: Any, words: Sequence[str]) -> dict[Any, list[str]]:
-    """Return all values of each option and argument. The command cannot be run afterwards."""
+def _parse_all_values(command: Any, words: Sequence[str]) -> dict[Any, list[str]]:
+    """Return every value that was given for each option and argument, including repeated values.
+
+    This changes the command's parameters, so the command object cannot be run afterwards.
+    """
     context = command.make_context("", [], resilient_parsing=True)
     parameters = [parameter for parameter in command.params if not getattr(parameter, "is_flag", False)]
     for parameter in parameters:
@@ -75,12 +85,12 @@ def _typed_values(command: Any, words: Sequence[str]) -> dict[Any, list[str]]:
     }
 
 
-def _lost_values(options: Mapping[Any, Sequence[str]], repeatable: set[str]) -> Iterator[str]:
+def _ignored_value_warnings(options: Mapping[Any, Sequence[str]], repeatable: set[str]) -> Iterator[str]:
     for option, values in options.items():
         name = max(option.opts, key=len)
         if option.name not in repeatable and len(set(values)) > 1:
             yield f"{name}: expected one value, found {', '.join(map(repr, values))}; using the last"
-        elif option.metavar in _SELECTIONS and not items_in(*values):
+        elif option.metavar in _SELECTION_METAVARS and not items_in(*values):
             yield f"{name}: the value is empty, so the option is ignored"
         elif name == "--set":
             settings = [value.partition("=") for value in dict.fromkeys(values)]
@@ -89,13 +99,13 @@ def _lost_values(options: Mapping[Any, Sequence[str]], repeatable: set[str]) -> 
             yield from (f"{name} {key}: set more than once; using the last value" for key in repeated)
 
 
-def _remote_folders(typed: Mapping[Any, Sequence[str]]) -> Iterator[str]:
+def _remote_folder_warnings(typed: Mapping[Any, Sequence[str]]) -> Iterator[str]:
     folders = [value for parameter, values in typed.items() if parameter.metavar == "DIR" for value in values]
     for folder in filter(is_remote, folders):
         yield f"{folder!r} is a folder on this machine; to use one of another machine, mount it"
 
 
-def _expanded(word: str, paths: Sequence[str]) -> str:
+def _expand_home(word: str, paths: Sequence[str]) -> str:
     option, equals, value = word.partition("=") if word.startswith("--") else ("", "", word)
     if value.startswith("~") and value in paths:
         return f"{option}{equals}{os.path.expanduser(value)}"  # noqa: PTH111 - Path fails on an unknown user

@@ -14,8 +14,8 @@ import pytest
 from nornir_etcd import clusters_in
 from nornir_etcd.apply.temporary_etcd.host_scripts import IN_MEMORY
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.cli.backup import NOT_CHECKED
 from nornir_etcd.etcd_client.route import etcd_client
+from nornir_etcd.report.exit_codes import NOT_CHECKED
 from tests.contract import backups
 from tests.contract.releases import older_minor
 from tests.lab import in_place

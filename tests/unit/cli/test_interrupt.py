@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.cli.progress import Transfers
+from nornir_etcd.cli.progress_bars import Transfers
 from tests.unit.cli.test_passwords import Terminal
 from tests.unit.program import PROGRAM, run, start
 
@@ -127,7 +127,7 @@ def test_a_stopped_terminal_does_not_keep_it(tmp_path: Path) -> None:
     code = (
         "import signal, time\n"
         "from nornir_etcd.cli import interrupt\n"
-        "interrupt.LONGEST = 1\n"
+        "interrupt.MAX_EXIT_SECONDS = 1\n"
         "interrupt.on_interrupt('', lambda: time.sleep(60) or '')\n"
         "signal.raise_signal(signal.SIGINT)\n"
     )

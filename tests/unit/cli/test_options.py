@@ -13,7 +13,9 @@ from nornir.core.inventory import Defaults, Group, Groups, Host, Hosts, Inventor
 
 from nornir_etcd import runbooks
 from nornir_etcd.cli import prompts
-from nornir_etcd.cli.options import CommonOptions, arguments_for, check_command_options
+from nornir_etcd.cli.handlers.arguments import arguments_for
+from nornir_etcd.cli.handlers.startup import check_command_options
+from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.cli.parameters import ALSO, FOR_JOBS, JOBS, NEEDS, offered
 from nornir_etcd.cli.progress import ProgressProcessor
 from nornir_etcd.exceptions import InventoryError

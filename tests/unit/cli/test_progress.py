@@ -174,7 +174,7 @@ def _is_task(found: object) -> bool:
 def test_how_far_a_cluster_is_shows_hosts_then_steps_and_no_total_that_is_not_known() -> None:
     progress = ProgressProcessor()
     shown: list[str] = []
-    progress._picture.count = lambda cluster, count: shown.append(f"{cluster}: {count}")  # type: ignore[method-assign]
+    progress._display.show_cluster = lambda cluster, count: shown.append(f"{cluster}: {count}")  # type: ignore[method-assign]
     nr = nornir("a", "b").with_processors([progress])
     nr.run(
         task=lambda task, cluster: Result(task.host, result=cluster),
@@ -205,7 +205,7 @@ def test_a_transfer_shows_bytes_total_and_rate(monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.undo()
     progress = ProgressProcessor()
     drawn: list[tuple[str, list[str]]] = []
-    progress._picture.draw = lambda name, doing: drawn.append((name, list(doing)))  # type: ignore[method-assign]
+    progress._display.show_host = lambda name, doing: drawn.append((name, list(doing)))  # type: ignore[method-assign]
     Announcer(progress.show_event, "backup create", "blue")("step-progress", host="a", done=2, total=4)
     ((name, (shown,)),) = drawn
     assert (name, shown.startswith("2 B of 4 B, ")) == ("a", True)
@@ -279,7 +279,7 @@ def test_a_processor_tolerates_a_failing_task_and_an_end_without_a_start(
 SENT = """
 import sys, time
 from rich.live import Live
-from nornir_etcd.cli.progress import Transfers
+from nornir_etcd.cli.progress_bars import Transfers
 
 refresh, drawn = Live.refresh, []
 Live.refresh = lambda live: (refresh(live), drawn.append(live))

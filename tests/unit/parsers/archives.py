@@ -20,7 +20,7 @@ from nornir_etcd.backups.containers import MOST_TAR_HEADERS, decompressed
 from nornir_etcd.backups.files import SMALL
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.stream import Stream
-from nornir_etcd.cli import backup as cli
+from nornir_etcd.cli.handlers import backup as cli
 from nornir_etcd.engine.backup_ages import backup_lines, backup_report
 from nornir_etcd.exceptions import BackupError, ImageError
 from nornir_etcd.images.archive import images_in

@@ -175,4 +175,4 @@ def test_progress_shows_and_counts_steps_that_no_plan_has_announced() -> None:
     announce("step-finished", **step, status="done")
     announce("step-finished", host="master-3", step="master-3/update", status="skipped")
     assert progress.interrupted() == ""
-    assert [row.fields["doing"] for row in progress._picture.tasks] == ["", "1 step done"]
+    assert [row.fields["doing"] for row in progress._display.tasks] == ["", "1 step done"]

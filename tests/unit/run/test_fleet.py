@@ -238,7 +238,7 @@ def test_the_live_table_has_the_totals_and_the_worst(nr: Nornir, clusters: Clust
     clusters.states = {f"c{number}": "warning" for number in range(7)} | {"c20": "critical"}
     with ProgressProcessor() as progress:
         verify(nr.with_processors([progress]))
-    totals, *worst = (line for _, line in progress._picture.standing)
+    totals, *worst = (line for _, line in progress._display.standing)
     assert totals == "24 of 24 clusters · 1 critical · 7 warning · 16 changed"
     assert worst[0] == "  CRITICAL  c20  h20 is slow"
     assert len(worst) == 5

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.cli.prompts import ask_ca_passphrase
+from nornir_etcd.cli.handlers.inventory import ask_ca_passphrase
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import keys
 from nornir_etcd.signers import passphrase

@@ -1,0 +1,114 @@
+"""Converts the values of a command's options into the arguments of its runbook."""
+
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack
+from inspect import signature
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any, TypeVar
+
+from nornir.core import Nornir
+from nornir.core.inventory import Host
+
+from nornir_etcd.cli import last_run, prompts
+from nornir_etcd.cli.options import CommonOptions, source_file, split_pairs
+from nornir_etcd.cli.saved_report import read_report
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.report.events import EventFile
+from nornir_etcd.report.model import Report
+from nornir_etcd.runbooks.argument_values import read_arguments
+from nornir_etcd.util.lists import items_in
+
+_Answer = TypeVar("_Answer")
+
+
+def arguments_for(
+    runbook: Callable[..., Any], nr: Nornir, session: CommonOptions, values: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Convert the values of the options into the keyword arguments of a runbook.
+
+    Args:
+        runbook: the runbook, whose signature selects the arguments.
+        nr: Nornir from `load_nornir`.
+        session: the options that all runbooks share.
+        values: the values of the runbook's options, by argument name.
+
+    Raises:
+        InventoryError: an option is malformed, or the file for --events cannot be written.
+    """
+    # --within is converted to days here, because a user's plain function has no wrapper that would convert it.
+    values = {**values, **read_arguments({name: values[name] for name in ("within",) if name in values})}
+    can_ask = prompts.is_there()
+    get = values.get
+    parameters = signature(runbook).parameters
+    arguments = {**values, "options": SimpleNamespace(**session._asdict(), **values)} | {
+        "hosts": _selected_hosts(nr, items_in(get("hosts") or ""), session.filters),
+        "overrides": dict(split_pairs("--set", get("overrides"))),
+        "events": EventFile(path) if (path := get("events")) else None,
+        "lost": items_in(get("lost") or ""),
+        "remove_joining": items_in(get("remove_joining") or ""),
+        "ask": _with_progress_paused(nr, prompts.confirm) if can_ask else None,
+        "offer": _with_progress_paused(nr, prompts.offer) if can_ask else None,
+        "confirm": get("confirm") or (_with_progress_paused(nr, prompts.name) if can_ask else None),
+        "pause": _with_progress_paused(nr, prompts.confirm) if get("pause") else None,
+        "check": get("check") or (),
+        "skip": get("skip") or (),
+        "ssh": not (get("ssh") or session.endpoints),
+    }
+    if get("last"):
+        arguments["last"] = _read_earlier_report(values["last"], session)
+    elif session.only_changes and "last" in parameters:
+        arguments["last"] = last_run.read(session.only_changes)
+    if file := source_file(values):
+        arguments["source"] = file.absolute()  # The run changes its working directory to the workspace.
+    if folder := get("to_folder"):
+        arguments["to_folder"] = Path(folder).absolute()
+    return {name: arguments[name] for name in parameters if name in arguments}
+
+
+def _read_earlier_report(path: Path, session: CommonOptions) -> Report | None:
+    """Read the report that --since names. Return None if the file is missing and this run's --output creates it."""
+    if path in (session.output or ()) and not path.exists():
+        return None
+    try:
+        return read_report(path, prompts.warn)
+    except InventoryError as error:
+        raise InventoryError(f"--since: {error}") from error
+
+
+def _with_progress_paused(nr: Nornir, ask: Callable[[str], _Answer]) -> Callable[[str], _Answer]:
+    """Wrap a function that asks on the terminal, so that the progress display is hidden during the question."""
+    pauses = [processor.paused for processor in nr.processors if hasattr(processor, "paused")]
+
+    def ask_alone(question: str) -> _Answer:
+        with ExitStack() as stack:
+            for pause in pauses:
+                stack.enter_context(pause())
+            return ask(question)
+
+    return ask_alone
+
+
+def _selected_hosts(nr: Nornir, names: list[str], filters: list[str] | None) -> list[str] | None:
+    """Return the hosts that --hosts and --filter select, or None if neither option was given.
+
+    Unknown names are kept, so that the runbook reports them.
+    """
+    if not names and not filters:
+        return None
+    rules = split_pairs("--filter", filters)
+    hosts = nr.inventory.hosts
+    members = [name for name, host in hosts.items() if host.has_parent_group("etcd")]
+    return [name for name in names or members if name not in hosts or _matches_filters(hosts[name], rules)]
+
+
+def _matches_filters(host: Host, rules: list[tuple[str, str]]) -> bool:
+    """Return whether a host has the value of every --filter, either as a variable's value or as an item of it.
+
+    Case is ignored, because YAML's true becomes Python's True.
+    """
+    for key, expected in rules:
+        value = host.get(key)
+        if expected.lower() not in [str(part).lower() for part in (value if isinstance(value, list) else [value])]:
+            return False
+    return True

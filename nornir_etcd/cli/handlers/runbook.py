@@ -1,0 +1,108 @@
+"""Runs a runbook for the command line: shows its progress, writes the output files, and prints the report."""
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from inspect import signature
+from pathlib import Path
+from typing import Any
+
+from nornir.core import Nornir
+
+from nornir_etcd.cli import last_run, prompts
+from nornir_etcd.cli.fleet import Lines, executor_for
+from nornir_etcd.cli.handlers.arguments import arguments_for
+from nornir_etcd.cli.interrupt import CONTINUES, UNCHANGED, on_interrupt
+from nornir_etcd.cli.options import CommonOptions
+from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
+from nornir_etcd.engine.interruption import RunInterrupted
+from nornir_etcd.report.advised_commands import with_config
+from nornir_etcd.report.console import print_report
+from nornir_etcd.report.exit_codes import USAGE, exit_code, status_line
+from nornir_etcd.report.model import Report, Severity
+from nornir_etcd.report.news import is_change
+from nornir_etcd.report.outputs import write_outputs
+from nornir_etcd.report.problems import verdict
+from nornir_etcd.report.undelete.attention import attention_counts
+from nornir_etcd.workspace import working_in
+
+
+def run_and_report(
+    runbook: Callable[..., Report],
+    session: CommonOptions,
+    nr: Nornir,
+    values: Mapping[str, Any],
+    user_arguments: dict[str, Any],
+) -> tuple[int, bool]:
+    """Run a runbook, then write and print its report. Return the exit code, and whether the run was interrupted.
+
+    The caller holds the file of --lock, if there is one, so that no other run writes the same output files meanwhile.
+
+    Args:
+        runbook: the runbook to run.
+        session: the options that all runbooks share.
+        nr: Nornir with the loaded inventory.
+        values: the values of the runbook's options, by argument name.
+        user_arguments: the arguments that a user's `@runbook` has added. They are passed on unchanged.
+    """
+    is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
+    only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
+    interrupted = False
+    stream = Lines(session.output or [], whole=session.verbose or bool(session.only_changes))
+    with (
+        executor_for(session.processes, session.dask) as executor,
+        show_progress(session, nr, UNCHANGED if only_reads else CONTINUES) as nr_with_progress,
+    ):
+        fleet = {"executor": executor, "results": stream if stream.paths else None}
+        arguments = arguments_for(runbook, nr_with_progress, session, {**values, **fleet}) | user_arguments
+        try:
+            with working_in(session.workspace()):
+                report = runbook(nr_with_progress, **arguments)
+        except RunInterrupted as error:
+            report = error.report
+            interrupted = True
+    on_interrupt("the run was complete, but its report is not")
+    report = stream.completed(report)
+    if stream.has_begun:
+        session = session._replace(output=[path for path in session.output or [] if path not in stream.paths])
+    if session.config != CommonOptions().config:
+        report = with_config(report, session.config)
+    if interrupted:  # The report of an interrupted run is incomplete, so --only-changes must not keep it.
+        session = session._replace(only_changes=None)
+    return _write_and_print(session, report, stream.failures), interrupted
+
+
+@contextmanager
+def show_progress(session: CommonOptions, nr: Nornir, then: str = UNCHANGED) -> Iterator[Nornir]:
+    """Yield Nornir with a processor that shows progress or, with -v, every task result. Also handle Ctrl-C.
+
+    Args:
+        session: the options that all runbooks share.
+        nr: Nornir from `load_nornir`.
+        then: the text to print on Ctrl-C, after the tasks in progress.
+    """
+    results = [ResultProcessor()] if session.verbose and session.draws else []
+    with ProgressProcessor(drawn=not results) as progress:
+        on_interrupt(then, progress.interrupted, finish=lambda: not prompts.ASKING.locked() and progress.finish())
+        yield nr.with_processors([*nr.processors, *results, progress])
+
+
+def _write_and_print(session: CommonOptions, report: Report, unwritten: Mapping[Path, str]) -> int:
+    """Write and print the report, and return the exit code."""
+    failures = [f"--output: {path}: {reason}" for path, reason in unwritten.items()]
+    failures += write_outputs(session.output or [], report)
+    code = exit_code(report, session.exit_style)
+    if failures:
+        code = prompts.print_failure(session.exit_style, USAGE, *failures)
+    elif session.exit_style == "nagios":
+        prompts.say(status_line(code, verdict(report)[1]))
+    has_problems = bool(code or report.count(Severity.WARNING) or attention_counts(report.clusters))
+    if session.only_changes:
+        with last_run.news_since(session.only_changes, report) as news:
+            for line in news:
+                prompts.say(line)
+            if news and has_problems:
+                prompts.say("")
+                print_report(report, verbose=session.verbose)
+    elif has_problems or not session.quiet or any(map(is_change, report.plan)):
+        print_report(report, verbose=session.verbose)
+    return code
