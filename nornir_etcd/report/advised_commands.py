@@ -1,4 +1,4 @@
-"""Completes the commands that a report advises."""
+"""Adds options, such as --config, to the `nornir-etcd` commands that a report suggests to its reader."""
 
 import re
 import shlex
@@ -14,9 +14,9 @@ from nornir_etcd.report.refusal import RefusalReport
 _Part = TypeVar("_Part", bound=Part)
 
 COMMAND = rf"`nornir-etcd (?!adopt|checks){ARGUMENTS}(?=`)"
-"""A command that reads a workspace, without its closing backtick."""
+"""The pattern for a suggested command that reads a workspace, up to its closing backtick."""
 UNDELETE_COMMAND = rf"`nornir-etcd undelete {ARGUMENTS}(?=`)"
-"""The same for `undelete` with objects."""
+"""The pattern for a suggested `nornir-etcd undelete` with arguments, up to its closing backtick."""
 ADVISING: dict[type[Part], tuple[str, ...]] = {
     Report: ("warnings", "clusters"),
     ClusterReport: ("refusals", "refused", "notes", "error", "plan", "findings", "hidden", "objects"),
@@ -25,25 +25,28 @@ ADVISING: dict[type[Part], tuple[str, ...]] = {
     RefusalReport: ("problem", "expected", "found", "remedy"),
     Finding: ("message", "remedy"),
 }
-"""The fields that can have advice. Diffs, logs, evidence, keys and waivers are the texts of others, and stay."""
+"""The fields of each model that can contain suggested commands.
+
+Diffs, logs, evidence, keys and waivers are not written by this program, so they are never changed.
+"""
 
 
 def with_config(report: Report, config: Path) -> Report:
-    """Return the report with --config in the commands that it advises, so that they work in the same directory."""
+    """Return a copy of the report with --config in its suggested commands, so that they use the same workspace."""
     return with_options(report, COMMAND, ["--config", str(config)])
 
 
 def with_options(part: _Part, pattern: str, options: Sequence[str]) -> _Part:
-    """Return a part of a report with some options at the end of each advised command that matches a pattern."""
+    """Return a copy of a report or part of one, with options appended to each command that matches `pattern`."""
     names = next(names for kind, names in ADVISING.items() if isinstance(part, kind))
-    return part.model_copy(update={name: _completed(getattr(part, name), pattern, options) for name in names})
+    return part.model_copy(update={name: _append_options(getattr(part, name), pattern, options) for name in names})
 
 
-def _completed(value: str | Part | list[Any] | None, pattern: str, options: Sequence[str]) -> object:
+def _append_options(value: str | Part | list[Any] | None, pattern: str, options: Sequence[str]) -> object:
     if value is None or not options:
         return value
     if isinstance(value, str):
         return re.sub(pattern, lambda command: f"{command[0]} {shlex.join(options)}", value)
     if isinstance(value, list):
-        return [_completed(entry, pattern, options) for entry in value]
+        return [_append_options(entry, pattern, options) for entry in value]
     return with_options(value, pattern, options)

@@ -1,4 +1,4 @@
-"""The member table with a row for each attribute and a column for each member, for a quick comparison."""
+"""The attributes of members as table cells, with either a column or a row for each member."""
 
 from collections.abc import Callable, Sequence
 from typing import Literal, NamedTuple
@@ -17,7 +17,7 @@ FULL_PERCENT = 95
 """The default of etcd_quota_warning_percent, and the percentage from which the size is critical."""
 
 EQUAL = ("version", "image", "raft term", "hash of the data")
-"""Attributes that should be equal on all members."""
+"""The labels of the attributes that should be equal on all members."""
 BRIEF = (
     "address",
     "health",
@@ -30,9 +30,9 @@ BRIEF = (
     "restarts",
     "certificate",
 )
-"""Attributes in the table with a row for each member."""
+"""The labels of the attributes in the short table, which has a row for each member."""
 CODE = ("address", "member ID", "image", "container", "hash of the data")
-"""Text that users copy, in a fixed-width font."""
+"""The labels of the attributes that users copy. They are shown in a fixed-width font."""
 
 
 class Cell(NamedTuple):
@@ -40,22 +40,22 @@ class Cell(NamedTuple):
 
     text: str
     tone: Tone = ""
-    detail: str = ""  # shown next to the text, less prominent
+    detail: str = ""  # The detail is shown next to the text, less prominently.
 
 
 class Attribute(NamedTuple):
-    """One row."""
+    """One row of the comparison table: an attribute, with a cell for each member."""
 
     label: str
     cells: tuple[Cell, ...]
-    differs: bool  # the values should be equal, but differ
+    differs: bool  # This is True if the values should be equal on all members, but are not.
     code: bool
 
 
 def attributes(members: Sequence[MemberReport]) -> list[Attribute]:
-    """Return the rows for these members. Rows without any known value are omitted."""
+    """Return a row for each attribute of these members. Rows without any known value are omitted."""
     rows = []
-    columns = [_column(member) for member in as_known(members)]
+    columns = [_member_cells(member) for member in as_known(members)]
     for label in columns[0] if columns else ():
         cells = tuple(column[label] for column in columns)
         texts = {cell.text for cell in cells if cell.text}
@@ -70,7 +70,7 @@ def member_table(members: Sequence[MemberReport]) -> tuple[list[str], list[list[
     """Return the headings and rows of the table with a row for each member."""
     rows = []
     for member in as_known(members):
-        cells = _column(member)
+        cells = _member_cells(member)
         remark = "changed" if member.changed else ""
         if member.ssh != "ok":
             remark = "no SSH" if unreached(member) else "not asked"
@@ -85,8 +85,8 @@ def days_tone(count: int) -> Tone:
     return "warning" if count < RENEW_DAYS else "ok"
 
 
-def _column(member: MemberReport) -> dict[str, Cell]:
-    """Return the known attributes of a member, by label."""
+def _member_cells(member: MemberReport) -> dict[str, Cell]:
+    """Return the cell for each attribute of a member, by label. Unknown values have empty cells."""
     no_ssh: Tone = "unknown" if unreached(member) else "dim"
     state = member.container_state.removeprefix("CONTAINER_").lower()
     span = member.disk_window_seconds
@@ -103,26 +103,26 @@ def _column(member: MemberReport) -> dict[str, Cell]:
         "image": Cell(member.image),
         "container": Cell(member.container),
         "container state": Cell(state, "ok" if state == "running" else "critical"),
-        "restarts": _number(member.restarts),
+        "restarts": _number_cell(member.restarts),
         "certificate": certificate_cell(member),
         "database": database_cell(member),
-        "database in use": _number(member.db_size_in_use, figures.size),
-        "raft term": _number(member.raft_term),
-        "raft index": _number(member.raft_index),
-        "raft index applied": _number(member.raft_applied_index),
-        "hash of the data": Cell(member.hash, detail=_number(member.hash_revision, "at revision {}".format).text),
-        "linearizable read": _number(member.read_seconds, figures.duration),
-        "WAL fsync, p99": _number(member.wal_fsync_p99_seconds, figures.duration, window),
-        "backend commit, p99": _number(member.backend_commit_p99_seconds, figures.duration, window),
-        "leader changes seen": _number(member.leader_changes),
-        "watchers": _number(member.usage.watchers if member.usage else None),
-        "memory": _number(member.usage.memory if member.usage else None, figures.size),
-        "clock offset from the controller": _number(member.clock_offset_seconds, _signed_duration),
+        "database in use": _number_cell(member.db_size_in_use, figures.size),
+        "raft term": _number_cell(member.raft_term),
+        "raft index": _number_cell(member.raft_index),
+        "raft index applied": _number_cell(member.raft_applied_index),
+        "hash of the data": Cell(member.hash, detail=_number_cell(member.hash_revision, "at revision {}".format).text),
+        "linearizable read": _number_cell(member.read_seconds, figures.duration),
+        "WAL fsync, p99": _number_cell(member.wal_fsync_p99_seconds, figures.duration, window),
+        "backend commit, p99": _number_cell(member.backend_commit_p99_seconds, figures.duration, window),
+        "leader changes seen": _number_cell(member.leader_changes),
+        "watchers": _number_cell(member.usage.watchers if member.usage else None),
+        "memory": _number_cell(member.usage.memory if member.usage else None, figures.size),
+        "clock offset from the controller": _number_cell(member.clock_offset_seconds, _signed_duration),
     }
 
 
 def health_cell(member: MemberReport) -> Cell:
-    """Return whether a member is healthy. One that does not exist yet is not unhealthy."""
+    """Return the cell for a member's health. A member that does not exist yet is not shown as unhealthy."""
     if member.deployed is False:
         return Cell("not deployed", "dim")
     if member.healthy is None:
@@ -131,7 +131,7 @@ def health_cell(member: MemberReport) -> Cell:
 
 
 def certificate_cell(member: MemberReport) -> Cell:
-    """Return the last day of the certificate that a member serves to clients, and the remaining days."""
+    """Return the cell with the expiry date and remaining days of the certificate that a member serves to clients."""
     days = member.certificate_days_left
     if days is None:
         return Cell("")
@@ -139,7 +139,7 @@ def certificate_cell(member: MemberReport) -> Cell:
     return Cell(figures.until(served.not_after, days) if served else figures.days(days), days_tone(days))
 
 
-def _number(number: float | None, form: Callable[[float], str] = "{}".format, detail: str = "") -> Cell:
+def _number_cell(number: float | None, form: Callable[[float], str] = "{}".format, detail: str = "") -> Cell:
     """Return the cell for a number; empty if it is unknown."""
     return Cell("") if number is None else Cell(form(number), detail=detail)
 
@@ -149,9 +149,9 @@ def _signed_duration(seconds: float) -> str:
 
 
 def database_cell(member: MemberReport) -> Cell:
-    """Return the size of the database, and its part of the quota."""
+    """Return the cell with the size of a member's database, and the percentage of the quota that it takes."""
     if member.db_size is None or not member.db_quota:
-        return _number(member.db_size, figures.size)
+        return _number_cell(member.db_size, figures.size)
     percent = 100 * member.db_size / member.db_quota
     tone: Tone = "warning" if percent > QUOTA_PERCENT else ""
     tone = "critical" if percent >= FULL_PERCENT else tone

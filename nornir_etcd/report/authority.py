@@ -1,4 +1,4 @@
-"""Which CA etcd trusts, and the phase of a CA rotation."""
+"""Reports which CAs etcd trusts, and the phase of a CA rotation."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ PHASES = {
 def authority_report(
     cluster: Cluster, content: StoreContent, observation: ClusterObservation
 ) -> AuthorityReport | None:
-    """Return the CAs in the controller's folder. None if there are none, or if another tool manages the certificates.
+    """Return the report of a cluster's CAs, or None if it has no CA or another tool manages its certificates.
 
     Args:
         cluster: the cluster.
-        content: content of the folder.
-        observation: state of the hosts, which shows whether an old CA is still trusted.
+        content: the content of the cluster's certificate folder on the controller.
+        observation: the state of the hosts, which shows whether an old CA is still trusted.
     """
     if content.ca.certificate is None or content.trusted is None or not cluster.managed:
         return None
@@ -57,13 +57,13 @@ def authority_line(authority: AuthorityReport) -> str:
 
 
 def _trusts_old_ca(cluster: Cluster, trusted: bytes, observation: ClusterObservation) -> bool:
-    """Whether a member's file also contains an old CA, or its manifest shows that it was started with other CAs."""
+    """Return whether any member's CA file still has an old CA, or its definition shows a start with other CAs."""
     for member in cluster.members:
         paths = layout(member.settings)
         texts = observation.hosts[member.name].texts
         if trusted_ca(texts.get(paths.definition, "")) not in {"", fingerprint(trusted)}:
             return True
-        with suppress(PkiError):  # missing or unreadable; a finding reports this
+        with suppress(PkiError):  # If the file is missing or unreadable, a finding reports that.
             if fingerprints(texts.get(paths.trusted_ca, "").encode()) > fingerprints(trusted):
                 return True
     return False

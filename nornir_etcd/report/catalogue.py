@@ -13,13 +13,13 @@ from nornir_etcd.report.markdown import text_table
 
 
 class CheckDescription(NamedTuple):
-    """One kind of finding in the list.
+    """The description of one check, as `nornir-etcd checks` lists it.
 
     Attributes:
-        code: stable, such as `member.unstarted`.
-        asks: the question that it answers.
-        reads: `host`, `endpoint`, both or neither.
-        worst: its highest severity.
+        code: the stable code of its findings, such as `member.unstarted`.
+        asks: the question that the check answers.
+        reads: what the check needs to have read: `host`, `endpoint`, both or neither.
+        worst: the highest severity of its findings.
         settings: the variables with its thresholds, and their defaults.
         rule: the source of the rule; empty if the rule is obvious.
     """
@@ -51,12 +51,12 @@ def print_table(entries: Sequence[CheckDescription]) -> None:
 
 
 def print_markdown(entries: Sequence[CheckDescription]) -> None:
-    """Print a table in Markdown."""
+    """Print the checks as a Markdown table."""
     print(text_table(HEADINGS, map(_cells, entries)))  # noqa: T201 - requested by the user
 
 
 def print_json(entries: Sequence[CheckDescription]) -> None:
-    """Print a list of objects."""
+    """Print the checks as a JSON list, with an object for each check."""
     print(json.dumps([entry._asdict() for entry in entries], indent=2, ensure_ascii=False))  # noqa: T201 - as above
 
 

@@ -1,4 +1,4 @@
-"""The values of a table as text."""
+"""Formats the values of `Report.table` for terminals and notebooks."""
 
 from datetime import datetime
 
@@ -6,19 +6,19 @@ from nornir_etcd.report import figures
 from nornir_etcd.report.task_output import shortened
 from nornir_etcd.util.escape import harmless
 
-_BYTES = ("db_size", "db_size_in_use", "db_quota", "size", "former_size")
+_BYTE_COLUMNS = ("db_size", "db_size_in_use", "db_quota", "size", "former_size")
 
 
 def cell_text(column: str, value: object) -> str:
-    """Return a value of a table for readers, in one line."""
+    """Return a table's value as one readable line. The column's name decides whether a number is shown as bytes."""
     if isinstance(value, datetime):
         return figures.moment(value)
     if isinstance(value, bool):
         return "yes" if value else "no"
-    if isinstance(value, int) and column in _BYTES:
+    if isinstance(value, int) and column in _BYTE_COLUMNS:
         return figures.size(value)
     if isinstance(value, float):
-        return figures.duration(value)  # all are seconds
+        return figures.duration(value)  # Every float in these tables is a number of seconds.
     if isinstance(value, str) and column == "output":
         value = shortened(value)
     return "-" if value is None else harmless(" ".join(str(value).split()))

@@ -1,29 +1,29 @@
-"""Finds the commands in a text, and breaks them into lines that a shell reads as one."""
+"""Finds the shell commands in a message, and wraps long commands so that they can still be pasted into a shell."""
 
 import re
 
+from rich.cells import cell_len
+
 WIDTH = 120
-"""Columns of a report that is wrapped."""
+"""The width, in terminal columns, at which reports and commands are wrapped."""
 _QUOTED = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\."""
 ARGUMENTS = rf"""(?:{_QUOTED}|[^`'"\\])+"""
-"""The text of a command. A backtick between quotes belongs to a name, and does not end it."""
+"""The pattern for the text of a command. A backtick between quotes belongs to a name, and does not end the command."""
 COMMANDS = rf"`{ARGUMENTS}`(?: `{ARGUMENTS}`)*"
-"""A command between backticks, or several in a row."""
+"""The pattern for a command between backticks, or for several such commands in a row."""
 SHELL_WORD = rf"(?:{_QUOTED}|[^ ])+"
 _OPTION_OR_WORD = rf"(?:--?[a-z-]+ (?!-))?{SHELL_WORD}"
 
 
 def command_parts(text: str) -> list[tuple[str, list[str]]]:
-    """Return each part of a text with the commands that follow it. The last part has none."""
+    """Split a message into pairs of prose and the backticked commands that follow it. The last pair has no command."""
     parts = re.split(f"({COMMANDS})", text)
     commands = [re.findall(f"`({ARGUMENTS})`", part) for part in parts[1::2]]
     return list(zip(parts[::2], [*commands, []], strict=True))
 
 
 def continued_lines(command: str, width: int) -> list[str]:
-    """Return a command as lines that end with a backslash. A word stays whole, even if it is longer than a line."""
-    from rich.cells import cell_len  # noqa: PLC0415 - only reports that are shown need rich
-
+    """Wrap a shell command into lines that are continued with backslashes. A word is never split, however long."""
     words: list[str] = []
     for option in re.findall(_OPTION_OR_WORD, command):
         words += [option] if cell_len(f"  {option} \\") <= width else re.findall(SHELL_WORD, option)

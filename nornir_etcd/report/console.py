@@ -51,17 +51,17 @@ SPARE = (
     "certificate",
     "version",
 )
-"""Columns of the member table that are omitted on a narrow terminal, in this order."""
+"""The columns of the member table that are omitted on a narrow terminal, in this order."""
 SPARE_FACTS = ("until", "serial", "issuer", "names", "usages", "subject")
-"""The same for the table of certificates."""
+"""The columns of the certificate table that are omitted on a narrow terminal, in this order."""
 SPARE_USAGE = ("former revisions", "largest namespace")
-"""The same for what fills a database."""
+"""The columns of the usage tables that are omitted on a narrow terminal, in this order."""
 LOG_WIDTH = 2000
-"""Width if the output is not a terminal. Lines are not wrapped, so that grep finds them complete."""
+"""The width of output that goes to no terminal. It is so large that lines stay whole for grep."""
 
 
 def print_report(report: ReportData, *, verbose: bool = False) -> None:
-    """Print the report as `print_view` does.
+    """Print the report on stdout.
 
     Args:
         report: the report.
@@ -71,19 +71,20 @@ def print_report(report: ReportData, *, verbose: bool = False) -> None:
 
 
 def print_view(view: RenderableType) -> None:
-    """Print on stdout. Without a terminal, there are colours only with FORCE_COLOR, and lines are as long as needed.
+    """Print a rich renderable on stdout.
 
+    Without a terminal, lines are not wrapped, and colours appear only with FORCE_COLOR. The environment variable
     COLUMNS always sets the width.
     """
     if isinstance(sys.stdout, io.TextIOWrapper):
-        sys.stdout.reconfigure(errors="replace")  # a locale without arrows must not cause a traceback
+        sys.stdout.reconfigure(errors="replace")  # A locale that cannot encode arrows must not cause a traceback.
     console = Console()
-    crop = not isinstance(view, Narrow)  # a word of a command may be longer than a line
+    crop = not isinstance(view, Narrow)  # A word of a command may be longer than a line, and must not be cut.
     if sys.stdout.isatty():
         console.print(view, crop=crop)
         return
     if not os.environ.get("COLUMNS", "").isdecimal():
-        console.size = (LOG_WIDTH, 25)  # the height is not used
+        console.size = (LOG_WIDTH, 25)  # The height is not used.
     with console.capture() as captured:
         console.print(view, crop=crop)
     sys.stdout.writelines(f"{line.rstrip()}\n" for line in captured.get().splitlines())
@@ -99,38 +100,44 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
             dry run always shows reasons, and diffs in short.
     """
     shown = report.clusters if verbose else list(map(without_ok, detailed(report)))
-    part = report.model_validate(_harmless(report.model_copy(update={"clusters": shown}).model_dump()))
-    warnings = [Text(f"warning: {warning}", style="yellow") for warning in part.warnings]
-    clusters = [_cluster(part, cluster, verbose=verbose) for cluster in part.clusters]
-    others = list(_others(report, shown))
-    total = _summary(report.model_copy(update={"runbook": part.runbook}))
-    parts = [*warnings, *([Text()] if warnings else []), *clusters, *others, *([Text()] if others else [])]
+    escaped = report.model_validate(_escape_strings(report.model_copy(update={"clusters": shown}).model_dump()))
+    warnings = [Text(f"warning: {warning}", style="yellow") for warning in escaped.warnings]
+    clusters = [_cluster_view(escaped, cluster, verbose=verbose) for cluster in escaped.clusters]
+    omitted_lines = list(_omitted_cluster_lines(report, shown))
+    total = _summary_text(report.model_copy(update={"runbook": escaped.runbook}))
+    parts = [
+        *warnings,
+        *([Text()] if warnings else []),
+        *clusters,
+        *omitted_lines,
+        *([Text()] if omitted_lines else []),
+    ]
     if report.runbook == "undelete" or any(cluster.objects for cluster in shown):
         return Narrow(Group(*map(wrapped, parts), Wrapped(total, unit=PHRASE)))
     return Group(*parts, total)
 
 
-def _others(report: ReportData, shown: Sequence[ClusterData]) -> Iterator[Text]:
-    """Yield a line for each state of the clusters that are not shown."""
+def _omitted_cluster_lines(report: ReportData, shown: Sequence[ClusterData]) -> Iterator[Text]:
+    """Yield summary lines for the clusters whose details are not shown: one line for each state, such as ok."""
     names = {cluster.name for cluster in shown}
-    others = worst_first(cluster for cluster in report.clusters if cluster.name not in names)
-    for word, group in groupby(others, lambda cluster: headline(cluster)[0]):
+    omitted = worst_first(cluster for cluster in report.clusters if cluster.name not in names)
+    for state, group in groupby(omitted, lambda cluster: headline(cluster)[0]):
         alike = list(group)
         listed = f"{', '.join(cluster.name for cluster in alike[:FLEET])}{', ...' if len(alike) > FLEET else ''}"
-        text = _harmless(f": {listed}{alike[0].error and f'; {alike[0].error}'}")
+        text = _escape_strings(f": {listed}{alike[0].error and f'; {alike[0].error}'}")
         yield Text.assemble(
-            (figures.plural(len(alike), "cluster"), "bold"), " ", (word.upper(), STYLES[word]), str(text)
+            (figures.plural(len(alike), "cluster"), "bold"), " ", (state.upper(), STYLES[state]), str(text)
         )
 
 
-def _harmless(value: object, field: str = "") -> object:
-    """Return a value from the report with harmless text. Only diffs and outputs keep their line breaks."""
-    if field == "objects":  # their outline shows a line break in a name as an escape
+def _escape_strings(value: object, field: str = "") -> object:
+    """Escape control characters in all strings of a dumped report. Only diffs and outputs keep their line breaks."""
+    if field == "objects":  # `undelete.outline` escapes these itself, and makes a line break in a name visible.
         return value
     if isinstance(value, dict):
-        return {name: _harmless(part, name) for name, part in value.items()}
+        return {name: _escape_strings(part, name) for name, part in value.items()}
     if isinstance(value, list):
-        return [_harmless(part) for part in value]
+        return [_escape_strings(part) for part in value]
     if not isinstance(value, str):
         return value
     if field == "output":
@@ -138,7 +145,7 @@ def _harmless(value: object, field: str = "") -> object:
     return harmless(value if field == "diff" else value.replace("\n", " "))
 
 
-def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> RenderableType:
+def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) -> RenderableType:
     with_certificates = verbose or report.runbook == "certs status"
     word, line = headline(cluster)
     cause = main_line(cluster)[1]
@@ -147,25 +154,25 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
     blocks: list[list[RenderableType]] = []
     in_heading = bool(remaining) and remaining[0].text == cause
     if in_heading:
-        blocks.append(_details(remaining.pop(0), now, verbose=verbose))
+        blocks.append(_problem_details(remaining.pop(0), now, verbose=verbose))
     blocks.append([Text(f"✗ {reason}", style="red") for reason in wrong(cluster) if reason != cause])
-    blocks += [_problem(problem, now, verbose=verbose) for problem in remaining if problem.counts]
+    blocks += [_problem_block(problem, now, verbose=verbose) for problem in remaining if problem.counts]
     blocks.append([Text(work)] if (work := work_besides_problem(cluster)) else [])
     blocks += _objects_and_members(report, cluster, verbose=verbose)
     if cluster.usage:
-        blocks += _usage(
+        blocks += _usage_blocks(
             cluster.usage, [cause, *cluster.notes], tables=verbose or report.runbook == "usage", full=verbose
         )
     if cluster.plan:
         full = verbose or report.dry_run
-        blocks += [[_plan(cluster, full=full)], *_failures(cluster.plan, cause)]
-        blocks += _diffs(cluster, verbose=verbose) if full else ()
-        blocks += _outputs(cluster, verbose=verbose)
+        blocks += [[_plan_table(cluster, full=full)], *_failure_blocks(cluster.plan, cause)]
+        blocks += _diff_blocks(cluster, verbose=verbose) if full else ()
+        blocks += _output_blocks(cluster, verbose=verbose)
     blocks.append([Text(f"· {note}", style="dim") for note in cluster.notes if cluster.objects is None])
     minor = [problem for problem in remaining if not problem.counts and problem.severity is not Severity.OK]
     if verbose:
-        blocks += [_problem(problem, now, verbose=True) for problem in minor]
-    else:  # advice can wait for a cluster without problems
+        blocks += [_problem_block(problem, now, verbose=True) for problem in minor]
+    else:  # Advice is not shown while the heading names a problem.
         blocks.append([_advice_line(problem) for problem in minor if problem.waiver or not in_heading])
     if ok := [[", ".join(problem.codes), problem.text] for problem in remaining if problem.severity is Severity.OK]:
         blocks.append([TableView(["ok", "message"], ok)])
@@ -184,13 +191,18 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
 
 def _objects_and_members(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
     if cluster.objects is not None:
-        yield from object_blocks(cluster, "all" if verbose else "plan" if report.dry_run else "short")
+        if verbose:
+            yield from object_blocks(cluster, "all")
+        else:
+            yield from object_blocks(cluster, "plan" if report.dry_run else "short")
     if cluster.members and (verbose or shows_members(cluster)):
         yield [TableView(*member_table(cluster.members), SPARE)]
 
 
-def _usage(usage: UsageReport, shown: Sequence[str], *, tables: bool, full: bool) -> Iterator[list[RenderableType]]:
-    """Yield what fills the database, unless the heading or a note shows it, then its tables, and what to do."""
+def _usage_blocks(
+    usage: UsageReport, shown: Sequence[str], *, tables: bool, full: bool
+) -> Iterator[list[RenderableType]]:
+    """Yield the blocks about database usage: a summary unless `shown` already has it, the tables, and advice."""
     sentence = usage_sentence(usage)
     if not any(text.endswith(sentence) for text in shown):
         yield [Text(f"database: {sentence}"), *map(Text, () if tables else usage_growth(usage))]
@@ -202,20 +214,20 @@ def _usage(usage: UsageReport, shown: Sequence[str], *, tables: bool, full: bool
         yield [Text(f"· {line}", style="dim") for line in usage_facts(usage)]
 
 
-def _problem(problem: Problem, now: datetime, *, verbose: bool) -> list[RenderableType]:
+def _problem_block(problem: Problem, now: datetime, *, verbose: bool) -> list[RenderableType]:
     word = "waived" if problem.waiver else problem.severity.value
     text = Text.assemble((word.upper(), STYLES[word]), f" {problem.text}", style="dim" if problem.waiver else "")
-    return [text, *map(Indented, _details(problem, now, verbose=verbose))]
+    return [text, *map(Indented, _problem_details(problem, now, verbose=verbose))]
 
 
 def _advice_line(problem: Problem) -> RenderableType:
-    """Return an advice, or what is waived, as one sentence."""
+    """Return one dim line for a problem that needs no action, because it is only advice or is waived."""
     text = f"{problem.waiver.words}: {problem.text}" if problem.waiver else f"advice: {'; '.join(problem.remedies)}"
     return Text(f"{text} (check {', '.join(problem.codes)})", style="dim")
 
 
-def _details(problem: Problem, now: datetime, *, verbose: bool) -> list[RenderableType]:
-    """Return when a problem began, what to do about it, its checks, and what follows from it."""
+def _problem_details(problem: Problem, now: datetime, *, verbose: bool) -> list[RenderableType]:
+    """Return the lines below a problem: when it began, its remedies, its checks, and its consequences."""
     codes = ", ".join(problem.codes)
     remedies = [Text(f"→ {remedy} ", style="cyan") for remedy in problem.remedies]
     if remedies:
@@ -246,8 +258,8 @@ def table_text(table: Rows) -> str:
     return "\n".join(line.rstrip() for line in text.getvalue().splitlines())
 
 
-def _plan(cluster: ClusterData, *, full: bool) -> RenderableType:
-    """Show the plan. Equal steps that run on several hosts in parallel share a row."""
+def _plan_table(cluster: ClusterData, *, full: bool) -> RenderableType:
+    """Return the plan as a table. Equal steps that run on several hosts in parallel share a row."""
     rows: list[list[str | Text]] = []
     for _, group in groupby(enumerate(cluster.plan), lambda numbered: _row_key(*numbered)):
         steps = [step for _, step in group]
@@ -257,28 +269,29 @@ def _plan(cluster: ClusterData, *, full: bool) -> RenderableType:
         status = Text.assemble((step.state, STYLES[step.state]), (duration, "dim"))
         hosts = member_names([step.host or "controller" for step in steps], cluster)
         first, *further = step.reason.split("; ")
-        is_list = len(further) > 1 and step.action != TASK  # a command has semicolons too
+        # In a user's shell command, semicolons do not separate reasons.
+        is_list = len(further) > 1 and step.action != TASK
         why = f"{first}; and {len(further)} more (-v)" if is_list and not full else step.reason
         rows.append([status, step.action, hosts, f"{why}{step.margin and f'; {step.margin}'}"])
     return TableView(["plan", "step", "host", "why"], rows)
 
 
 def _row_key(number: int, step: StepReport) -> object:
-    """Return what steps in the same row have in common. Disruptive steps and users' tasks each have their own."""
+    """Return the key by which neighbouring steps share a row. Disruptive steps and users' tasks never share one."""
     return number if step.action == TASK else (step.status, step.action, step.reason, step.disruptive and step.id)
 
 
-def _outputs(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
-    """Yield the output of users' tasks. The bar shows where it ends, so that no line of it passes for the report's."""
+def _output_blocks(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
+    """Yield the output of users' tasks, with a bar before each line, so that it cannot be mistaken for the report."""
     for output in outputs(cluster):
         text = output.text if verbose else shortened(output.text)
         hint = "" if text == output.text else " (-v shows all)"
         heading = Text.assemble((f"{output.hosts}: {output.title}", "bold"), (hint, "dim"))
-        yield [heading, Indented(_Quoted(text))]
+        yield [heading, Indented(_QuotedText(text))]
 
 
-class _Quoted(NamedTuple):
-    """Text with a bar before each row, also if a line is wrapped."""
+class _QuotedText(NamedTuple):
+    """Text that is rendered with a vertical bar before each line, including wrapped lines."""
 
     text: str
 
@@ -288,7 +301,7 @@ class _Quoted(NamedTuple):
         yield Text("\n", no_wrap=True).join(Text.assemble(bar, row) for row in rows)
 
 
-def _failures(plan: Sequence[StepReport], cause: str) -> Iterator[list[RenderableType]]:
+def _failure_blocks(plan: Sequence[StepReport], cause: str) -> Iterator[list[RenderableType]]:
     """Yield the error of each failed step, unless it is shown already, and the log of its container."""
     for step in plan:
         if step.error not in ("", cause):
@@ -298,8 +311,8 @@ def _failures(plan: Sequence[StepReport], cause: str) -> Iterator[list[Renderabl
             yield [heading, Indented(Text("\n".join(step.log), overflow="fold"))]
 
 
-def _diffs(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
-    """Yield each diff, once if it is alike on several hosts. A new file is only named, unless `verbose`."""
+def _diff_blocks(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
+    """Yield a block for each diff. Unless `verbose`, similar diffs are shown once and a new file is only named."""
     for diff in step_diffs(cluster, each_host=verbose):
         if diff.new_file and not verbose:
             heading = (f"{diff.hosts}: {diff.title}", "bold")
@@ -313,7 +326,8 @@ def mesh_table(cluster: ClusterData) -> tuple[list[str], list[list[str]]]:
     """Return the headings and rows of a matrix with the connections between members. Each row is a source."""
     matrix = cluster.ways.items()
     rows = [[source, *(link.state if link else "-" for link in links.values())] for source, links in matrix]
-    names = dict.fromkeys(member.name for member in cluster.members)  # an edited report may have one twice
+    # A report that was edited may list a member twice.
+    names = dict.fromkeys(member.name for member in cluster.members)
     return ["peer port of", *names], rows
 
 
@@ -338,7 +352,7 @@ def certificate_table(cluster: ClusterData, now: datetime) -> tuple[list[str], l
     return headings, rows
 
 
-def _summary(report: ReportData) -> Text:
+def _summary_text(report: ReportData) -> Text:
     (first, _), *parts = summary(report)
     text = Text(first)
     text.stylize("bold", 0, len(run_name(report)))

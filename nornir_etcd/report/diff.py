@@ -10,7 +10,10 @@ from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Outco
 from nornir_etcd.util.escape import harmless
 
 FIGURE = r"\d[\d.]* ([KMG]iB|m?s\b|%)|\bof \d+|^\d+"
-"""Figures differ from run to run. One of two reports may be that of an earlier release, which has only sentences."""
+"""The pattern for measured numbers in a message. They differ from run to run, so comparisons ignore them.
+
+Messages are compared as text because a report of an earlier release has only sentences.
+"""
 
 Direction = Literal["worse", "better", "new", "gone", "changed"]
 
@@ -25,16 +28,16 @@ _RANK = {**dict.fromkeys(NO_PROBLEM, 0), "warning": 1, "critical": 2}
 
 
 class Difference(NamedTuple):
-    """One difference.
+    """One difference between two reports: in a finding, an attribute of a member, or the outcome of a cluster.
 
     Attributes:
         direction: worse, better, new, gone or changed.
-        cluster: name of the cluster.
+        cluster: the name of the cluster.
         subject: the member or cluster.
         code: the finding's code; for a member, the name of the attribute; for a cluster's result, `outcome`.
-        before: severity (or `waived`), or value; empty if it did not exist.
-        after: the same.
-        message: text of the later finding, or of the earlier one if there is no later one.
+        before: the severity (or `waived`) or the value in the earlier report; empty if that report lacks it.
+        after: the severity (or `waived`) or the value in the later report; empty if that report lacks it.
+        message: the text of the later finding, or of the earlier finding if it is gone.
     """
 
     direction: Direction
@@ -49,12 +52,14 @@ class Difference(NamedTuple):
 def differences(before: Report, after: Report) -> list[Difference]:
     """Return the differences between two reports, the worst first."""
     old, new = ({cluster.name: cluster for cluster in report.clusters} for report in (before, after))
-    unsorted = [difference for name in old | new for difference in _cluster(name, old.get(name), new.get(name))]
+    unsorted = [
+        difference for name in old | new for difference in _cluster_differences(name, old.get(name), new.get(name))
+    ]
     return sorted(unsorted, key=lambda difference: DIRECTIONS.index(difference.direction))
 
 
 def got_worse(changes: list[Difference]) -> bool:
-    """Whether anything got worse. New findings that are not ok count too."""
+    """Return whether anything got worse. New findings that are not ok count too."""
     return any(change.direction in ("worse", "new") for change in changes)
 
 
@@ -70,7 +75,7 @@ def differences_to_json(changes: list[Difference]) -> str:
     """Return the differences as JSON, and whether anything got worse."""
     document = {"worse": got_worse(changes), "differences": [change._asdict() for change in changes]}
     text = json.dumps(document, indent=2, ensure_ascii=False) + "\n"
-    return text.encode(errors="backslashreplace").decode()  # a lone surrogate gets the escape that JSON has for it
+    return text.encode(errors="backslashreplace").decode()  # A lone surrogate becomes its JSON escape sequence.
 
 
 def to_line(change: Difference) -> str:
@@ -81,33 +86,36 @@ def to_line(change: Difference) -> str:
     return harmless(" ".join((f"{line}: {change.message}" if change.message else line).split()))
 
 
-def _cluster(name: str, before: ClusterReport | None, after: ClusterReport | None) -> Iterator[Difference]:
-    yield from _outcome(name, before, after)
+def _cluster_differences(name: str, before: ClusterReport | None, after: ClusterReport | None) -> Iterator[Difference]:
+    yield from _outcome_differences(name, before, after)
     absent = ClusterReport(name=name, outcome=Outcome.CHECKED, members=[])
     clusters = (before or absent, after or absent)
-    # What follows from another finding is no difference of its own.
+    # A finding that is caused by another finding is not compared.
     findings = [[finding for finding in cluster.findings if not finding.cause] for cluster in clusters]
     # Compare messages too, because a code can occur several times: alarms, unexpected members.
     counts = [Counter((finding.subject, finding.code) for finding in group) for group in findings]
     repeated = {key for key, count in (counts[0] | counts[1]).items() if count > 1}
-    old, new = ({_key(finding, repeated): finding for finding in group} for group in findings)
-    # A finding has not ended if it could not be checked.
+    old, new = ({_finding_key(finding, repeated): finding for finding in group} for group in findings)
+    # A finding is not reported as gone if the later run could not check it.
     unchecked = {(finding.subject, finding.code) for finding in clusters[1].findings if finding.cause}
     for key in old | new:
         if key in new or not (key[:2] in unchecked or clusters[1].error):
-            yield from _finding(name, old.get(key), new.get(key))
+            yield from _finding_differences(name, old.get(key), new.get(key))
     rows, later_rows = ({member.name: member for member in cluster.members} for cluster in clusters)
     for member in rows | later_rows:
-        yield from _member(name, member, rows.get(member), later_rows.get(member))
+        yield from _member_differences(name, member, rows.get(member), later_rows.get(member))
 
 
-def _key(finding: Finding, repeated: set[tuple[str, str]]) -> tuple[str, str, str]:
+def _finding_key(finding: Finding, repeated: set[tuple[str, str]]) -> tuple[str, str, str]:
     is_repeated = (finding.subject, finding.code) in repeated
     return finding.subject, finding.code, re.sub(rf"{FIGURE}|\d+ days?", "", finding.message) if is_repeated else ""
 
 
-def _outcome(name: str, before: ClusterReport | None, after: ClusterReport | None) -> Iterator[Difference]:
-    """Report a run that ended early: it has fewer findings, so the missing ones would not be reported as worse."""
+def _outcome_differences(name: str, before: ClusterReport | None, after: ClusterReport | None) -> Iterator[Difference]:
+    """Yield a difference if a cluster is in only one report, or if only one of its two runs ended early.
+
+    A run that ends early has fewer findings, so comparing findings alone would not show that it is worse.
+    """
     old, new = (cluster.outcome.value if cluster else "" for cluster in (before, after))
     if before is None or after is None:
         # A new cluster in the report is not a problem.
@@ -117,9 +125,9 @@ def _outcome(name: str, before: ClusterReport | None, after: ClusterReport | Non
         yield Difference("worse" if after.stopped else "better", name, name, "outcome", old, new, reason)
 
 
-def _finding(cluster: str, before: Finding | None, after: Finding | None) -> Iterator[Difference]:
-    old = _state(before)
-    new = _state(after)
+def _finding_differences(cluster: str, before: Finding | None, after: Finding | None) -> Iterator[Difference]:
+    old = _severity_or_waived(before)
+    new = _severity_or_waived(after)
     latest = after or before
     if latest and old != new and (direction := _direction(old, new)):
         yield Difference(direction, cluster, latest.subject, latest.code, old, new, latest.message)
@@ -127,7 +135,7 @@ def _finding(cluster: str, before: Finding | None, after: Finding | None) -> Ite
         yield Difference("new", cluster, after.subject, after.code, "", new, after.message)
 
 
-def _state(finding: Finding | None) -> str:
+def _severity_or_waived(finding: Finding | None) -> str:
     if finding is None:
         return ""
     return WAIVED if finding.waiver else finding.severity.value
@@ -149,7 +157,9 @@ def _direction(before: str, after: str) -> Direction | None:
     return "worse" if _RANK[after] > _RANK[before] else "better"
 
 
-def _member(cluster: str, name: str, before: MemberReport | None, after: MemberReport | None) -> Iterator[Difference]:
+def _member_differences(
+    cluster: str, name: str, before: MemberReport | None, after: MemberReport | None
+) -> Iterator[Difference]:
     if before is None or after is None:
         old, new = ("in the inventory" if member else "" for member in (before, after))
         yield Difference("changed", cluster, name, "member", old, new)

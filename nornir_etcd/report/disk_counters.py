@@ -1,4 +1,4 @@
-"""Keeps the counters of a member's disk in a report, and reads them from it again."""
+"""Converts a member's disk metrics to and from a report, so that a later run can measure the time since this one."""
 
 from collections.abc import Iterable
 from contextlib import suppress
@@ -9,7 +9,7 @@ from nornir_etcd.report.model import DiskCounters, Histogram, MemberReport
 
 
 def disk_counters(scrape: Scrape | None) -> DiskCounters | None:
-    """Return what a later run needs of a scrape; None if it lacks any of that."""
+    """Return the disk histograms and start time from a scrape of a member's metrics, or None if any is missing."""
     if scrape is None:
         return None
     try:
@@ -26,11 +26,11 @@ def _histogram(scrape: Scrape, name: str) -> Histogram:
 
 
 def scrapes_in(members: Iterable[MemberReport]) -> dict[str, Scrape]:
-    """Return the scrapes that a report has kept, by host name."""
+    """Return the disk counters that a report has saved as metrics scrapes, by host name."""
     scrapes = {}
     for member in members:
         if counters := member.disk_counters:
-            with suppress(ValueError):  # a bound was edited
+            with suppress(ValueError):  # In an edited report, a bucket's bound may not be a number.
                 scrapes[member.name] = _scrape(counters)
     return scrapes
 

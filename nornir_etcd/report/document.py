@@ -1,4 +1,4 @@
-"""The report as a JSON document: reads it, and has its JSON Schema. `json_text` writes it."""
+"""Parses a report from JSON, and provides its JSON Schema. `json_text` has the other direction."""
 
 import json
 import re
@@ -19,10 +19,10 @@ from nornir_etcd.util.value_ranges import impossible
 __all__ = ["from_json", "report_schema", "to_json", "to_json_lines"]
 
 MAX_DEPTH = 100
-"""Levels of lists and objects. A report has fewer than ten."""
+"""The limit for nested lists and objects in JSON. A report has fewer than ten levels."""
 
-_START = r"""(?:\{\s*(?:["}]|\Z)|\[\s*[\[\]{])"""
-"""How an object or a list of them begins, and no line of a log such as `[INFO] ...`."""
+_JSON_START = r"""(?:\{\s*(?:["}]|\Z)|\[\s*[\[\]{])"""
+"""The pattern for the start of a JSON object or a list of objects. It does not match log lines like `[INFO] ...`."""
 _TOO_DEEP = f"no JSON within the limit of {MAX_DEPTH} levels of nesting"
 _Model = TypeVar("_Model", Report, ClusterReport)
 
@@ -30,17 +30,17 @@ _Model = TypeVar("_Model", Report, ClusterReport)
 def from_json(text: str, warn: Callable[[str], None] = warnings.warn) -> Report:
     """Return a report from the output of `to_json` or `to_json_lines`. Fields of later releases are ignored.
 
-    Several reports, one after the other or in a list, are one: it has the last report of each cluster.
+    Several reports, one after the other or in a list, are merged. The result has the last report of each cluster.
 
     Args:
         text: the reports, with any other lines around them. The last line may be cut off.
-        warn: called with a line for each kind of text that is left out.
+        warn: a function that gets a warning if parts of the text are skipped.
 
     Raises:
         ValueError: the text has no such report, or a damaged one. The message has one line.
     """
     notes: list[str] = []
-    parts = [_report(document) for document in _documents(text.removeprefix("\ufeff"), notes)]
+    parts = [_parse_report(document) for document in _find_documents(text.removeprefix("\ufeff"), notes)]
     _check_values(parts, "")
     report = parts[-1]
     if len(parts) > 1:
@@ -53,13 +53,16 @@ def from_json(text: str, warn: Callable[[str], None] = warnings.warn) -> Report:
     return report
 
 
-def _documents(text: str, notes: list[str]) -> Iterator[dict[str, Any]]:
-    """Yield the objects that are meant as reports, at least one, and add a note about the rest of the text."""
+def _find_documents(text: str, notes: list[str]) -> Iterator[dict[str, Any]]:
+    """Yield the JSON objects in a text that look like reports, and append to `notes` what was skipped.
+
+    If no object looks like a report, the first is yielded anyway, so that its validation can say what is wrong.
+    """
     decoder = json.JSONDecoder()
-    directly = re.compile(rf"\s*(?={_START})")
-    on_a_later_line = re.compile(rf"(?m)^[ \t]*(?={_START})")
-    others: list[object] = []  # only the first
-    skipped: list[int] = []  # positions
+    directly = re.compile(rf"\s*(?={_JSON_START})")
+    on_a_later_line = re.compile(rf"(?m)^[ \t]*(?={_JSON_START})")
+    non_reports: list[object] = []  # Only the first JSON value that is not a report is kept.
+    skipped: list[int] = []  # These are positions in the text.
     has_report = False
     at = 0
     while start := directly.match(text, at) or on_a_later_line.search(text, at):
@@ -71,8 +74,8 @@ def _documents(text: str, notes: list[str]) -> Iterator[dict[str, Any]]:
             raise ValueError(_TOO_DEEP) from None
         except ValueError as error:
             if not has_report or "\n" in text[start.end() :].rstrip():
-                raise ValueError(_damage(text, start.end(), error)) from None
-            notes.append(f"line {_line(text, start.end())} is cut off, as when a run is killed, and is left out")
+                raise ValueError(_describe_damage(text, start.end(), error)) from None
+            notes.append(f"line {_line_number(text, start.end())} is cut off, as when a run is killed, and is left out")
             at = len(text)
             break
         _check_depth(value)
@@ -81,31 +84,31 @@ def _documents(text: str, notes: list[str]) -> Iterator[dict[str, Any]]:
                 has_report = True
                 yield document
             else:
-                others = others or [document]
+                non_reports = non_reports or [document]
                 skipped.append(start.end())
     if not has_report:
-        yield _only_object(others)
+        yield _require_first_object(non_reports)
     skipped += [at] if text[at:].strip() else []
     if skipped:
-        notes.append(f"text that is no report is left out, first in line {_line(text, skipped[0])}")
+        notes.append(f"text that is no report is left out, first in line {_line_number(text, skipped[0])}")
 
 
-def _line(text: str, at: int) -> int:
-    """Return the number of the first line with text from a position on."""
+def _line_number(text: str, at: int) -> int:
+    """Return the line number of the first non-blank character at or after the position `at`."""
     word = re.compile(r"\S|\Z").search(text, at)
     return text.count("\n", 0, word.start() if word else at) + 1
 
 
-def _damage(text: str, start: int, error: ValueError) -> str:
-    """Return where JSON that begins at a position is damaged."""
-    if not isinstance(error, json.JSONDecodeError):  # Python's limit, see sys.set_int_max_str_digits
-        return f"a number with too many digits, in the JSON that begins in line {_line(text, start)}"
+def _describe_damage(text: str, start: int, error: ValueError) -> str:
+    """Return a phrase that says how and in which line the JSON that begins at `start` is damaged."""
+    if not isinstance(error, json.JSONDecodeError):  # Python limits digits: see sys.set_int_max_str_digits.
+        return f"a number with too many digits, in the JSON that begins in line {_line_number(text, start)}"
     if "\n" not in text[error.pos :].rstrip() and not text.rstrip().endswith("\n}"):
-        return f"JSON that is cut off in line {_line(text, len(text.rstrip()) - 1)}"
+        return f"JSON that is cut off in line {_line_number(text, len(text.rstrip()) - 1)}"
     return f"JSON that is damaged in line {error.lineno}"
 
 
-def _only_object(values: list[object]) -> dict[str, Any]:
+def _require_first_object(values: list[object]) -> dict[str, Any]:
     if not values:
         raise ValueError("no JSON")
     if not isinstance(values[0], dict):
@@ -126,7 +129,7 @@ def _check_depth(value: object) -> None:
 
 
 def _check_values(value: object, field: str) -> None:
-    """Refuse numbers and times that fit the schema, and with which a report cannot be shown or compared."""
+    """Raise ValueError for numbers and times that fit the schema, but would break showing or comparing the report."""
     if isinstance(value, list):
         for item in value:
             _check_values(item, field)
@@ -138,19 +141,23 @@ def _check_values(value: object, field: str) -> None:
         raise ValueError(f"{problem} in {field}")
 
 
-def _report(document: dict[str, Any]) -> Report:
-    """Return the report of an object, which is used up: each cluster's JSON is freed as soon as it is converted."""
+def _parse_report(document: dict[str, Any]) -> Report:
+    """Validate a JSON object and return it as a report. Its clusters are converted in place, to free their memory."""
     version = str(document.get("schema_version", SCHEMA_VERSION))
     if re.fullmatch(r"[0-9.]{1,9}", version) and version != SCHEMA_VERSION:
         raise ValueError(f"one of format {version}, and this release reads format {SCHEMA_VERSION}; update nornir-etcd")
     if isinstance(clusters := document.get("clusters"), list):
         for index, cluster in enumerate(clusters):
-            clusters[index] = _validated(ClusterReport, cluster, "clusters", index)
-    return _validated(Report, {key: value for key, value in document.items() if key not in DERIVED})
+            clusters[index] = _validate(ClusterReport, cluster, "clusters", index)
+    return _validate(Report, {key: value for key, value in document.items() if key not in DERIVED})
 
 
-def _validated(model: type[_Model], document: Any, *place: str | int) -> _Model:
-    """Return a part of a report without the fields of later releases. The models refuse those, as typing errors."""
+def _validate(model: type[_Model], document: Any, *place: str | int) -> _Model:
+    """Validate a report or a cluster's report, and drop unknown fields, which later releases may have added.
+
+    The models themselves reject unknown fields, to catch misspelled names. `place` is the path of the document within
+    the report, for the error message.
+    """
     try:
         return model.model_validate(document)
     except ValidationError as error:
@@ -176,5 +183,5 @@ def report_schema() -> dict[str, Any]:
     document["required"] = sorted([*document["required"], *DERIVED])
     for part in (document, *document["$defs"].values()):
         if "properties" in part:
-            part["additionalProperties"] = True  # later releases add fields within the same schema_version
+            part["additionalProperties"] = True  # Later releases add fields within the same schema_version.
     return document

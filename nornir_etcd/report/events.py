@@ -15,20 +15,21 @@ from nornir_etcd.util import textfile
 logger = logging.getLogger(__name__)
 
 Boundary = Literal[
-    "run-started",  # total: the clusters
-    "cluster-sent",  # to another process, whose events follow when it ends; status: may-change, or empty
+    "run-started",  # `total` is the number of clusters.
+    # Another process runs the cluster, and its events follow when it ends. `status` is may-change or empty.
+    "cluster-sent",
     "observed",
-    "planned",  # status: refused, or empty
-    "notice",  # text: what the operator should know before the first step
-    "locked",  # the cluster is locked for this run, which now observes and plans again
+    "planned",  # `status` is refused or empty.
+    "notice",  # `text` is what the operator should know before the first step.
+    "locked",  # The cluster is locked for this run, which now observes and plans again.
     "wave-started",
     "step-started",
-    "step-progress",  # at most once a second; done and total: bytes
-    "step-finished",  # status: done, failed or skipped
+    "step-progress",  # It is sent at most once a second. `done` and `total` are bytes.
+    "step-finished",  # `status` is done, failed or skipped.
     "wave-finished",
     "verified",
-    "cluster-finished",  # status: the cluster's outcome in the report; text: its state and the cause
-    "run-finished",  # status: the exit code
+    "cluster-finished",  # `status` is the cluster's outcome in the report. `text` is its state and the cause.
+    "run-finished",  # `status` is the exit code.
 ]
 
 
@@ -73,7 +74,7 @@ exceptions. The run waits until it returns."""
 
 
 def to_all(*listeners: Events | None) -> Events:
-    """Return a function that passes each event to all of these functions, without those that are None."""
+    """Return a function that passes each event to every listener that is not None."""
 
     def events(event: Event) -> None:
         for listener in filter(None, listeners):

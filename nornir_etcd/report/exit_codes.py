@@ -1,4 +1,4 @@
-"""The exit code for a report, for shells and for Nagios-like monitoring."""
+"""The exit codes of the commands, for shells and for Nagios-like monitoring."""
 
 from __future__ import annotations
 
@@ -8,8 +8,14 @@ if TYPE_CHECKING:
     from nornir_etcd.report.data.run import ReportData
 
 
+DAMAGED = 1
+"""Exit code of `backup`: a backup is damaged, or a cluster has none."""
 USAGE = 2
 """Exit code for a usage or inventory error. Nothing was changed."""
+REFUSED = 3
+"""Exit code of `hosts` and `images`: a host key has changed, the user did not confirm, or a transfer failed."""
+UNREACHED = 4
+"""Exit code of `hosts` and `images`: a host was unreachable."""
 NOT_CHECKED = 4
 """Exit code if a check could not run."""
 INTERRUPTED = 130
@@ -18,7 +24,10 @@ INTERRUPTED = 130
 ExitStyle = Literal["default", "nagios"]
 EXIT_CODES = {1: "critical findings", 3: "a step failed or was refused", 4: "a check could not run"}
 NAGIOS_WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
-"""By exit code (https://nagios-plugins.org/doc/guidelines.html, "Plugin Return Codes")."""
+"""The status words of Nagios, indexed by exit code.
+
+The source is https://nagios-plugins.org/doc/guidelines.html, "Plugin Return Codes".
+"""
 NAGIOS_UNKNOWN = 3
 
 
@@ -28,17 +37,11 @@ def exit_code(report: ReportData, style: ExitStyle = "default") -> int:
     default: `Report.exit_code`. nagios: 2 if a step failed or a finding is critical; 3 if a step was refused or a check
         could not run; 1 for warnings; otherwise 0. In both styles, unknown takes precedence over a warning.
     """
-    from nornir_etcd.report.data.finding import Severity  # noqa: PLC0415 - `--help` does not need it
-    from nornir_etcd.report.data.step import StepStatus  # noqa: PLC0415 - `--help` does not need it
-    from nornir_etcd.report.undelete.attention import attention_counts  # noqa: PLC0415 - as above
+    from nornir_etcd.report.summary import nagios_status  # noqa: PLC0415 - loads pydantic
 
     if style == "default":
         return report.exit_code
-    if any(step.status is StepStatus.FAILED for step in report.plan) or report.count(Severity.CRITICAL):
-        return 2
-    if report.exit_code:
-        return NAGIOS_UNKNOWN
-    return 1 if report.count(Severity.WARNING) or attention_counts(report.clusters) else 0
+    return NAGIOS_WORDS.index(nagios_status(report))
 
 
 def status_line(code: int, text: str) -> str:

@@ -31,9 +31,9 @@ def duration(seconds: float) -> str:
 
 
 def since(begun: datetime, now: datetime | None = None) -> str:
-    """Return when something began, and how long before a report: since 2026-12-24 03:02:11 UTC (12 min 5 s)."""
+    """Return when something began, and how long before `now`: since 2026-12-24 03:02:11 UTC (12 min 5 s)."""
     seconds = epoch(now) - epoch(begun) if now else -1
-    if seconds < 0:  # the host's clock may be ahead
+    if seconds < 0:  # The host's clock may be ahead of the controller's.
         return f"since {moment(begun)}"
     return f"since {moment(begun)} ({plural(int(seconds // DAY), 'day') if seconds >= 2 * DAY else duration(seconds)})"
 
@@ -50,7 +50,7 @@ def plural(count: int, noun: str, nouns: str = "") -> str:
 
 
 def days(count: int) -> str:
-    """Return a text with a certificate's remaining days. Negative numbers are in the past."""
+    """Return a certificate's remaining days as text: "3 days", or "expired 3 days ago" for a negative count."""
     return plural(count, "day") if count >= 0 else f"expired {plural(-count, 'day')} ago"
 
 
@@ -60,7 +60,7 @@ def until(end: datetime, days_left: int) -> str:
 
 
 def days_until(end: datetime, now: datetime) -> int:
-    """Return the full days from one time to another; negative if it is in the past."""
+    """Return the number of full days from `now` until `end`. It is negative if `end` is in the past."""
     return int((epoch(end) - epoch(now)) // DAY)
 
 
@@ -70,6 +70,6 @@ def epoch(when: datetime) -> float:
 
 
 def moment(when: datetime) -> str:
-    """Return a time in its own time zone, in seconds precision. Without a time zone, it counts as UTC."""
+    """Return a time as text in its own time zone: 2026-12-24 03:02:11 UTC. A time without a zone counts as UTC."""
     zone = when.tzname() or "UTC"
     return f"{when.isoformat(sep=' ', timespec='seconds')[:19]} {zone}"

@@ -1,4 +1,4 @@
-"""Reports of many clusters: what is kept of each, and in which order they are shown."""
+"""Keeps reports of many clusters small and readable: shortens them, sorts them by urgency, and counts their states."""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -12,20 +12,20 @@ from nornir_etcd.report.task_output import shortened
 from nornir_etcd.util.escape import harmless
 
 FLEET = 20
-"""A report with more clusters than this prints details only of those that need a look."""
+"""The most clusters that are all printed in detail. A larger report details only those that need attention."""
 WORST = 5
-"""Clusters with problems that are shown while a run lasts."""
+"""The most clusters with problems that the progress display names during a run."""
 _Cluster = TypeVar("_Cluster", bound=ClusterData)
 
 
 def without_ok(cluster: _Cluster) -> _Cluster:
-    """Return a report that only counts the findings that are ok."""
+    """Return a copy of a cluster's report in which the findings that are ok are replaced by their number."""
     findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
     return cluster.model_copy(update={"findings": findings, "omitted_ok": cluster.count(Severity.OK)})
 
 
 def brief(cluster: _Cluster) -> _Cluster:
-    """Return a report with what is wrong and what was done. It takes a tenth of the memory."""
+    """Return a shortened copy of a cluster's report, with its problems and steps. It takes a tenth of the memory."""
     members = [member.model_copy(update={"certificates": [], "disk_counters": None}) for member in cluster.members]
     plan = [
         step.model_copy(update={"output": shortened(step.output)}) if step.output else step for step in cluster.plan
@@ -40,7 +40,10 @@ def worst_first(clusters: Iterable[ClusterData]) -> list[ClusterData]:
 
 
 def detailed(report: ReportData) -> Sequence[ClusterData]:
-    """Return the clusters whose details are printed. `usage` and the two `status` are asked for just these."""
+    """Return the clusters whose details are printed: all of a small run, otherwise those that need attention.
+
+    `usage`, `certs status` and `members status` always print all clusters, because users run them for the details.
+    """
     if len(report.clusters) <= FLEET or report.runbook.endswith((" status", "usage")):
         return report.clusters
     plain = {"ok", "unchanged", "changed", "skipped"}
@@ -48,7 +51,7 @@ def detailed(report: ReportData) -> Sequence[ClusterData]:
 
 
 class Standing:
-    """How many clusters of a run have ended in each state, and the worst of them.
+    """Running totals for the progress display: the finished clusters in each state, and the worst of them.
 
     Args:
         total: the number of clusters.
@@ -60,7 +63,7 @@ class Standing:
         self._worst: list[tuple[str, str]] = []
 
     def add(self, cluster: str, state_and_cause: str) -> None:
-        """Count a cluster, by the text of its event `cluster-finished`."""
+        """Count a finished cluster. `state_and_cause` is the text of its event `cluster-finished`."""
         word, _, cause = state_and_cause.partition(": ")
         self._states[word] += 1
         if word in URGENCY[: URGENCY.index("changed")]:
@@ -68,7 +71,7 @@ class Standing:
             self._worst = sorted(self._worst, key=lambda line: URGENCY.index(line[0]))[:WORST]
 
     def lines(self) -> list[tuple[str, str]]:
-        """Return the totals and the worst clusters, each line with its state; nothing for a single cluster."""
+        """Return pairs of a state and a line: first the totals, then the worst clusters. A single cluster has none."""
         counts = "".join(f" · {self._states[word]} {word}" for word in URGENCY if self._states[word])
         totals = f"{self._states.total()} of {self.total} clusters{counts}"
         return [("", totals), *self._worst] if self.total > 1 else []

@@ -34,7 +34,7 @@ SYMBOLS = {
     "warning": "!",
     "silent": "⋯",
 }
-"""Each colour also has a symbol, because not everybody sees colours, and not every printer prints them."""
+"""The symbol shown with each colour, because not everybody sees colours, and not every printer prints them."""
 LOOKS = {
     **dict.fromkeys(("ok", "unchanged", "done", "open"), "ok"),
     **dict.fromkeys(("changed", "planned", "advice"), "info"),
@@ -45,7 +45,7 @@ LOOKS = {
     **dict.fromkeys(("error", "dpanic", "panic", "fatal"), "critical"),
     "warn": "warning",
 }
-"""Styles for severities, for levels in a log, and for the results of clusters, steps and connections."""
+"""The CSS class for each severity, log level, and result of a cluster, step or connection."""
 CELL_KINDS: dict[type, str] = {
     ReportData: "Report",
     ClusterData: "ClusterReport",
@@ -53,13 +53,13 @@ CELL_KINDS: dict[type, str] = {
     Finding: "Finding",
     Rows: "Table",
 }
-"""What a cell of a notebook can show, with its name in the template."""
+"""The classes that a notebook cell can show, each with its name in the template."""
 MANY = 4
-"""If there are more clusters than this, those without problems are collapsed."""
+"""The number of clusters above which the page collapses the clusters without problems."""
 LONG = 15
-"""A table in a notebook with more rows than this gets a filter."""
+"""The number of rows above which a table in a notebook gets a filter."""
 LEAST_WIDTH = 0.8
-"""Percent. So even the shortest step is visible in the timeline."""
+"""The minimum width of a bar in the timeline, so that even the shortest step is visible."""
 
 
 def to_html(report: ReportData) -> str:
@@ -69,10 +69,10 @@ def to_html(report: ReportData) -> str:
     hashes. All text from the report is escaped. Control characters and characters that change the text direction are
     made visible.
     """
-    style = _page_part("page.css") + _page_part("usage.css") + _page_part("objects.css")
-    script = _page_part("tables.js") + _page_part("page.js")
+    style = _read_asset("page.css") + _read_asset("usage.css") + _read_asset("objects.css")
+    script = _read_asset("tables.js") + _read_asset("page.js")
     policy = (
-        f"default-src 'none'; style-src '{_hash(style)}'; script-src '{_hash(script)}'; img-src data:; "
+        f"default-src 'none'; style-src '{_csp_hash(style)}'; script-src '{_csp_hash(script)}'; img-src data:; "
         "base-uri 'none'; form-action 'none'"
     )
     page = page_environment().get_template("page.html.j2")
@@ -81,7 +81,7 @@ def to_html(report: ReportData) -> str:
 
 @cache
 def page_environment() -> Environment:
-    """Return the environment for the templates in this folder. It makes all output harmless and escapes it."""
+    """Return the Jinja environment for the templates in `page/`. It escapes control characters and HTML."""
     templates = Environment(
         loader=PackageLoader("nornir_etcd.report", "page"),
         autoescape=True,
@@ -117,24 +117,30 @@ def severity_counts(*parts: ReportData | ClusterData) -> dict[str, int]:
 
 
 def remedy_parts(remedy: str) -> list[tuple[str, list[str]]]:
-    """Return each text of a remedy with the commands in backticks after it. Without quotes, each may have a line."""
+    """Split a remedy into pairs of prose and the backticked commands that follow it.
+
+    A command without quotes is also split at its semicolons, so that each part can have its own line.
+    """
     parts = re.split(r"`([^`]+)`", remedy)
     commands = [[text] if re.search("['\"]", text) else text.split("; ") for text in parts[1::2]]
     return list(zip(parts[::2], [*commands, []], strict=True))
 
 
 def command_block(commands: Sequence[str]) -> str:
-    """Return commands as lines for a shell."""
+    """Return shell commands as one block of text, with long commands continued by backslashes."""
     return "\n".join(line for command in commands for line in continued_lines(command, WIDTH))
 
 
 def is_calm(cluster: ClusterData) -> bool:
-    """Whether the cluster has no problems."""
+    """Return whether the cluster has no problems."""
     return LOOKS[problems.headline(cluster)[0]] in ("ok", "info", "dim")
 
 
 def with_details(clusters: Sequence[ClusterData]) -> list[ClusterData]:
-    """Return the clusters that get a section. One without problems needs none, if its details are in another file."""
+    """Return the clusters that get their own section of the page.
+
+    Skipped clusters get none. Neither does a cluster without problems whose full report went to a .jsonl file.
+    """
     started = (cluster for cluster in clusters if cluster.outcome is not Outcome.SKIPPED)
     return [
         cluster
@@ -144,7 +150,7 @@ def with_details(clusters: Sequence[ClusterData]) -> list[ClusterData]:
 
 
 class Bar(NamedTuple):
-    """A step's part of the timeline, in percent."""
+    """The bar of one step in the timeline. Its position and width are percentages of the whole."""
 
     left: float
     width: float
@@ -152,7 +158,10 @@ class Bar(NamedTuple):
 
 
 def timeline(plan: Sequence[StepReport]) -> tuple[str, list[Bar | None]]:
-    """Return the duration of a plan, and a bar for each step: None if it did not start. Both are empty if none did."""
+    """Return the duration of a plan as text, and a bar for each step, or None for a step that did not start.
+
+    The text and the list are empty if no step started.
+    """
     started = [(figures.epoch(step.started_at), step.seconds) for step in plan if step.started_at]
     if not started:
         return "", []
@@ -178,27 +187,27 @@ def draw_in_notebooks() -> None:
 
 
 def to_cell(part: ReportData | ClusterData | StepReport | Finding | Rows) -> str:
-    """Return a part of a report as HTML with its own style: first what is wrong, and the rest collapsed.
+    """Return a report or part of one as HTML for a notebook cell. Problems come first, and the rest is collapsed.
 
     Its script only sorts and filters. Notebooks that are not trusted do not run it, and show the same tables.
     """
     cell = page_environment().get_template("cell.html.j2")
     kind = next(name for model, name in CELL_KINDS.items() if isinstance(part, model))
-    shared = _page_part("usage.css") + _page_part("objects.css")
-    style = _page_part("cell.css") + shared.replace("\n.", "\n.nornir-etcd .")
-    return cell.render(kind=kind, part=part, style=style, script=_page_part("tables.js"))
+    shared = _read_asset("usage.css") + _read_asset("objects.css")
+    style = _read_asset("cell.css") + shared.replace("\n.", "\n.nornir-etcd .")
+    return cell.render(kind=kind, part=part, style=style, script=_read_asset("tables.js"))
 
 
 def _finalize(value: object) -> object:
-    """Make text harmless before it is escaped. Our own markup stays unchanged."""
+    """Make control characters in a template's value visible, before Jinja escapes it. Safe markup is unchanged."""
     return harmless(value) if isinstance(value, str) and not hasattr(value, "__html__") else value
 
 
 @cache
-def _page_part(name: str) -> str:
-    """Return a style sheet or a script."""
+def _read_asset(name: str) -> str:
+    """Read a style sheet or a script from `page/`."""
     return (files("nornir_etcd.report") / "page" / name).read_text(encoding="utf-8")
 
 
-def _hash(text: str) -> str:
+def _csp_hash(text: str) -> str:
     return f"sha256-{base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()}"

@@ -7,7 +7,7 @@ from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.summary import summary_line
 
 DERIVED = ("changed", "exit_code", "summary")
-"""Fields for readers, computed from the others."""
+"""The fields that the JSON has in addition to the model's fields. They are computed, and ignored when it is read."""
 
 
 def to_json(report: ReportData) -> str:

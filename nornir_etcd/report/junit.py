@@ -26,13 +26,13 @@ def to_junit(report: ReportData) -> str:
     run without findings does not look successful. Each of the users' tasks and each reboot is a case too.
     """
     suites = [_suite(report, cluster) for cluster in report.clusters]
-    root = ET.Element("testsuites", name=_valid(f"nornir-etcd {report.runbook}"))
+    root = ET.Element("testsuites", name=_xml_text(f"nornir-etcd {report.runbook}"))
     for name in ("tests", "failures", "errors", "skipped"):
         root.set(name, str(sum(int(suite.get(name, "0")) for suite in suites)))
     root.set("time", _seconds(report))
     root.extend(suites)
     # A comment must not contain two hyphens in a row (https://www.w3.org/TR/xml/#sec-comments).
-    root.append(ET.Comment(f" {re.sub('-(?=-)', '- ', _valid(summary_line(report)))} "))
+    root.append(ET.Comment(f" {re.sub('-(?=-)', '- ', _xml_text(summary_line(report)))} "))
     ET.indent(root)
     return f'<?xml version="1.0" encoding="UTF-8"?>\n{ET.tostring(root, encoding="unicode")}\n'
 
@@ -41,13 +41,13 @@ def _suite(report: ReportData, cluster: ClusterData) -> ET.Element:
     cases = [_run_case(report, cluster)]
     cases += [_step_case(cluster, step) for step in cluster.plan if step.action in (TASK, REBOOT)]
     cases += [_finding_case(cluster, finding) for finding in cluster.findings]
-    suite = ET.Element("testsuite", name=_valid(cluster.name), tests=str(len(cases)))
+    suite = ET.Element("testsuite", name=_xml_text(cluster.name), tests=str(len(cases)))
     for name, child in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         suite.set(name, str(sum(case.find(child) is not None for case in cases)))
     suite.set("time", _seconds(report))
     suite.set("timestamp", report.started_at.strftime("%Y-%m-%dT%H:%M:%S"))
     suite.extend(cases)
-    ET.SubElement(suite, "system-out").text = _valid(" · ".join(text for text, _ in finding_counts(cluster)))
+    ET.SubElement(suite, "system-out").text = _xml_text(" · ".join(text for text, _ in finding_counts(cluster)))
     return suite
 
 
@@ -56,53 +56,53 @@ def _seconds(report: ReportData) -> str:
 
 
 def _run_case(report: ReportData, cluster: ClusterData) -> ET.Element:
-    """Return the case for the run itself."""
-    case = ET.Element("testcase", classname=_valid(cluster.name), name=_valid(report.runbook), time="0")
+    """Return the test case for the run itself. It fails if the run stopped, or if objects need attention."""
+    case = ET.Element("testcase", classname=_xml_text(cluster.name), name=_xml_text(report.runbook), time="0")
     if cluster.usage:
-        ET.SubElement(case, "system-out").text = _valid(usage_sentence(cluster.usage))
+        ET.SubElement(case, "system-out").text = _xml_text(usage_sentence(cluster.usage))
     if cluster.stopped:
         outcome = cluster.outcome.value
         errors = (step.error for step in cluster.plan if step.status is StepStatus.FAILED)
         reasons = [reason for reason in (cluster.error, *cluster.refusals, *errors) if reason]
-        failure = ET.SubElement(case, "failure", message=_valid([*reasons, outcome][0]), type=outcome)
-        failure.text = _valid("\n".join(reasons))
+        failure = ET.SubElement(case, "failure", message=_xml_text([*reasons, outcome][0]), type=outcome)
+        failure.text = _xml_text("\n".join(reasons))
     elif attention := attention_phrase(cluster):
         ET.SubElement(case, "failure", message=attention, type="warning")
     return case
 
 
 def _step_case(cluster: ClusterData, step: StepReport) -> ET.Element:
-    subject = _valid(f"{cluster.name}.{step.host or 'controller'}")
-    case = ET.Element("testcase", classname=subject, name=_valid(step.title), time=f"{step.seconds:.3f}")
+    subject = _xml_text(f"{cluster.name}.{step.host or 'controller'}")
+    case = ET.Element("testcase", classname=subject, name=_xml_text(step.title), time=f"{step.seconds:.3f}")
     if step.status is StepStatus.FAILED:
-        ET.SubElement(case, "failure", message=_valid(step.error), type=step.state)
+        ET.SubElement(case, "failure", message=_xml_text(step.error), type=step.state)
     elif step.status is not StepStatus.DONE:
         ET.SubElement(case, "skipped", message=step.state)
     parts = (f"{step.state}: {step.reason}", plain_lines(step.diff), plain_lines(step.output))
-    ET.SubElement(case, "system-out").text = _valid("\n".join(filter(None, parts)))
+    ET.SubElement(case, "system-out").text = _xml_text("\n".join(filter(None, parts)))
     return case
 
 
 def _finding_case(cluster: ClusterData, finding: Finding) -> ET.Element:
-    subject = _valid(f"{cluster.name}.{finding.subject}")
+    subject = _xml_text(f"{cluster.name}.{finding.subject}")
     severity = finding.severity.value
-    case = ET.Element("testcase", classname=subject, name=_valid(finding.code), time="0")
+    case = ET.Element("testcase", classname=subject, name=_xml_text(finding.code), time="0")
     details = ET.Element("system-out")
     if finding.waiver is not None:
-        ET.SubElement(case, "skipped", message=_valid(f"{severity}, {finding.waiver.words}"))
+        ET.SubElement(case, "skipped", message=_xml_text(f"{severity}, {finding.waiver.words}"))
     elif finding.cause is not None:
         cause = f"{finding.cause.subject}: {finding.cause.code}"
-        ET.SubElement(case, "skipped", message=_valid(f"{severity}, follows from {cause}"))
+        ET.SubElement(case, "skipped", message=_xml_text(f"{severity}, follows from {cause}"))
     elif finding.severity not in (Severity.OK, Severity.ADVICE):
         kind = "error" if finding.severity is Severity.UNKNOWN else "failure"
-        details = ET.Element(kind, message=_valid(finding.message), type=severity)
+        details = ET.Element(kind, message=_xml_text(finding.message), type=severity)
     lines = [finding.message, f"→ {finding.remedy}" if finding.remedy else ""]
     lines += [f"{name}: {text}" for name, text in finding.evidence.items()]
-    details.text = _valid("\n".join(line for line in lines if line))
+    details.text = _xml_text("\n".join(line for line in lines if line))
     case.append(details)
     return case
 
 
-def _valid(text: str) -> str:
+def _xml_text(text: str) -> str:
     """Return text that is valid in XML. Control characters are made visible, invalid characters are removed."""
     return re.sub(_ILLEGAL, "", harmless(text))

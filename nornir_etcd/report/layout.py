@@ -18,12 +18,12 @@ STYLES = {
     **dict.fromkeys(("skipped", "waived", "not asked", "not deployed", "-"), "dim"),
 }
 """Styles for words that fill a whole cell: severities, and the results of clusters, steps and connections."""
-_GAP = 2  # between columns
+_GAP = 2  # This is the number of spaces between two columns.
 _INDENT = "  "
 
 
 class Indented(NamedTuple):
-    """A part that begins further to the right. rich's Padding would measure or fill each of its lines."""
+    """A rich renderable, indented by two spaces. rich's Padding would measure or fill each of its lines."""
 
     part: RenderableType
 
@@ -42,11 +42,11 @@ class _Column(NamedTuple):
 
     @property
     def width(self) -> int:
-        """The width in which no line is folded."""
+        """The width of the column's longest line, including its heading."""
         return max(cell_len(line) for text in (self.heading, *self.cells) for line in text.plain.split("\n"))
 
-    def filled(self) -> Iterator[Text]:
-        """Yield heading and cells, each filled up to the width."""
+    def padded_cells(self) -> Iterator[Text]:
+        """Yield the heading and the cells, each padded with spaces to the column's width."""
         width = self.width
         for text in (self.heading, *self.cells):
             space = " " * (width - text.cell_len)
@@ -54,16 +54,16 @@ class _Column(NamedTuple):
 
 
 class TableView(NamedTuple):
-    """A table that omits spare columns until it fits."""
+    """A table without frames. If it is too wide, the columns named in `spare` are omitted in turn until it fits."""
 
     headings: Sequence[str]
     rows: Sequence[Sequence[str | Text]]
     spare: tuple[str, ...] = ()
-    right: tuple[str, ...] = ()  # the columns that are aligned to the right
+    right: tuple[str, ...] = ()  # The columns with these headings are aligned to the right.
 
     def __rich_console__(self, _console: Console, options: ConsoleOptions) -> RenderResult:
         columns = [
-            _Column(Text(heading, "bold"), list(map(_styled, cells)), heading in self.right)
+            _Column(Text(heading, "bold"), list(map(_styled_cell, cells)), heading in self.right)
             for heading, *cells in zip(self.headings, *self.rows, strict=True)
             if heading or any(cells)
         ]
@@ -74,12 +74,12 @@ class TableView(NamedTuple):
                 break
         if fits and all(cell.plain.isprintable() for column in shown for cell in column.cells):
             # No cell needs a second line. rich's Table would take several times as long.
-            yield from map(Text(" " * _GAP).join, zip(*(column.filled() for column in shown), strict=True))
+            yield from map(Text(" " * _GAP).join, zip(*(column.padded_cells() for column in shown), strict=True))
         else:
             yield _folding_table(shown)
 
 
-def _styled(cell: str | Text) -> Text:
+def _styled_cell(cell: str | Text) -> Text:
     return Text(cell, STYLES.get(cell, "")) if isinstance(cell, str) else cell
 
 

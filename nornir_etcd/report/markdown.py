@@ -33,7 +33,7 @@ def to_markdown(report: ReportData) -> str:
     blocks = [f"# nornir-etcd {escape(run_name(report))}"]
     blocks += [f"**warning:** {escape(warning)}" for warning in report.warnings]
     for cluster in report.clusters:
-        blocks += _cluster(cluster, report.finished_at)
+        blocks += _cluster_blocks(cluster, report.finished_at)
     if code := report.exit_code:
         blocks.append(f"**exit code {code}:** {EXIT_CODES[code]}")
     blocks.append(escape(summary_line(report)))
@@ -48,16 +48,16 @@ def escape(text: str) -> str:
 
 
 def text_table(headings: Sequence[str], rows: Iterable[Iterable[str]]) -> str:
-    """Return a table with text cells."""
+    """Return a Markdown table from cells of plain text, which are escaped."""
     return markdown_table(headings, (map(escape, row) for row in rows))
 
 
 def markdown_table(headings: Sequence[str], rows: Iterable[Iterable[str]]) -> str:
-    """Return a table with Markdown cells."""
+    """Return a Markdown table from cells that already are Markdown."""
     return "\n".join(f"| {' | '.join(cells)} |" for cells in (headings, ["---"] * len(headings), *rows))
 
 
-def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
+def _cluster_blocks(cluster: ClusterData, now: datetime) -> Iterator[str]:
     word, line = headline(cluster)
     cause = main_line(cluster)[1]
     yield f"## {escape(cluster.name)} {word.upper()}: {escape(line)}"
@@ -66,22 +66,24 @@ def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
     if lines:
         yield "\n".join(lines)
     if shown := problems(cluster):
-        yield markdown_table(["finding", "what", "what to do", "check"], map(_problem, shown))
+        yield markdown_table(["finding", "what", "what to do", "check"], map(_problem_row, shown))
     if ok := dict.fromkeys(finding.code for finding in cluster.findings if finding.severity is Severity.OK):
         yield f"ok: {', '.join(map(escape, ok))}"
-    yield from _objects("Needs attention", [group for groups in attention_groups(cluster, "all") for group in groups])
-    yield from _objects("Objects", other_groups(cluster, "all"))
+    yield from _object_blocks(
+        "Needs attention", [group for groups in attention_groups(cluster, "all") for group in groups]
+    )
+    yield from _object_blocks("Objects", other_groups(cluster, "all"))
     if shows_members(cluster):
         yield text_table(*member_table(cluster.members)).replace("| unhealthy |", "| **unhealthy** |")
-    yield from _usage(cluster.usage) if cluster.usage else ()
+    yield from _usage_blocks(cluster.usage) if cluster.usage else ()
     if cluster.plan:
         yield "### Plan"
-        yield text_table(["plan", "step", "host", "why"], map(_step, cluster.plan))
-        yield from _failures(cluster.plan, cause)
+        yield text_table(["plan", "step", "host", "why"], map(_step_row, cluster.plan))
+        yield from _failure_blocks(cluster.plan, cause)
         for diff in step_diffs(cluster):
             yield escape(diff.heading)
-            yield _fenced(diff.text, "diff")
-        yield from _outputs(cluster)
+            yield _code_block(diff.text, "diff")
+        yield from _output_blocks(cluster)
     if not is_only_objects(cluster):
         yield from _ports_and_certificates(cluster, now)
 
@@ -97,83 +99,83 @@ def _ports_and_certificates(cluster: ClusterData, now: datetime) -> Iterator[str
         yield escape(authority_line(cluster.authority))
 
 
-def _objects(heading: str, groups: Sequence[Group]) -> Iterator[str]:
+def _object_blocks(heading: str, groups: Sequence[Group]) -> Iterator[str]:
     if groups:
         yield f"### {heading}"
     for group in groups:
         yield f"**{group.label}** {escape(group.title)}"
         for case in group.cases:
-            yield "\n".join(line for batch in case.batches for line in _batch(batch))
-            yield from _remedy(case.remedy) if case.remedy else ()
+            yield "\n".join(line for batch in case.batches for line in _batch_lines(batch))
+            yield from _remedy_blocks(case.remedy) if case.remedy else ()
 
 
-def _batch(batch: Batch) -> Iterator[str]:
+def _batch_lines(batch: Batch) -> Iterator[str]:
     yield f"- {escape(' · '.join(batch.facts))}"
     for line in batch.lines:
-        differences = line.differences and f"; differs in {_code(line.differences)}"
-        yield f"  - {_code(line.resource)} ({line.total}): {_code(line.names)}{differences}"
+        differences = line.differences and f"; differs in {_code_span(line.differences)}"
+        yield f"  - {_code_span(line.resource)} ({line.total}): {_code_span(line.names)}{differences}"
     yield from (f"  - {escape(' · '.join(facts))}" for facts in batch.other_states)
 
 
-def _remedy(remedy: str) -> Iterator[str]:
-    """Yield a remedy with its commands as code, which keeps their quotes and spaces. Long ones get a block."""
+def _remedy_blocks(remedy: str) -> Iterator[str]:
+    """Yield a remedy with its commands as code, which keeps their quotes and spaces. Long commands get a block."""
     paragraph = "→"
     for text, commands in command_parts(f" {remedy}"):
         paragraph += " ".join(map(escape, text.split(" ")))
         lines = [line for command in commands for line in continued_lines(command, WIDTH)]
         if len(lines) > 1:
             yield paragraph.rstrip()
-            yield _fenced("\n".join(lines), "sh")
+            yield _code_block("\n".join(lines), "sh")
             paragraph = "…"
         elif lines:
-            paragraph += _code(lines[0])
+            paragraph += _code_span(lines[0])
     if paragraph.strip("…. "):
         yield paragraph
 
 
-def _code(text: str) -> str:
-    """Return a harmless line as a code span that it cannot close."""
+def _code_span(text: str) -> str:
+    """Return a line as a code span, with more backticks than it contains. The caller escapes control characters."""
     longest = max(map(len, re.findall("`+", text)), default=0)
     fence = "`" * (longest + 1)
     return f"{fence} {text} {fence}" if longest else f"`{text}`"
 
 
-def _outputs(cluster: ClusterData) -> Iterator[str]:
+def _output_blocks(cluster: ClusterData) -> Iterator[str]:
     for output in outputs(cluster):
         yield f"{escape(output.hosts)}: output of {escape(output.title)}"
-        yield _fenced(output.text, "text")
+        yield _code_block(output.text, "text")
 
 
-def _usage(usage: UsageReport) -> Iterator[str]:
+def _usage_blocks(usage: UsageReport) -> Iterator[str]:
     yield "### Usage"
     advice = (f"- **{escape(part.name)}:** {escape(line)}" for part in usage.resources for line in part.advice)
     yield "\n".join([*(f"- {escape(line)}" for line in (*usage_facts(usage), *usage.advice)), *advice])
     yield from (text_table(section.headings, section.rows) for section in usage_sections(usage, full=True))
 
 
-def _step(step: StepReport) -> list[str]:
+def _step_row(step: StepReport) -> list[str]:
     why = f"{step.reason}; {step.margin}" if step.margin else step.reason
     took = f" {duration(step.seconds)}" if step.seconds and step.action in (TASK, REBOOT) else ""
     return [f"{step.state}{took}", step.action, step.host or "controller", why]
 
 
-def _failures(plan: Iterable[StepReport], cause: str) -> Iterator[str]:
+def _failure_blocks(plan: Iterable[StepReport], cause: str) -> Iterator[str]:
     for step in plan:
         if step.error not in ("", cause):
             yield f"**{escape(step.id)} failed:** {escape(step.error)}"
         if step.log:
             yield f"Last lines of the container's log on {escape(step.host)}:"
-            yield _fenced("\n".join(step.log))
+            yield _code_block("\n".join(step.log))
 
 
-def _fenced(content: str, language: str = "") -> str:
+def _code_block(content: str, language: str = "") -> str:
     """Return a code block with a fence that the content cannot close."""
     longest = max(map(len, re.findall("`+", content)), default=0)
     fence = "`" * max(3, longest + 1)
     return "\n".join([f"{fence}{language}", *map(harmless, content.splitlines()), fence])
 
 
-def _problem(problem: Problem) -> list[str]:
+def _problem_row(problem: Problem) -> list[str]:
     severity = problem.severity.value
     text = escape(problem.text)
     if problem.waiver is not None:

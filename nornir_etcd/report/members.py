@@ -41,7 +41,7 @@ def member_reports(
     if observation is None:
         return [MemberReport(name=member.name, address=member.address, ssh=error) for member in cluster.members]
     state = cluster_state(cluster, observation)
-    return [_row(member, state, changed=member.name in changed, now=now) for member in state.members]
+    return [_member_report(member, state, changed=member.name in changed, now=now) for member in state.members]
 
 
 def connection_notes(observation: ClusterObservation) -> list[str]:
@@ -50,21 +50,21 @@ def connection_notes(observation: ClusterObservation) -> list[str]:
     return [f"etcd was asked through the host's SSH session: {names} (etcd_via)"] if names else []
 
 
-def _row(member: MemberState, state: ClusterState, *, changed: bool, now: datetime) -> MemberReport:
+def _member_report(member: MemberState, state: ClusterState, *, changed: bool, now: datetime) -> MemberReport:
     host = member.host
     endpoint = member.endpoint
     status = member.status
     container = member.host.container
-    metrics = _if_known(endpoint.metrics) or Metrics()
-    hash_kv = _if_known(endpoint.hash)
-    fsync = _if_known(metrics.wal_fsync)
-    commit = _if_known(metrics.backend_commit)
-    offset = _if_known(member.host_details.offset)
-    served = next(iter(_certificate_infos(_if_known(endpoint.served_client) or b"")), None)
-    # If two clusters run, and it is unclear which one counts, no member does.
+    metrics = _known_or_none(endpoint.metrics) or Metrics()
+    hash_kv = _known_or_none(endpoint.hash)
+    fsync = _known_or_none(metrics.wal_fsync)
+    commit = _known_or_none(metrics.backend_commit)
+    offset = _known_or_none(member.host_details.offset)
+    served = next(iter(_certificate_infos(_known_or_none(endpoint.served_client) or b"")), None)
+    # If two clusters run on the hosts and it is unclear which is the right one, every member's health is unknown.
     cluster_ids = {other.status.cluster_id for other in state.members if other.status}
-    others = {other.name for other in outsiders(state)}
-    is_unclear = state.cluster.declared and len(cluster_ids) > 1 and not others
+    outsider_names = {other.name for other in outsiders(state)}
+    is_unclear = state.cluster.declared and len(cluster_ids) > 1 and not outsider_names
     was_not_asked = endpoint.via == "ssh" and endpoint.blind is not None
     is_unknown = is_unclear or (status is None and (endpoint.client_port is True or was_not_asked))
     fields: dict[str, Any] = {}
@@ -82,12 +82,12 @@ def _row(member: MemberState, state: ClusterState, *, changed: bool, now: dateti
         address=member.address,
         ssh=host.error.reason if host.error else "ok",
         changed=changed,
-        healthy=None if is_unknown else is_healthy(endpoint) and member.name not in others,
+        healthy=None if is_unknown else is_healthy(endpoint) and member.name not in outsider_names,
         certificate_days_left=days_left(served, now) if served else None,
         certificates=list(_certificates(member, left_behind(state))),
-        read_seconds=_if_known(endpoint.read_seconds),
+        read_seconds=_known_or_none(endpoint.read_seconds),
         alarms=_alarms(member, state),
-        leader_changes=_if_known(metrics.leader_changes),
+        leader_changes=_known_or_none(metrics.leader_changes),
         wal_fsync_p99_seconds=fsync.seconds if fsync else None,
         backend_commit_p99_seconds=commit.seconds if commit else None,
         disk_window_seconds=max((quantile.window for quantile in (fsync, commit) if quantile), default=0.0),
@@ -101,17 +101,17 @@ def _row(member: MemberState, state: ClusterState, *, changed: bool, now: dateti
 
 
 def _is_deployed(member: MemberState, state: ClusterState) -> bool | None:
-    """Whether a member exists; None if that is unknown. One that has lost its host's files is still a member."""
+    """Return whether a member exists, or None if that is unknown. A listed member exists even without its files."""
     if member.status or member.entry or member.has_data:
         return True
-    data = _if_known(member.host.data)
+    data = _known_or_none(member.host.data)
     is_empty = member.lacks_definition and data is not None and data.state in {"absent", "empty", "guard"}
     is_silent = member.host.container is None and member.endpoint.client_port is not True
     is_new = state.life == "live" or all(other.lacks_definition and not other.has_data for other in state.members)
     return False if is_empty and is_silent and is_new else None
 
 
-def _if_known(value: Maybe[T]) -> T | None:
+def _known_or_none(value: Maybe[T]) -> T | None:
     return None if isinstance(value, Unknown) else value
 
 
@@ -122,18 +122,18 @@ def _role(status: MemberStatus) -> str:
 
 
 def controller_certificates(files: Mapping[str, bytes]) -> list[CertificateReport]:
-    """Return every certificate in the controller's files. Skips unreadable ones, which other checks report.
+    """Return every certificate in the controller's files. Unreadable files are skipped: checks report them.
 
     Args:
-        files: PEM by path.
+        files: the PEM content of each file, by path.
     """
     return [certificate for path, pem in files.items() for certificate in _certificate_reports(path, pem, {})]
 
 
 def _certificates(member: MemberState, unused: Collection[str]) -> Iterator[CertificateReport]:
-    """Yield the served certificates, then those on the host, except for the paths in `unused`."""
-    client = _if_known(member.endpoint.served_client) or b""
-    peer = _if_known(member.endpoint.served_peer) or b""
+    """Yield the certificates that a member serves, then those in its files, except for the paths in `unused`."""
+    client = _known_or_none(member.endpoint.served_client) or b""
+    peer = _known_or_none(member.endpoint.served_peer) or b""
     client_port = member.client_port
     peer_port = member.peer_port or 0
     yield from _certificate_reports("client", client, {client_port: client})
@@ -159,7 +159,7 @@ def _certificate_reports(place: str, pem: bytes, served: Mapping[int, bytes]) ->
 
 
 def _certificate_infos(pem: bytes) -> list[CertificateInfo]:
-    """Return the certificates in a PEM text; none if it is unreadable, which findings report."""
+    """Return the certificates in a PEM text. Unreadable text gives an empty list: checks report that problem."""
     try:
         return [describe(certificate) for certificate in split_certificates(pem)]
     except PkiError:
@@ -169,7 +169,7 @@ def _certificate_infos(pem: bytes) -> list[CertificateInfo]:
 def _alarms(member: MemberState, state: ClusterState) -> list[str]:
     """Return the member's alarms, reported by any endpoint."""
     ids = (member.entry and member.entry.id, member.status and member.status.member_id)
-    answers = [_if_known(endpoint.alarms) or () for endpoint in state.observation.endpoints.values()]
+    answers = [_known_or_none(endpoint.alarms) or () for endpoint in state.observation.endpoints.values()]
     return sorted({alarm.kind for alarms in answers for alarm in alarms if alarm.member_id in ids})
 
 
@@ -179,7 +179,7 @@ def _image(member: MemberState) -> str:
     expected = member.settings.etcd_image
     if container is None:
         return ""
-    images = _if_known(member.host.images) or {}
+    images = _known_or_none(member.host.images) or {}
     if images.get(expected) == container.image_id:
         return expected
     tags = (tag for tag, image_id in images.items() if image_id == container.image_id)

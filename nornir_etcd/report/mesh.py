@@ -1,4 +1,4 @@
-"""Shows which hosts can connect to which peer ports: the controller and every member."""
+"""Reports whether the controller and each member can connect to the peer port of every member."""
 
 from collections.abc import Iterator
 from typing import Literal

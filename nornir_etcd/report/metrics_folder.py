@@ -1,4 +1,4 @@
-"""Reads which commands have written the other files in a folder of the node exporter."""
+"""Reads the other .prom files in a folder of the node exporter, so that a new file does not repeat their series."""
 
 from contextlib import suppress
 from pathlib import Path
@@ -6,15 +6,21 @@ from pathlib import Path
 from prometheus_client.parser import text_string_to_metric_families
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.report.prometheus import RUN_INFO, RUN_TIME, WRITER, Owner
+from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.prometheus import RUN_INFO, RUN_TIME, WRITER, Owner, to_prometheus
 from nornir_etcd.util import textfile
 
 
+def metrics_for_file(report: ReportData, path: Path | None) -> str:
+    """Return the report in Prometheus' text format, with labels that keep it apart from the files beside `path`."""
+    return to_prometheus(report, owners_beside(path) if path else ())
+
+
 def owners_beside(path: Path) -> set[Owner]:
-    """Return who has written series without the label `runbook` to the other .prom files in the folder of a path."""
+    """Return the runbooks whose .prom files beside `path` have a cluster's series without the label `runbook`."""
     owners: set[Owner] = set()
     for other in path.parent.glob("*.prom"):
-        with suppress(OSError, InventoryError, ValueError):  # the exporter cannot read such a file either
+        with suppress(OSError, InventoryError, ValueError):  # The exporter cannot read such a file either.
             if other.is_file() and not (path.exists() and other.samefile(path)):
                 owners |= _owners_in(textfile.read(other))
     return owners

@@ -1,7 +1,4 @@
-"""The report as programs get it: the models of `data/`, with methods that show and save them.
-
-The formats only know `data/`. Each is imported when it is used, so that a run loads only those that it needs.
-"""
+"""The report as programs get it: the models of `data/`, with methods that show and save them."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
@@ -14,7 +11,10 @@ from nornir_etcd.report.data.member import CertificateReport, DiskCounters, Hist
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.run import SCHEMA_VERSION, ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
+from nornir_etcd.report.outputs import save_report
+from nornir_etcd.report.problems import causes, headline, verdict
 from nornir_etcd.report.table import Table
+from nornir_etcd.report.tables import table_of
 
 if TYPE_CHECKING:
     from nornir.core.task import AggregatedResult
@@ -44,13 +44,11 @@ __all__ = [
 
 
 class ClusterReport(ClusterData):
-    """A cluster: members, plan and findings."""
+    """The result of a run for one cluster: its members, plan and findings."""
 
     model_config = ConfigDict(defer_build=False)
 
     def __repr__(self) -> str:
-        from nornir_etcd.report.problems import headline
-
         return f"<ClusterReport {self.name} {': '.join(headline(self))}>"
 
 
@@ -63,23 +61,19 @@ class Report(ReportData):
 
     @property
     def causes(self) -> list[Finding]:
-        """What is wrong, the most urgent first: without advice, what is waived, and what only follows from these."""
-        from nornir_etcd.report.problems import causes
-
+        """The findings to act on, the most urgent first. Advice, waived findings and consequences are omitted."""
         return causes(self)
 
     @property
     def headline(self) -> str:
         """The state of the worst cluster and its cause, in one line. Without problems, it names all clusters."""
-        from nornir_etcd.report.problems import verdict
-
         word, text = verdict(self)
         return f"{word.upper()} {text}"
 
     @property
     def results(self) -> "AggregatedResult":
         """Steps and findings as Nornir's results, for `print_result`: by host, and the rest under `cluster NAME`."""
-        from nornir_etcd.report.results import to_results
+        from nornir_etcd.report.results import to_results  # noqa: PLC0415 - loads Nornir
 
         return to_results(self)
 
@@ -95,8 +89,6 @@ class Report(ReportData):
         Raises:
             InventoryError: there is no such table.
         """
-        from nornir_etcd.report.tables import table_of
-
         return table_of(self, name)
 
     def print(self, *, verbose: bool = False) -> None:
@@ -105,7 +97,7 @@ class Report(ReportData):
         Args:
             verbose: show all findings and diffs.
         """
-        from nornir_etcd.report.console import print_report
+        from nornir_etcd.report.console import print_report  # noqa: PLC0415 - loads rich
 
         print_report(self, verbose=verbose)
 
@@ -118,6 +110,4 @@ class Report(ReportData):
         Raises:
             NornirEtcdError: there is no format for this suffix, or the file cannot be written.
         """
-        from nornir_etcd.report.outputs import save_report
-
         save_report(self, Path(path))

@@ -1,4 +1,4 @@
-"""What has a run changed, and which problems are not as before? Scheduled jobs report only that."""
+"""Finds what is new since the last run: the changes made, and problems that differ. Scheduled jobs print only that."""
 
 import re
 from collections.abc import Iterator
@@ -12,24 +12,28 @@ from nornir_etcd.util.escape import harmless
 
 
 def news(before: Report | None, after: Report) -> list[str]:
-    """Return the headline of a report, what the run has changed, and each problem that is not as before; or nothing.
+    """Return lines with the headline, the run's changes and each problem that differs; none if nothing is new.
 
-    Figures that differ are no news, and neither is a backup, or a leader or version that the run has only found.
+    Different measurements are not news. Neither is a saved backup, or a new leader or version that the run only
+    observed.
 
     Args:
         before: the report of the last run; None if there was none, so that every problem is new.
         after: the report of this run.
     """
-    lines = [*work(after), *_newly_untested(before, after)]
+    lines = [*work(after), *_untested_backup_notes(before, after)]
     if before is None:
         lines += ["there is no earlier report, so all problems are new"] if after.causes or after.exit_code else []
-    elif changes := list(_changes(before, after)):
+    elif changes := list(_problem_changes(before, after)):
         lines += [f"since {moment(before.started_at)}:", *(f"  {change}" for change in changes)]
     return [after.headline, *lines] if lines else []
 
 
 def is_change(step: StepReport) -> bool:
-    """Whether a step changes something, and does not only save or prove a backup. A user's task reports it itself."""
+    """Return whether a step counts as a change. Saving or test-restoring a backup does not.
+
+    A user's task counts unless it was skipped, or reports that it has changed nothing.
+    """
     if step.action == TASK:
         return step.changed is not False and step.status is not StepStatus.SKIPPED
     return step.action not in (Action.SAVE_BACKUP, PROOF.action)
@@ -44,29 +48,30 @@ def work(report: Report) -> Iterator[str]:
             yield from (f"  {harmless(' '.join(line.split()))}" for line in lines)
 
 
-def _newly_untested(before: Report | None, after: Report) -> Iterator[str]:
+def _untested_backup_notes(before: Report | None, after: Report) -> Iterator[str]:
     """Yield the notes of each cluster whose backup could not be test-restored, unless the last run reported that."""
-    reported = {cluster.name for cluster in before.clusters if _is_untested(cluster)} if before else set()
+    reported = {cluster.name for cluster in before.clusters if _has_skipped_test_restore(cluster)} if before else set()
     for cluster in after.clusters:
-        if _is_untested(cluster) and cluster.name not in reported and not cluster.changed:  # `work` has those notes
+        # `change_lines` already yields the notes of a changed cluster.
+        if _has_skipped_test_restore(cluster) and cluster.name not in reported and not cluster.changed:
             yield from (harmless(note) for note in cluster.notes)
 
 
-def _is_untested(cluster: ClusterReport) -> bool:
+def _has_skipped_test_restore(cluster: ClusterReport) -> bool:
     return any(step.action == PROOF.action and step.status is StepStatus.SKIPPED for step in cluster.plan)
 
 
-def _changes(before: Report, after: Report) -> Iterator[str]:
-    """Yield the problems that are not as before. A run that keeps failing may do so in another part."""
+def _problem_changes(before: Report, after: Report) -> Iterator[str]:
+    """Yield a line for each problem that differs between two reports, and for each new error of a failing cluster."""
     yield from (to_line(change) for change in differences(before, after) if change.direction != "changed")
-    known = {cluster.name: _failures(cluster) for cluster in before.clusters if cluster.stopped}
+    earlier_failures = {cluster.name: _failures(cluster) for cluster in before.clusters if cluster.stopped}
     for cluster in after.clusters:
         for key, text in _failures(cluster).items():
-            if cluster.name in known and key not in known[cluster.name]:
+            if cluster.name in earlier_failures and key not in earlier_failures[cluster.name]:
                 yield harmless(f"new: {' '.join(text.split())}")
 
 
 def _failures(cluster: ClusterReport) -> dict[str, str]:
-    """Return why steps have failed or were refused, by what stays the same from run to run."""
+    """Return the errors of failed steps and the refusals, under keys that stay the same from run to run."""
     errors = {step.title: step.error for step in cluster.plan if step.error}
     return errors | {re.sub(FIGURE, "", refusal): refusal for refusal in cluster.refusals}

@@ -9,66 +9,51 @@ from typing import Any, TypeVar
 
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.json_text import to_json, to_json_lines
+from nornir_etcd.report.junit import to_junit
 from nornir_etcd.util import textfile
 
 logger = logging.getLogger(__name__)
 _Report = TypeVar("_Report", bound=ReportData)
-"""A user's format takes the public class, which imports this module."""
-
-
-# Each format is imported when it is used, so that a run loads only those that it writes.
-def _json(report: ReportData) -> str:
-    from nornir_etcd.report.json_text import to_json  # noqa: PLC0415
-
-    return to_json(report)
-
-
-def _json_lines(report: ReportData) -> str:
-    from nornir_etcd.report.json_text import to_json_lines  # noqa: PLC0415
-
-    return to_json_lines(report)
+"""The report type of a user's format. That is `Report`, which cannot be named here: it imports this module."""
 
 
 def _markdown(report: ReportData) -> str:
-    from nornir_etcd.report.markdown import to_markdown  # noqa: PLC0415
+    from nornir_etcd.report.markdown import to_markdown  # noqa: PLC0415 - loads rich
 
     return to_markdown(report)
 
 
 def _html(report: ReportData) -> str:
-    from nornir_etcd.report.html import to_html  # noqa: PLC0415
+    from nornir_etcd.report.html import to_html  # noqa: PLC0415 - loads jinja2
 
     return to_html(report)
 
 
-def _junit(report: ReportData) -> str:
-    from nornir_etcd.report.junit import to_junit  # noqa: PLC0415
-
-    return to_junit(report)
-
-
 def _prometheus(report: ReportData, path: Path | None = None) -> str:
-    from nornir_etcd.report.metrics_folder import owners_beside  # noqa: PLC0415
-    from nornir_etcd.report.prometheus import to_prometheus  # noqa: PLC0415
+    from nornir_etcd.report.metrics_folder import metrics_for_file  # noqa: PLC0415 - loads prometheus_client
 
-    return to_prometheus(report, owners_beside(path) if path else ())
+    return metrics_for_file(report, path)
 
 
 FORMS: dict[str, Callable[[Any], str]] = {
-    ".json": _json,
-    ".jsonl": _json_lines,
+    ".json": to_json,
+    ".jsonl": to_json_lines,
     ".md": _markdown,
     ".html": _html,
-    ".xml": _junit,
+    ".xml": to_junit,
     ".prom": _prometheus,
 }
-"""Suffix -> format. `.xml` is JUnit; `.prom` is for the textfile collector of Prometheus' node exporter."""
-_SHIPPED = dict(FORMS)
+"""The function that renders each format, by file suffix. `.xml` is JUnit; `.prom` is for the node exporter."""
+_BUILT_IN_FORMATS = dict(FORMS)
 GROUP = "nornir_etcd.outputs"
-"""Formats of other packages. The entry point's name is the suffix without its dot; it returns a `Report` as text.
-They take precedence over those of this package, which may get more formats in later releases."""
+"""The entry point group for the formats of other packages.
+
+An entry point's name is the suffix without its dot, and its function returns a `Report` as text. These formats take
+precedence over the built-in formats, to which later releases may add.
+"""
 PROM_MODE = 0o644
-"""The node exporter runs as a different user. It must be able to read the file, regardless of the run's umask."""
+"""The mode of .prom files. The node exporter runs as another user, and must read them whatever the umask is."""
 
 
 def output(suffix: str) -> Callable[[Callable[[_Report], str]], Callable[[_Report], str]]:
@@ -78,17 +63,17 @@ def output(suffix: str) -> Callable[[Callable[[_Report], str]], Callable[[_Repor
         suffix: such as `.csv`.
     """
 
-    def declare(form: Callable[[_Report], str]) -> Callable[[_Report], str]:
-        FORMS[suffix.lower()] = form
-        return form
+    def declare(render: Callable[[_Report], str]) -> Callable[[_Report], str]:
+        FORMS[suffix.lower()] = render
+        return render
 
     return declare
 
 
 def has_shipped_format(path: Path) -> bool:
-    """Return whether a file gets a format of this package, and not that of a user or of another package."""
+    """Return whether a file's suffix selects a built-in format, and not the format of a user or another package."""
     suffix = path.suffix.lower()
-    return suffix in _SHIPPED and FORMS[suffix] is _SHIPPED[suffix] and suffix not in _plugins()
+    return suffix in _BUILT_IN_FORMATS and FORMS[suffix] is _BUILT_IN_FORMATS[suffix] and suffix not in _plugins()
 
 
 def save_report(report: ReportData, path: Path, *, as_json: bool = False) -> None:
@@ -97,24 +82,24 @@ def save_report(report: ReportData, path: Path, *, as_json: bool = False) -> Non
     Args:
         report: the report.
         path: the file.
-        as_json: write what `from_json` reads, whichever format a user has for the suffix.
+        as_json: write the built-in JSON format, even if a user has declared another format for the suffix.
 
     Raises:
         NornirEtcdError: there is no format for this suffix, or the file cannot be written.
     """
-    if problem := _problem(path):
+    if problem := _path_problem(path):
         raise InventoryError(problem)
-    if error := _write(path, report, _json if as_json else None):
+    if error := _write(path, report, to_json if as_json else None):
         raise NornirEtcdError(str(path), expected="a file that can be written", found=error)
 
 
 def check_outputs(paths: Sequence[Path], name: str = "output") -> None:
-    """Check before the run whether a report can be written to the paths in the argument with this name.
+    """Check before a run that a report can be written to each path. `name` is the argument that errors mention.
 
     Raises:
         InventoryError: with every path that cannot be used.
     """
-    problems = [problem for path in paths if (problem := _problem(path))]
+    problems = [problem for path in paths if (problem := _path_problem(path))]
     if problems:
         raise InventoryError(*(f"{argument(name)}: {problem}" for problem in problems))
 
@@ -126,11 +111,11 @@ def write_outputs(paths: Sequence[Path], report: ReportData) -> Iterator[str]:
             yield f"{argument('output')}: {path}: {error}"
 
 
-def _write(path: Path, report: ReportData, form: Callable[[ReportData], str] | None = None) -> str:
+def _write(path: Path, report: ReportData, render: Callable[[ReportData], str] | None = None) -> str:
     """Write one file. Return why it could not be written, or an empty string."""
     try:
-        form = form or FORMS.get(path.suffix.lower(), FORMS[".json"])
-        text = _prometheus(report, path) if form is _prometheus else form(report)
+        render = render or FORMS.get(path.suffix.lower(), FORMS[".json"])
+        text = _prometheus(report, path) if render is _prometheus else render(report)
         if textfile.is_device(path):
             with os.fdopen(textfile.opened(path, os.O_WRONLY), "wb") as stream:
                 stream.write(text.encode(errors="backslashreplace"))
@@ -138,13 +123,13 @@ def _write(path: Path, report: ReportData, form: Callable[[ReportData], str] | N
             textfile.write(path, text, PROM_MODE if path.suffix.lower() == ".prom" else None)
     except OSError as error:
         return error.strerror or str(error)
-    except Exception as error:  # an error in one format must not prevent the others
+    except Exception as error:  # An error in one format must not prevent the other files.
         logger.exception("output: %s", path)
         return f"internal error: {type(error).__name__}; see the log"
     return ""
 
 
-def _problem(path: Path) -> str:
+def _path_problem(path: Path) -> str:
     try:
         with textfile.folder_of(path) as (folder, _):
             writable = os.access(".", os.W_OK | os.X_OK, dir_fd=folder)
@@ -166,7 +151,8 @@ def _plugins() -> dict[str, EntryPoint]:
 def _load_format(path: Path) -> str:
     """Load the format of another package for a path, if there is one. Return the problem if the path has no format."""
     suffix = path.suffix.lower()
-    if FORMS.get(suffix) is not _SHIPPED.get(suffix):  # it is loaded, or a program has declared it
+    # The plugin is already loaded, or a program has declared a format.
+    if FORMS.get(suffix) is not _BUILT_IN_FORMATS.get(suffix):
         return ""
     plugins = _plugins()
     if suffix not in plugins:

@@ -1,4 +1,4 @@
-"""What all parts of a report have in common."""
+"""The base class and the time type of all models in a report."""
 
 from datetime import datetime, timezone
 from typing import Annotated
@@ -6,7 +6,10 @@ from typing import Annotated
 from pydantic import AfterValidator, BaseModel, ConfigDict
 
 Time = Annotated[datetime, AfterValidator(lambda when: when if when.tzinfo else when.replace(tzinfo=timezone.utc))]
-"""Without a zone, as from a user's check or another tool, it counts as UTC. Python cannot compare the two kinds."""
+"""A time that always has a zone. A time without one, as from a user's check or another tool, is taken as UTC.
+
+Python cannot compare times with and without a zone.
+"""
 
 
 class Part(BaseModel):  # noqa: D101 - a docstring would be the description of parts that have none

@@ -1,4 +1,4 @@
-"""How the reports of several parts of a run on one cluster become one."""
+"""Merges the reports of several commands that ran on one cluster, as in `nightly` or a user's runbook."""
 
 from collections.abc import Sequence
 
@@ -15,16 +15,16 @@ PROOF = StepReport(
     proof="revision, keys and hash are those of the cluster",
     undo="none needed: nothing is changed on the hosts",
 )
-"""The only step that belongs to no planner: it needs no observation, and no lock."""
+"""The step that test-restores a backup. No planner creates it, because it needs no observation and no lock."""
 
 
 def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequence[str]) -> ClusterReport:
-    """Return the members and findings of the last verification, with the steps and the results of all parts."""
+    """Merge the reports of a run's parts: steps and results come from `parts`, members and findings from `state`."""
     reports = (*parts, state)
     changed = {member.name for report in parts for member in report.members if member.changed}
     objects = [report.objects for report in parts if report.objects is not None]
     update = {
-        "outcome": _outcome(reports),
+        "outcome": _overall_outcome(reports),
         "members": [member.model_copy(update={"changed": member.name in changed}) for member in state.members],
         "plan": [step for report in parts for step in report.plan],
         "refusals": list(dict.fromkeys(refusal for report in parts for refusal in report.refusals)),
@@ -42,8 +42,8 @@ def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequen
     return state.model_copy(update=update)
 
 
-def _outcome(reports: Sequence[ClusterReport]) -> Outcome:
-    """Return the outcome of all parts. A backup is no change."""
+def _overall_outcome(reports: Sequence[ClusterReport]) -> Outcome:
+    """Return the overall outcome of several reports. Saving a backup does not count as a change."""
     outcomes = {report.outcome for report in reports}
     changed = any(report.changed for report in reports)
     if Outcome.FAILED in outcomes or (Outcome.REFUSED in outcomes and changed):
@@ -54,11 +54,12 @@ def _outcome(reports: Sequence[ClusterReport]) -> Outcome:
 
 
 def in_sequence(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_only: bool) -> ClusterReport:
-    """Return the report of a user's runbook. It has the latest members, and the latest findings of each check."""
+    """Merge the parts of a user's runbook into a report with the latest members and each check's latest findings."""
     state = next(part for part in reversed(parts) if part.members)
     report = combined(parts, state, notes)
     changed = report.changed_hosts
-    has_failed = report.outcome is Outcome.REFUSED and report.changed  # also by a task, whose part has no members
+    # Only the merged report shows every change: the part of a user's task has no members.
+    has_failed = report.outcome is Outcome.REFUSED and report.changed
     outcome = Outcome.FAILED if has_failed else report.outcome
     if report.changed and not report.stopped:
         outcome = Outcome.CHANGED
@@ -68,14 +69,14 @@ def in_sequence(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_o
     update = {
         "outcome": outcome,
         "members": [member.model_copy(update={"changed": member.name in changed}) for member in report.members],
-        "findings": _latest([part.findings for part in parts]),
-        "hidden": _latest([part.hidden for part in parts]),
+        "findings": _latest_findings([part.findings for part in parts]),
+        "hidden": _latest_findings([part.hidden for part in parts]),
         "authority": next((part.authority for part in reversed(parts) if part.authority), None),
     }
     return report.model_copy(update=update)
 
 
-def _latest(findings_of_parts: Sequence[Sequence[Finding]]) -> list[Finding]:
+def _latest_findings(findings_of_parts: Sequence[Sequence[Finding]]) -> list[Finding]:
     """Return the findings of each check from the last part that has run it."""
     latest: list[Finding] = []
     for findings in findings_of_parts:

@@ -1,6 +1,26 @@
-"""What is wrong with a cluster, the most urgent first. All output formats use it.
+"""Groups the findings of a cluster into problems, the most urgent first, and makes the headline from them.
 
-A problem is a finding with everything that follows from it. The same finding of several members is one problem.
+One fault causes many findings: a stopped member fails several checks, and a wrong setting shows on every member. A
+reader needs each fault once. So a problem is a finding together with all findings that follow from it, and the same
+finding on several members is one problem.
+
+Grouping loses nothing: each finding that is not ok belongs to exactly one problem, either as one of its `findings`, or
+as a consequence in `follows` or `margin`. Here, three findings are one problem:
+
+>>> from nornir_etcd.report.model import Cause, ClusterReport, Finding
+>>> def warning(code, subject, message, cause=None):
+...     return Finding(code=code, severity="warning", subject=subject, message=message, cause=cause)
+>>> findings = [
+...     warning("disk", "cp-1", "the disk is slow"),
+...     warning("disk", "cp-2", "the disk is slow"),
+...     warning("read", "cp-1", "reads are slow", Cause(code="disk", subject="cp-1")),
+... ]
+>>> [problem] = problems(ClusterReport(name="shop", outcome="checked", members=[], findings=findings))
+>>> problem.text, problem.consequences
+('cp-1, cp-2: the disk is slow', '1 other finding follows from this')
+
+`checks.causes` decides which finding causes which. The headline of a cluster says why its run stopped, or else names
+its worst problem, or else says what the run has done.
 """
 
 from collections import Counter, defaultdict
@@ -19,27 +39,27 @@ from nornir_etcd.report.undelete.attention import attention_phrase, is_listing, 
 from nornir_etcd.report.usage.text import usage_sentence
 
 MARGIN = "cluster.quorum"
-"""How many more members may fail is shown with the problem that costs a member."""
+"""The code of the finding that says how many more members may fail. Its message joins the text of its cause."""
 SPLIT = "cluster.split"
-"""Always comes first: while two clusters run, other findings may be about the wrong one."""
+"""The code of the finding that two clusters run. It comes first: other findings may be about the wrong cluster."""
 URGENCY = ("failed", "refused", "critical", "unknown", "warning", "changed", "planned", "skipped", "unchanged", "ok")
-"""The words of `headline`, the most urgent first."""
+"""The states of a cluster that `headline` returns, the most urgent first."""
 MOST_NAMES = 4
-"""A headline counts more clusters than this instead of naming them."""
+"""The most clusters that a headline names. If there are more, it shows their number."""
 
 
 class Problem(NamedTuple):
-    """A finding of one or several members, or of the cluster.
+    """One fault as readers see it: the same finding on one or several subjects, with its consequences.
 
     Attributes:
-        severity: the severity.
+        severity: the severity of the findings.
         text: the members and the message, as one sentence.
         remedies: what the operator can do.
         codes: the codes of the findings.
-        waiver: set if it is waived.
-        findings: the findings.
-        follows: the findings that follow from them.
-        margin: what follows for the quorum, which the text includes.
+        waiver: the waiver of the findings; None if they are not waived.
+        findings: the findings that were grouped into this problem.
+        follows: the findings that they cause, except findings about the quorum.
+        margin: the findings about the quorum that they cause. `text` includes their messages.
     """
 
     severity: Severity
@@ -53,17 +73,17 @@ class Problem(NamedTuple):
 
     @property
     def counts(self) -> bool:
-        """Whether the operator should act."""
+        """Whether the operator should act: the problem is not waived, and its severity is neither advice nor ok."""
         return self.waiver is None and self.severity not in (Severity.ADVICE, Severity.OK)
 
     @property
     def since(self) -> datetime | None:
-        """When it began; None if that is unknown."""
+        """The earliest time at which one of the findings began; None if that is unknown."""
         return min((finding.since for finding in self.findings if finding.since), key=epoch, default=None)
 
     @property
     def evidence(self) -> list[tuple[str, dict[str, str]]]:
-        """What was read, with the names of the members of which it is true."""
+        """The evidence of the findings, as pairs of member names and the evidence that these members share."""
         subjects: defaultdict[tuple[tuple[str, str], ...], dict[str, None]] = defaultdict(dict)
         for finding in self.findings:
             if finding.evidence:
@@ -72,7 +92,7 @@ class Problem(NamedTuple):
 
     @property
     def consequences(self) -> str:
-        """How many findings follow from it; empty if there are none."""
+        """A phrase that says how many findings follow from this problem; empty if there are none."""
         if not self.follows:
             return ""
         if self.codes == ("host.unreachable",):
@@ -81,55 +101,59 @@ class Problem(NamedTuple):
 
 
 def problems(cluster: ClusterData, *, include_ok: bool = False) -> list[Problem]:
-    """Return the problems of a cluster, then its advice, then what is waived.
+    """Group a cluster's findings into problems: the most urgent first, then advice, then waived problems.
 
     Args:
-        cluster: the cluster.
-        include_ok: also return what is ok, at the end.
+        cluster: the cluster's report.
+        include_ok: also group the findings that are ok, and return them at the end.
     """
-    findings = {_key(finding): finding for finding in cluster.findings}
+    findings = {_finding_key(finding): finding for finding in cluster.findings}
     follows: defaultdict[tuple[str, str], list[Finding]] = defaultdict(list)
     groups: defaultdict[tuple[object, ...], list[Finding]] = defaultdict(list)
     for finding in cluster.findings:
         root = finding
-        while root.cause and _key(root.cause) in findings:
-            root = findings[_key(root.cause)]
+        while root.cause and _finding_key(root.cause) in findings:
+            root = findings[_finding_key(root.cause)]
         if root is not finding:
-            follows[_key(root)].append(finding)
+            follows[_finding_key(root)].append(finding)
         elif include_ok or finding.severity is not Severity.OK:
-            text = f"{finding.code} {finding.measure}" if finding.measure else _message(finding)
+            text = f"{finding.code} {finding.measure}" if finding.measure else _message_without_name(finding)
             is_of_cluster = finding.subject == cluster.name
             groups[finding.severity, text, finding.waiver, is_of_cluster].append(finding)
-    found = [
-        _problem(group, [finding for root in group for finding in follows.pop(_key(root), ())], cluster)
+    unsorted = [
+        _build_problem(group, [finding for root in group for finding in follows.pop(_finding_key(root), ())], cluster)
         for group in groups.values()
     ]
-    # Of two that are equally urgent, the one with more consequences is more likely the cause of both.
+    # If two problems are equally urgent, the problem with more consequences is more likely the cause of both.
     return sorted(
-        found,
+        unsorted,
         key=lambda problem: (
             not problem.counts or SPLIT not in problem.codes,
-            not _refuses(problem, cluster),
+            not _caused_refusal(problem, cluster),
             urgency(problem.findings[0]),
             -len(problem.follows),
         ),
     )
 
 
-def _refuses(problem: Problem, cluster: ClusterData) -> bool:
-    """Whether a problem is why a run was refused."""
+def _caused_refusal(problem: Problem, cluster: ClusterData) -> bool:
+    """Return whether a problem is the reason why the run was refused."""
     return problem.counts and any(is_stated(refusal, problem.findings) for refusal in cluster.refusals)
 
 
 def single_problem(finding: Finding) -> Problem:
-    """Return a finding as a problem without consequences, for the page of a report."""
-    another = f"not {finding.subject}"  # the subject is shown, even if it is a cluster
-    name = finding.subject if finding.raised_on else another
-    return _problem([finding], [], ClusterData(name=name, outcome=Outcome.CHECKED, members=[]))
+    """Wrap one finding in a `Problem` without consequences, so that the HTML templates can show it alone."""
+    # The text omits a subject that equals the cluster's name. With another name, the subject is always shown.
+    other_name = f"not {finding.subject}"
+    name = finding.subject if finding.raised_on else other_name
+    return _build_problem([finding], [], ClusterData(name=name, outcome=Outcome.CHECKED, members=[]))
 
 
 def headline(cluster: ClusterData) -> tuple[str, str]:
-    """Return `main_line` with the setbacks of the run. If it has failed, they come first: they are the likely cause."""
+    """Return a cluster's state as one word, and the text of `main_line` with the incidents during the run.
+
+    If the run has stopped, the incidents come first, because they are the likely cause.
+    """
     word, text = main_line(cluster)
     if not cluster.setbacks:
         return word, text
@@ -138,37 +162,41 @@ def headline(cluster: ClusterData) -> tuple[str, str]:
 
 
 def main_line(cluster: ClusterData) -> tuple[str, str]:
-    """Return the state of a cluster as one word, and in one line its worst problem, or else what was done.
+    """Return a cluster's state as one word, and a line with its worst problem or else with what the run has done.
 
     The word is `ok`, the severity of the worst problem, or the result of a run that changed something or failed.
     """
     worst = next(iter(problems(cluster)), None)
     if cluster.stopped:
         reasons = [*wrong(cluster), *(step.error for step in cluster.plan if step.error)]
-        if worst is not None and (SPLIT in worst.codes or _refuses(worst, cluster) or not reasons):
+        if worst is not None and (SPLIT in worst.codes or _caused_refusal(worst, cluster) or not reasons):
             reasons = [worst.text]
         return cluster.outcome.value, next(iter(reasons), "")
     if worst is not None and worst.counts:
         return worst.severity.value, worst.text
     if attention := attention_phrase(cluster):
-        work = _other_work([cluster]) if is_listing(cluster) else deeds([cluster])
+        work = _general_work_phrase([cluster]) if is_listing(cluster) else deeds([cluster])
         return "warning", "; ".join(filter(None, (work, attention)))
     word = "ok" if cluster.outcome is Outcome.CHECKED else cluster.outcome.value
-    return word, _without_problems([cluster])
+    return word, _headline_without_problems([cluster])
 
 
 def verdict(report: ReportData) -> tuple[str, str]:
-    """Return the headline of the worst cluster, and how many others have problems; without problems, that of all."""
+    """Return the state and the headline of a whole run.
+
+    This is the headline of the worst cluster, with the number of other clusters that have problems. If no cluster has a
+    problem, the line sums up all clusters.
+    """
     headlines = [(cluster.name, *headline(cluster)) for cluster in report.clusters]
     name, word, text = min(headlines, key=lambda line: URGENCY.index(line[1]), default=("", "ok", "no cluster"))
-    count = sum(URGENCY.index(word) < URGENCY.index("changed") for _, word, _ in headlines)
-    if count or len(headlines) <= 1:
-        also = f"; {plural(count - 1, 'other cluster')} with problems" if count > 1 else ""
-        return word, f"{name}: {text}{also}"
+    problem_count = sum(URGENCY.index(word) < URGENCY.index("changed") for _, word, _ in headlines)
+    if problem_count or len(headlines) <= 1:
+        suffix = f"; {plural(problem_count - 1, 'other cluster')} with problems" if problem_count > 1 else ""
+        return word, f"{name}: {text}{suffix}"
     alike = [cluster for cluster, (_, state, _) in zip(report.clusters, headlines, strict=True) if state == word]
     unchanged = [name for name, state, _ in headlines if state != word]
-    also = f"; {_cluster_names(unchanged)} unchanged" if unchanged else ""
-    return word, f"{_cluster_names([cluster.name for cluster in alike])}: {_without_problems(alike)}{also}"
+    suffix = f"; {_cluster_names(unchanged)} unchanged" if unchanged else ""
+    return word, f"{_cluster_names([cluster.name for cluster in alike])}: {_headline_without_problems(alike)}{suffix}"
 
 
 def _cluster_names(names: Sequence[str]) -> str:
@@ -176,7 +204,7 @@ def _cluster_names(names: Sequence[str]) -> str:
 
 
 def is_only_usage(cluster: ClusterData) -> bool:
-    """Whether a run did nothing but count what fills the database."""
+    """Return whether the run only measured the database usage of this cluster, and ran no checks."""
     return (
         cluster.usage is not None
         and cluster.outcome is Outcome.CHECKED
@@ -184,14 +212,14 @@ def is_only_usage(cluster: ClusterData) -> bool:
     )
 
 
-def _without_problems(clusters: Sequence[ClusterData]) -> str:
-    """Return what there is to report about clusters without problems."""
+def _headline_without_problems(clusters: Sequence[ClusterData]) -> str:
+    """Return the headline for clusters without problems: what was done and how many members are healthy, or usage."""
     if all(map(is_only_usage, clusters)) and (usages := [cluster.usage for cluster in clusters if cluster.usage]):
         count = sum(usage.total.key_count for usage in usages)
         total = sum(usage.total.size for usage in usages)
         return usage_sentence(usages[0]) if len(usages) == 1 else f"{count:,} keys take {size(total)}"
     members = [member for cluster in clusters for member in cluster.members]
-    work = deeds(clusters) or _other_work(clusters)
+    work = deeds(clusters) or _general_work_phrase(clusters)
     if work and members and all(member.deployed is False for member in members):
         return work
     if work and all(is_only_objects(cluster) and not shows_members(cluster) for cluster in clusters):
@@ -199,8 +227,11 @@ def _without_problems(clusters: Sequence[ClusterData]) -> str:
     return "; ".join(filter(None, (work, health(members))))
 
 
-def _other_work(clusters: Sequence[ClusterData]) -> str:
-    """Return the number of steps that have no words of their own, or that there were none. Empty after `verify`."""
+def _general_work_phrase(clusters: Sequence[ClusterData]) -> str:
+    """Return a general phrase, such as "ran 3 steps" or "no changes", for work that has no summary phrase.
+
+    The phrase is empty after a command that only reads, such as `verify`.
+    """
     statuses = [step.status for cluster in clusters for step in cluster.plan]
     if not statuses and clusters and all(cluster.objects is not None for cluster in clusters):
         return _objects_without_steps(clusters)
@@ -217,7 +248,7 @@ def _other_work(clusters: Sequence[ClusterData]) -> str:
 
 
 def _objects_without_steps(clusters: Sequence[ClusterData]) -> str:
-    """Return what `undelete` has listed, or why it had nothing to do."""
+    """Return a phrase for an `undelete` without steps: how many objects it listed, or why it had nothing to do."""
     states = Counter(row.state for cluster in clusters for row in cluster.objects or ())
     if states["deleted"] and all(map(is_listing, clusters)):
         return f"found {plural(states['deleted'], 'deleted object')}"
@@ -237,7 +268,7 @@ def work_besides_problem(cluster: ClusterData) -> str:
 
 
 def ordered_problems(clusters: Iterable[ClusterData]) -> list[tuple[ClusterData, Problem]]:
-    """Return all problems with their clusters, the most urgent first, and what is ok."""
+    """Return the problems of all clusters, each with its cluster: the most urgent first, and ok findings last."""
     pairs = [(cluster, problem) for cluster in clusters for problem in problems(cluster, include_ok=True)]
     return sorted(pairs, key=lambda pair: urgency(pair[1].findings[0]))
 
@@ -250,23 +281,23 @@ def causes(report: ReportData) -> list[Finding]:
 
 
 def member_names(names: Sequence[str], cluster: ClusterData) -> str:
-    """Return the names of members as text."""
+    """Return the names separated by commas, or "all members" if they are as many as the cluster's members."""
     return "all members" if len(names) > 1 and len(names) == len(cluster.members) else ", ".join(names)
 
 
-def _key(finding: Finding | Cause) -> tuple[str, str]:
+def _finding_key(finding: Finding | Cause) -> tuple[str, str]:
     return finding.code, finding.subject
 
 
-def _message(finding: Finding) -> str:
-    """Return the message without the name of the member, which is shown anyway."""
+def _message_without_name(finding: Finding) -> str:
+    """Return a finding's message without the member's name at its start. The caller shows the names itself."""
     return finding.message.removeprefix(finding.raised_on or f"{finding.subject}: ")
 
 
-def _problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: ClusterData) -> Problem:
+def _build_problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: ClusterData) -> Problem:
     margin = [finding for finding in follows if finding.code == MARGIN]
     lost = [finding for finding in margin if finding.severity is Severity.CRITICAL]
-    sentences = [*(finding.message for finding in lost), _sentence(findings, cluster)]
+    sentences = [*(finding.message for finding in lost), _group_sentence(findings, cluster)]
     return Problem(
         findings[0].severity,
         "; ".join(dict.fromkeys([*sentences, *(finding.message for finding in margin)])),
@@ -279,24 +310,25 @@ def _problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: C
     )
 
 
-def _similar(subjects: Sequence[str], count: int, cluster: ClusterData) -> str:
-    """Return who else has the finding of the first subject, with other figures."""
+def _similar_findings_phrase(subjects: Sequence[str], count: int, cluster: ClusterData) -> str:
+    """Return a phrase, such as "similar on cp-2", for the findings that differ from the first only in numbers."""
     if len(subjects) == 1:
         return f"and {plural(count - 1, 'similar finding')}"
-    others = subjects[1:]
-    is_everyone = len(others) > 1 and len(subjects) == len(cluster.members)
-    return f"similar on {'all other members' if is_everyone else ', '.join(others)}"
+    other_subjects = subjects[1:]
+    is_everyone = len(other_subjects) > 1 and len(subjects) == len(cluster.members)
+    return f"similar on {'all other members' if is_everyone else ', '.join(other_subjects)}"
 
 
-def _sentence(findings: Sequence[Finding], cluster: ClusterData) -> str:
-    """Return the message of these findings, with the members that it is about."""
-    message = _message(findings[0])
+def _group_sentence(findings: Sequence[Finding], cluster: ClusterData) -> str:
+    """Return one sentence for a group of findings: the members that they are about, and the message."""
+    message = _message_without_name(findings[0])
     subjects = list(dict.fromkeys(finding.subject for finding in findings))
     members = member_names(subjects, cluster)
-    if subjects == [cluster.name]:  # a full database raises the same alarm on several members
+    # An alarm has the cluster as its subject, and a full database raises the same alarm on several members.
+    if subjects == [cluster.name]:
         return ", ".join(sorted(finding.raised_on for finding in findings if finding.raised_on)) + message
-    if len(set(map(_message, findings))) > 1:
-        return f"{subjects[0]}: {message} ({_similar(subjects, len(findings), cluster)})"
+    if len(set(map(_message_without_name, findings))) > 1:
+        return f"{subjects[0]}: {message} ({_similar_findings_phrase(subjects, len(findings), cluster)})"
     if not findings[0].plural_verb:
         return f"{members}: {message}"
     verb, _, predicate = message.partition(" ")

@@ -4,8 +4,8 @@ Every metric is a gauge with the cluster as a label, so that one folder can cont
 Unknown values have no sample, because 0 would be a value. Names follow https://prometheus.io/docs/practices/naming/.
 There are no timestamps, because the collector rejects them.
 
-Of a series that is in two files, the collector logs an error and serves either value. So each command has its own:
-those of a verification have no further label, and those of any other command have its name as the label `runbook`.
+If a series is in two files, the collector logs an error and serves either value. So each command writes its own series:
+`verify` and `nightly` add no label, and other commands add their name as the label `runbook`.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from nornir_etcd.unknown import NOT_ASKED
 
 if TYPE_CHECKING:
     Sample = tuple[str, str, float | None, dict[str, str]]
-    """Name, description, value (None: unknown), and the labels except the cluster."""
+    """A metric's name, its description, its value (None if unknown), and its labels except the cluster."""
 
 FINDING_VALUES = {Severity.OK: 0, Severity.WARNING: 1, Severity.CRITICAL: 2, Severity.UNKNOWN: 3, Severity.ADVICE: 0}
 """Severities as numbers, the same as in monitoring plugins."""
@@ -54,7 +54,7 @@ def to_prometheus(report: ReportData, owners: Collection[Owner] = ()) -> str:
 
     Args:
         report: the report.
-        owners: those of the other files in the folder.
+        owners: the runbooks that have written series without the label `runbook` to other files in the folder.
     """
     writer = {} if _is_owner(report, owners) else {WRITER: report.runbook}
     registry = CollectorRegistry(auto_describe=False)
@@ -66,17 +66,17 @@ def to_prometheus(report: ReportData, owners: Collection[Owner] = ()) -> str:
                 labels = {"cluster": cluster.name, **cluster_labels}
                 if name not in gauges:
                     gauges[name] = Gauge(name, meaning, list(labels), registry=registry)
-                # The text must be valid for UTF-8. The library escapes the rest.
+                # A label must be encodable as UTF-8. prometheus_client does all other escaping.
                 texts = (text.encode("utf-8", "backslashreplace").decode() for text in labels.values())
                 gauges[name].labels(*texts).set(value)
     return f"{generate_latest(registry).decode()}# {' '.join(summary_line(report).split())}\n"
 
 
 def _is_owner(report: ReportData, owners: Collection[Owner]) -> bool:
-    """Whether a run writes its series without its name.
+    """Return whether a run writes its series without the label `runbook`.
 
     `verify` and `nightly` both do, so that the series continue if they take turns in one file. If each has a file of
-    its own, the one that came first keeps them.
+    its own, the runbook that wrote first keeps the series without the label.
     """
     rivals = [runbook for runbook in VERIFICATIONS if runbook != report.runbook]
     is_taken = any(Owner(cluster.name, rival) in owners for cluster in report.clusters for rival in rivals)
@@ -85,18 +85,18 @@ def _is_owner(report: ReportData, owners: Collection[Owner]) -> bool:
 
 def _samples(report: ReportData, cluster: ClusterData, writer: dict[str, str]) -> Iterator[Sample]:
     if report.runbook != "usage":
-        yield from _labelled(_state(report, cluster), writer)
+        yield from _add_labels(_state_samples(report, cluster), writer)
     if cluster.usage:
         counter = {} if report.runbook == "usage" else {WRITER: report.runbook}
         source = {} if cluster.usage.live else {"source": "backup"}
-        yield from _labelled(_usage(cluster.usage), counter | source)
+        yield from _add_labels(_usage_samples(cluster.usage), counter | source)
 
 
-def _labelled(samples: Iterable[Sample], more: dict[str, str]) -> Iterator[Sample]:
+def _add_labels(samples: Iterable[Sample], more: dict[str, str]) -> Iterator[Sample]:
     return ((name, meaning, value, labels | more) for name, meaning, value, labels in samples)
 
 
-def _state(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
+def _state_samples(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
     yield from _run_samples(report, cluster)
     for severity in Severity:
         count = cluster.count(severity)
@@ -104,15 +104,15 @@ def _state(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
     yield "nornir_etcd_findings_waived", "Findings that are waived.", cluster.waived, {}
     waived = [finding for finding in cluster.findings if finding.waiver]
     not_waived = [finding for finding in cluster.findings if not finding.waiver]
-    yield from _findings("nornir_etcd_finding", "a finding that is not waived", not_waived)
-    yield from _findings("nornir_etcd_finding_waived", "a waived finding", waived)
+    yield from _finding_samples("nornir_etcd_finding", "a finding that is not waived", not_waived)
+    yield from _finding_samples("nornir_etcd_finding_waived", "a waived finding", waived)
     yield "nornir_etcd_members", "Members of the inventory.", len(cluster.members), {}
     yield "nornir_etcd_members_healthy", "Members that are healthy.", healthy(cluster), {}
     for member in cluster.members:
-        yield from _member(member)
-        yield from _certificates(member.name, member.certificates)
-    yield from _certificates("controller", cluster.certificates)
-    yield from _backup(cluster)
+        yield from _member_samples(member)
+        yield from _certificate_samples(member.name, member.certificates)
+    yield from _certificate_samples("controller", cluster.certificates)
+    yield from _backup_samples(cluster)
     meaning = "Whether the target's peer port can be reached from the source: 1 or 0."
     for link in cluster.mesh:
         reached = None if link.state == "unknown" else link.state == "open"
@@ -120,7 +120,7 @@ def _state(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
 
 
 def _run_samples(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
-    """Return the run's metrics for one cluster, as if it were the only one."""
+    """Yield the time, duration, success and exit code of the run, as if this were its only cluster."""
     seconds = (report.finished_at - report.started_at).total_seconds()
     exit_code = report.model_copy(update={"clusters": [cluster]}).exit_code
     labels = {WRITER: report.runbook, "tool": report.tool}
@@ -132,8 +132,8 @@ def _run_samples(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
     yield "nornir_etcd_exit_code", "Exit code for the report of this cluster.", exit_code, {}
 
 
-def _findings(name: str, kind: str, findings: Iterable[Finding]) -> Iterator[Sample]:
-    """Yield the worst severity for each code and subject."""
+def _finding_samples(name: str, kind: str, findings: Iterable[Finding]) -> Iterator[Sample]:
+    """Yield a sample for each code and subject, with the worst severity of its findings. Consequences are skipped."""
     worst: dict[tuple[str, str], Severity] = {}
     for finding in findings:
         if finding.cause is None:
@@ -144,7 +144,7 @@ def _findings(name: str, kind: str, findings: Iterable[Finding]) -> Iterator[Sam
         yield name, meaning, FINDING_VALUES[severity], {"code": code, "subject": subject}
 
 
-def _backup(cluster: ClusterData) -> Iterator[Sample]:
+def _backup_samples(cluster: ClusterData) -> Iterator[Sample]:
     if (backup := cluster.backup) is None:
         return
     yield "nornir_etcd_backup_timestamp_seconds", "Time at which the newest backup began.", epoch(backup.newest_at), {}
@@ -155,8 +155,8 @@ def _backup(cluster: ClusterData) -> Iterator[Sample]:
         yield "nornir_etcd_backup_restore_seconds", meaning, backup.restore_seconds, {}
 
 
-def _usage(usage: UsageReport) -> Iterator[Sample]:
-    """Yield the resources and the namespaces that the report lists, so the number of series is limited."""
+def _usage_samples(usage: UsageReport) -> Iterator[Sample]:
+    """Yield the usage samples. Only the listed resources and namespaces have any, which limits the series."""
     prefix = "nornir_etcd_usage"
     yield f"{prefix}_timestamp_seconds", "Time of the data that was counted.", epoch(usage.taken_at), {}
     yield f"{prefix}_db_size_bytes", "Size of the database that was counted.", usage.db_size, {}
@@ -188,7 +188,7 @@ def _usage(usage: UsageReport) -> Iterator[Sample]:
             yield f"{name}_former_bytes", meaning, share.former_size, label | estimated
 
 
-def _member(member: MemberReport) -> Iterator[Sample]:
+def _member_samples(member: MemberReport) -> Iterator[Sample]:
     label = {"member": member.name}
     details = {name: getattr(member, name) for name in ("address", "member_id", "version", "image")}
     yield "nornir_etcd_member_info", "Details of the member. Unknown labels are empty.", 1, label | details
@@ -217,21 +217,23 @@ def _member(member: MemberReport) -> Iterator[Sample]:
         yield "nornir_etcd_member_alarm", "An active alarm of the member: 1.", 1, {**label, "alarm": alarm}
 
 
-def _certificates(owner: str, certificates: Iterable[CertificateReport]) -> Iterator[Sample]:
-    """Return the validity of certificates. Metrics that x509-certificate-exporter also has use the same names.
+def _certificate_samples(owner: str, certificates: Iterable[CertificateReport]) -> Iterator[Sample]:
+    """Yield the validity of certificates as samples, with the metric names of x509-certificate-exporter.
 
     The label serial_number is omitted, because each renewal would start a new series. If a bundle contains an old and a
     new CA with the same name, the one that expires first is used.
     """
     names = ("place", "filename", "filepath", "subject_CN", "issuer_CN", "is_ca")
-    first: dict[tuple[str, str, str, str, str, str], CertificateReport] = {}
+    first_to_expire: dict[tuple[str, str, str, str, str, str], CertificateReport] = {}
     for certificate in certificates:
         is_served = certificate.place in {"client", "peer"}
         place, path = (certificate.place, "") if is_served else ("file", certificate.place)
         is_ca = str(certificate.is_ca).lower()
         texts = (place, basename(path), path, certificate.subject, certificate.issuer, is_ca)
-        first[texts] = min(first.get(texts, certificate), certificate, key=lambda held: epoch(held.not_after))
-    for texts, certificate in first.items():
+        first_to_expire[texts] = min(
+            first_to_expire.get(texts, certificate), certificate, key=lambda candidate: epoch(candidate.not_after)
+        )
+    for texts, certificate in first_to_expire.items():
         labels = {"member": owner, **dict(zip(names, texts, strict=True))}
         validity = "of the certificate's validity, in seconds since 1970."
         yield "x509_cert_not_before", f"Start {validity}", epoch(certificate.not_before), labels

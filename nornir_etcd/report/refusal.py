@@ -1,4 +1,4 @@
-"""The part of a report that has a refusal as data."""
+"""The part of a report that has a refusal as separate fields, for programs."""
 
 from collections.abc import Sequence
 from dataclasses import asdict
@@ -22,7 +22,7 @@ class RefusalReport(Part):
 
 
 def refusal_report(refusal: Refusal, cluster: str) -> RefusalReport:
-    """Return a refusal for the report. One that names no host concerns its cluster."""
+    """Convert a refusal for the report. If the refusal names no host, the cluster's name is used."""
     return RefusalReport.model_validate(asdict(refusal) | {"host": refusal.host or cluster})
 
 

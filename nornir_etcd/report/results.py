@@ -26,7 +26,7 @@ LEVELS = {
     Severity.UNKNOWN: logging.ERROR,
     Severity.CRITICAL: logging.CRITICAL,
 }
-"""`print_result` shows INFO and above, unless it gets a `severity_level`."""
+"""The log level of each severity. `print_result` shows INFO and above, unless it gets a `severity_level`."""
 _HEALTH = {True: "healthy", False: "unhealthy", None: "health unknown"}
 
 
@@ -38,12 +38,12 @@ def to_results(report: ReportData) -> AggregatedResult:
         members = {member.name: member for member in cluster.members}
         hosts = dict.fromkeys([*members, *(step.host for step in cluster.plan if step.host)])
         findings = sorted(cluster.findings, key=urgency)
-        own = [_result("warning", warning, logging.WARNING) for warning in report.warnings]
-        own += _cluster_results(cluster)
-        own += [_finding_result(finding) for finding in findings if finding.subject not in hosts]
+        cluster_results = [_result("warning", warning, logging.WARNING) for warning in report.warnings]
+        cluster_results += _cluster_results(cluster)
+        cluster_results += [_finding_result(finding) for finding in findings if finding.subject not in hosts]
         state = ": ".join(filter(None, headline(cluster)))
         total = _result(name, state, changed=cluster.changed, failed=cluster.exit_code != 0)
-        _add(results, f"cluster {cluster.name}", total, own)
+        _append_results(results, f"cluster {cluster.name}", total, cluster_results)
         for host in hosts:
             member = members.get(host)
             parts = [_step_result(step) for step in cluster.plan if step.host == host]
@@ -53,12 +53,15 @@ def to_results(report: ReportData) -> AggregatedResult:
             total = _result(
                 name, state, logging.ERROR if is_lost else logging.INFO, changed=host in cluster.changed_hosts
             )
-            _add(results, host, total, parts)
+            _append_results(results, host, total, parts)
     return results
 
 
-def _add(results: AggregatedResult, key: str, total: Result, parts: Sequence[Result]) -> None:
-    """Add results after the one that sums them up. A name that is in several clusters gets those of all."""
+def _append_results(results: AggregatedResult, key: str, total: Result, parts: Sequence[Result]) -> None:
+    """Append a summary result and its parts under `key`, and raise the summary's flags and level to cover them.
+
+    A host that is in several clusters collects the results of all these clusters.
+    """
     multi = results.setdefault(harmless(key), MultiResult(results.name))
     multi += [total, *parts]
     for summing in (total, multi[0]):
@@ -68,7 +71,7 @@ def _add(results: AggregatedResult, key: str, total: Result, parts: Sequence[Res
 
 
 def _cluster_results(cluster: ClusterData) -> Iterable[Result]:
-    """Yield what belongs to no host, except findings."""
+    """Yield the results for a cluster's error, refusals, steps on the controller, and notes."""
     if cluster.error:
         yield _result("error", cluster.error, logging.ERROR, failed=True)
     yield from (_result("refused", refusal, logging.ERROR, failed=True) for refusal in cluster.refusals)
@@ -94,14 +97,14 @@ def _step_result(step: StepReport) -> Result:
 
 
 def _is_changed(step: StepReport) -> bool:
-    """Reports of earlier releases do not have `changed`."""
+    """Return whether a step changed anything. Reports of earlier releases lack that field, so the action decides."""
     if step.changed is None and step.status is StepStatus.DONE:
         return any(action.changes for action in Action if action == step.action)
     return bool(step.changed)
 
 
 def _finding_result(finding: Finding) -> Result:
-    """Return a finding. One that is waived, or that follows from another one, does not fail."""
+    """Return a finding as a result. It has failed if it is critical, unless it is waived or has a cause."""
     lines = [f"{finding.severity}: {finding.message}"]
     level = LEVELS[finding.severity]
     if finding.waiver:
@@ -118,6 +121,9 @@ def _finding_result(finding: Finding) -> Result:
 
 
 def _result(name: str, text: str, level: int = logging.INFO, *, changed: bool = False, failed: bool = False) -> Result:
-    """Return a result without a host: a report has no inventory. `print_result` prints its texts as they are."""
+    """Return a Nornir result with escaped texts, because `print_result` prints them as they are.
+
+    The result has no host, because a report has no inventory.
+    """
     level = max(level, logging.ERROR) if failed else level
     return Result(None, harmless(text), changed=changed, failed=failed, severity_level=level, name=harmless(name))

@@ -1,4 +1,4 @@
-"""The diffs of a plan for readers: each once, although every host has its own name and addresses."""
+"""Groups the diffs of a plan, so that diffs that differ only in each host's name and addresses are shown once."""
 
 import re
 from collections import Counter
@@ -9,17 +9,17 @@ from nornir_etcd.report.figures import plural
 from nornir_etcd.report.problems import member_names
 
 _WORD = r"(\[[0-9a-fA-F:]+\]|[\w.-]+)"
-"""An IPv6 address in a URL, or what may be a name or another address."""
+"""The pattern for a word that may identify a host: a name, an IPv4 address, or an IPv6 address in brackets."""
 
 
 class StepDiff(NamedTuple):
     """The diff of a step on one or several hosts.
 
     Attributes:
-        hosts: their names, as text.
-        title: the step.
+        hosts: the names of the hosts, as text.
+        title: the title of the step.
         text: the diff of the first host.
-        example: that host, if the others have their own names and addresses in its place; otherwise empty.
+        example: the name of the first host if the diffs differ in names and addresses; empty if they are equal.
     """
 
     hosts: str
@@ -29,7 +29,7 @@ class StepDiff(NamedTuple):
 
     @property
     def heading(self) -> str:
-        """The hosts and the step, and whose diff is shown."""
+        """The line above the diff: the hosts, the step and, if their diffs differ, the host whose diff is shown."""
         remark = f" (shown for {self.example}; the others differ only in names and addresses)" if self.example else ""
         return f"{self.hosts}: {self.title}{remark}"
 
@@ -41,13 +41,13 @@ class StepDiff(NamedTuple):
 
 
 def step_diffs(cluster: ClusterData, *, each_host: bool = False) -> list[StepDiff]:
-    """Return the diffs of a cluster's plan. Equal ones are always returned once.
+    """Return the diffs of a cluster's plan, grouped so that equal diffs appear once.
 
     Args:
-        cluster: the cluster.
-        each_host: also return those that differ only in the names and addresses of their hosts.
+        cluster: the cluster's report.
+        each_host: do not group diffs that differ only in the names and addresses of their hosts.
     """
-    owners = {} if each_host else _owners(cluster)
+    owners = {} if each_host else _members_by_address(cluster)
     groups: list[list[_HostDiff]] = []
     for step in (step for step in cluster.plan if step.diff):
         diff = _HostDiff(step.host or "controller", step.title, step.diff)
@@ -72,14 +72,14 @@ class _HostDiff(NamedTuple):
     text: str
 
 
-def _owners(cluster: ClusterData) -> dict[str, str]:
-    """Return the member of each name and address that belongs to only one. Certificates have its further ones."""
+def _members_by_address(cluster: ClusterData) -> dict[str, str]:
+    """Map each name and address that only one member has to that member. The SANs of its certificates count too."""
     names = {
         member.name: {member.name, member.address, *(name for part in member.certificates for name in part.sans)}
         for member in cluster.members
     }
-    counts = Counter(name for own in names.values() for name in own)
-    return {name: member for member, own in names.items() for name in own if counts[name] == 1}
+    counts = Counter(name for aliases in names.values() for name in aliases)
+    return {name: member for member, aliases in names.items() for name in aliases if counts[name] == 1}
 
 
 def _are_alike(first: _HostDiff, second: _HostDiff, owners: dict[str, str]) -> bool:
@@ -88,15 +88,16 @@ def _are_alike(first: _HostDiff, second: _HostDiff, owners: dict[str, str]) -> b
     if first.title != second.title or len(lines) != len(other_lines):
         return False
     return all(
-        line == other or _pattern(line, first.host, owners) == _pattern(other, second.host, owners)
+        line == other or _comparable_words(line, first.host, owners) == _comparable_words(other, second.host, owners)
         for line, other in zip(lines, other_lines, strict=True)
     )
 
 
-def _pattern(line: str, host: str, owners: dict[str, str]) -> list[str | bool]:
-    """Return the parts of a line, with True in the place of the host's own names and addresses.
+def _comparable_words(line: str, host: str, owners: dict[str, str]) -> list[str | bool]:
+    """Split a diff line for comparison between hosts: the host's own names and addresses are replaced by True.
 
-    A line that names all members, such as the endpoints of an API server, may have the others in any order.
+    If the line names all members, as the endpoints of an API server do, the other members are replaced by False, so
+    that their order does not matter.
     """
     words = re.split(_WORD, line)
     members = [owners.get(word.strip("[]")) for word in words]

@@ -17,7 +17,7 @@ WORST_FIRST = (Severity.CRITICAL, Severity.UNKNOWN, Severity.WARNING, Severity.A
 
 
 def unreached(member: MemberReport) -> bool:
-    """Whether the host should have been read, but was unreachable."""
+    """Return whether a member's host should have been read, but was unreachable."""
     return member.ssh != "ok" and not member.ssh.startswith(NOT_ASKED)
 
 
@@ -32,19 +32,22 @@ def healthy(part: ReportData | ClusterData) -> int:
 
 
 def as_known(members: Sequence[MemberReport]) -> Sequence[MemberReport]:
-    """Return the members, with unknown health if neither a host nor a member has answered: the fault may be here."""
+    """Return the members, all with unknown health if no host and no member has answered.
+
+    In that case, the fault may be on the controller and not in the cluster.
+    """
     if any(not unreached(member) or member.member_id or member.healthy for member in members):
         return members
     return [member.model_copy(update={"healthy": None}) for member in members]
 
 
 def has_health(members: Sequence[MemberReport]) -> bool:
-    """Whether any of these members exists, and is known to be healthy or not."""
+    """Return whether the health of at least one existing member is known."""
     return any(member.healthy is not None and member.deployed is not False for member in as_known(members))
 
 
 def health(members: Sequence[MemberReport]) -> str:
-    """Return how many members are healthy. Those that do not exist yet, or are not known, are not called unhealthy."""
+    """Return a phrase such as "2 of 3 members healthy". Unknown and undeployed members are not called unhealthy."""
     existing = [member.healthy for member in as_known(members) if member.deployed is not False]
     missing = len(members) - len(existing)
     if missing and not existing:
@@ -59,20 +62,20 @@ def health(members: Sequence[MemberReport]) -> str:
 
 
 def wrong(cluster: ClusterData) -> list[str]:
-    """Return the reasons why the run failed, each once. Those that are already in findings are omitted."""
+    """Return a cluster's error, refusals and SSH failures, each once, unless a finding already reports them."""
     findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
     refusals = (refusal for refusal in cluster.refusals if not is_stated(refusal, findings))
-    unreached_hosts = (member.ssh for member in _unexplained(cluster))
+    unreached_hosts = (member.ssh for member in _unreached_without_finding(cluster))
     return [reason for reason in dict.fromkeys((cluster.error, *refusals, *unreached_hosts)) if reason]
 
 
 def is_stated(refusal: str, findings: Iterable[Finding]) -> bool:
-    """Whether a refusal contains one of these findings, as the planner states them."""
+    """Return whether the text of a refusal quotes one of these findings, in the form that the planner uses."""
     statements = (finding.evidence.get("ssh") or f"{finding.subject}: {finding.message}" for finding in findings)
     return any(statement in refusal for statement in statements)
 
 
-def _unexplained(cluster: ClusterData) -> list[MemberReport]:
+def _unreached_without_finding(cluster: ClusterData) -> list[MemberReport]:
     """Return the members whose host was unreachable, and that have no finding about it."""
     explained = {finding.subject for finding in cluster.findings if finding.code == "host.unreachable"}
     return [member for member in cluster.members if unreached(member) and member.name not in explained]
@@ -86,26 +89,35 @@ def finding_counts(part: ReportData | ClusterData) -> list[tuple[str, Severity |
     if part.waived:
         parts.append((f"{part.waived} waived", None))
     clusters = part.clusters if isinstance(part, ReportData) else [part]
-    if hosts := sum(len(_unexplained(cluster)) for cluster in clusters):
+    if hosts := sum(len(_unreached_without_finding(cluster)) for cluster in clusters):
         parts.append((f"{plural(hosts, 'host')} not reached", Severity.UNKNOWN))
     return parts
 
 
 def only_rehearsed(steps: Sequence[StepReport]) -> int:
     """Return on how many members an upgrade was rehearsed, if that is all that these steps have done; otherwise 0."""
-    others = [step for step in steps if step.action not in (Action.REHEARSE_UPGRADE, Action.PULL_IMAGE)]
+    other_steps = [step for step in steps if step.action not in (Action.REHEARSE_UPGRADE, Action.PULL_IMAGE)]
     are_done = all(step.status is StepStatus.DONE for step in steps)
-    return sum(step.action == Action.REHEARSE_UPGRADE for step in steps) if are_done and not others else 0
+    return sum(step.action == Action.REHEARSE_UPGRADE for step in steps) if are_done and not other_steps else 0
+
+
+def nagios_status(report: ReportData) -> str:
+    """Return the status of a report for Nagios: OK, WARNING, CRITICAL or UNKNOWN. `exit_codes` has their numbers."""
+    if any(step.status is StepStatus.FAILED for step in report.plan) or report.count(Severity.CRITICAL):
+        return "CRITICAL"
+    if report.exit_code:
+        return "UNKNOWN"
+    return "WARNING" if report.count(Severity.WARNING) or attention_counts(report.clusters) else "OK"
 
 
 def run_name(report: ReportData) -> str:
-    """Return the runbook, and whether it was a dry run."""
+    """Return the name of the runbook, followed by "(dry run)" for a dry run."""
     return f"{report.runbook}{' (dry run)' if report.dry_run else ''}"
 
 
 def summary(report: ReportData) -> list[tuple[str, Severity | None]]:
     """Return the parts of the summary line, each with its severity. The first one begins with `run_name`."""
-    count = sum(len(cluster.changed_hosts) + _removed(cluster) for cluster in report.clusters)
+    count = sum(len(cluster.changed_hosts) + _removed_member_count(cluster) for cluster in report.clusters)
     saved = sum((step.action, step.status) == (Action.SAVE_BACKUP, StepStatus.DONE) for step in report.plan)
     changed = f", {plural(saved, 'backup')} saved" if saved and not count else f", {count or 'nothing'} changed"
     if created := sum(row.state == "created" for cluster in report.clusters for row in cluster.objects or ()):
@@ -132,7 +144,7 @@ def summary(report: ReportData) -> list[tuple[str, Severity | None]]:
 
 
 def _object_total(report: ReportData) -> str:
-    """Return how many objects `undelete` has listed, planned, written or created."""
+    """Return a phrase that says how many objects `undelete` has listed, planned, written or created."""
     clusters = [cluster for cluster in report.clusters if not (report.dry_run and cluster.stopped)]
     states = [row.state for cluster in clusters for row in cluster.objects or ()]
     if all(map(is_listing, report.clusters)):
@@ -153,11 +165,11 @@ def _task_counts(report: ReportData) -> list[tuple[str, Severity | None]]:
 
 
 def summary_line(report: ReportData) -> str:
-    """Return the summary line."""
+    """Return the last line of a report as plain text: runbook, health, changes, findings and duration."""
     return " · ".join(text for text, _ in summary(report))
 
 
-def _removed(cluster: ClusterData) -> int:
+def _removed_member_count(cluster: ClusterData) -> int:
     """Return the number of removed members, which no longer have a row."""
     removals = (step for step in cluster.plan if step.action == Action.REMOVE_MEMBER)
     hosts = {step.host for step in removals if step.status is StepStatus.DONE}

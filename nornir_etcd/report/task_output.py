@@ -1,4 +1,4 @@
-"""What users' tasks have returned, as lines for readers."""
+"""Prepares the output of users' tasks for reports: groups it, shortens it, and finds the line with an error."""
 
 import re
 from collections import defaultdict
@@ -10,12 +10,12 @@ from nornir_etcd.report.problems import member_names
 from nornir_etcd.util.escape import harmless
 
 LAST_LINES = 10
-"""Lines of a shortened output. It keeps the end, where programs print their result or their error."""
+"""The number of lines that a shortened output keeps from its end, where programs print their result or error."""
 LINE_LENGTH = 200
-"""Characters of each line in a shortened output."""
+"""The maximum number of characters in each line of a shortened output."""
 
 _APT_SUMMARY = r"E: (Sub-process \S*dpkg |Some index files |Unable to (fetch some|lock|acquire) )|N: "
-"""apt ends with such a line, whatever the cause was."""
+"""The pattern for the general lines with which apt ends after a failure, whatever the cause was."""
 _APT_CAUSE = r"(?m)^(?:E: .*|dpkg: (?:error|unrecoverable).*(?:\n .*)?)"
 _DPKG_CONSEQUENCE = "dependency problems - leaving"
 
@@ -38,28 +38,31 @@ def outputs(cluster: ClusterData) -> list[Output]:
 
 
 def plain_lines(output: str) -> str:
-    """Return an output with one kind of line break, and none at its end. dpkg and curl end lines with a return."""
+    """Return an output with newlines for carriage returns, which dpkg and curl print, and none at either end."""
     return re.sub(r"\r\n?", "\n", output).strip("\n")
 
 
 def shortened(output: str) -> str:
-    """Return the last lines of an output, each of limited length, after a line that counts the others."""
+    """Return the last lines of an output, each of limited length, after a line that says how many were omitted."""
     lines = plain_lines(output).split("\n")
     if len(lines) > LAST_LINES + 1:
         lines = [f"[{plural(len(lines) - LAST_LINES, 'earlier line')} left out]", *lines[-LAST_LINES:]]
-    return "\n".join(map(_cut, lines))
+    return "\n".join(map(_truncate, lines))
 
 
 def failure_line(output: str) -> str:
-    """Return the last line of a failed task that has a word. If apt only sums up there, return the cause above it."""
+    """Return the line that explains a failed task: the last line of its output that contains a word.
+
+    If that line is only apt's general summary, return the specific error above it.
+    """
     text = re.sub(r"\x1b\[[0-9;]*[A-Za-z]", "", plain_lines(output))
     line = next((line for line in reversed(text.split("\n")) if re.search(r"\w", line)), "")
     if re.match(_APT_SUMMARY, line):
         errors = reversed(re.findall(_APT_CAUSE, text))
         causes = (error for error in errors if not re.match(_APT_SUMMARY, error) and _DPKG_CONSEQUENCE not in error)
         line = next(causes, line)
-    return _cut(harmless(" ".join(line.split())))
+    return _truncate(harmless(" ".join(line.split())))
 
 
-def _cut(line: str) -> str:
+def _truncate(line: str) -> str:
     return line if len(line) <= LINE_LENGTH else f"{line[: LINE_LENGTH - 3]}..."

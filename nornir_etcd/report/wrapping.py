@@ -13,13 +13,13 @@ from nornir_etcd.report.commands import COMMANDS, WIDTH, command_parts, continue
 from nornir_etcd.report.layout import Indented
 
 PHRASE = r"[^ ].*?(?: ·(?= )|$)"
-"""A part of a line whose parts are separated by dots."""
+"""The pattern for one phrase in a line whose phrases are separated by " · "."""
 _BULLETS = ("→", "·", "✗")
 _WORD = rf"(?:{COMMANDS}|[^ ])+"
 
 
 class Narrow(NamedTuple):
-    """A part that takes at most `WIDTH` columns, also in a pipe."""
+    """A rich renderable that is limited to the wrapping width of reports, even if the output is a pipe."""
 
     part: RenderableType
 
@@ -28,12 +28,12 @@ class Narrow(NamedTuple):
 
 
 class Wrapped(NamedTuple):
-    """A paragraph. A command that does not fit a line gets lines of its own, without its backticks.
+    """A wrapped paragraph. A command that does not fit on a line gets lines of its own, without its backticks.
 
     Attributes:
-        text: without line breaks.
-        indent: of all lines but the first.
-        unit: a pattern for what stays on one line, if it fits one.
+        text: the paragraph, without line breaks.
+        indent: the number of spaces before each line but the first.
+        unit: the pattern for a piece of text that is only split if it is longer than a line.
     """
 
     text: Text
@@ -61,7 +61,7 @@ class Wrapped(NamedTuple):
                 start = unit.start()
                 width = later_width
                 if is_list or cell_len(unit[0]) > width:
-                    lines = _own_lines(console, parts, width)
+                    lines = _separate_lines(console, parts, width)
                     if before.plain in _BULLETS:
                         before = Text.assemble(before, " ", next(lines, ""))
                     yield from filter(None, (before, *lines))
@@ -78,7 +78,7 @@ class Wrapped(NamedTuple):
 
 
 def wrapped(part: RenderableType) -> RenderableType:
-    """Return a part of a report with each of its sentences as `Wrapped`. Tables, diffs and logs stay as they are."""
+    """Return a renderable with each of its sentences as a `Wrapped`. Tables, diffs and logs stay as they are."""
     if isinstance(part, Group):
         return Group(*map(wrapped, part.renderables))
     if isinstance(part, Indented):
@@ -90,8 +90,11 @@ def wrapped(part: RenderableType) -> RenderableType:
     return part
 
 
-def _own_lines(console: Console, parts: list[tuple[str, list[str]]], width: int) -> Iterator[Text]:
-    """Yield a long word or commands. Punctuation after a command is dropped: it would be copied with it."""
+def _separate_lines(console: Console, parts: list[tuple[str, list[str]]], width: int) -> Iterator[Text]:
+    """Yield separate lines for a long word or for commands.
+
+    Punctuation after a command is dropped, because users would copy it with the command.
+    """
     for text, commands in parts:
         if len(parts) == 1 or text.strip(".,;:"):
             yield from Text(text).wrap(console, width, overflow="fold")

@@ -1,4 +1,4 @@
-"""A cluster, and the result of a run for it."""
+"""The part of a report that has the result of a run for one cluster."""
 
 from enum import Enum
 from typing import Annotated, Literal
@@ -19,13 +19,13 @@ from nornir_etcd.report.usage.model import UsageReport
 class Outcome(str, Enum):
     """The result of a run for one cluster."""
 
-    UNCHANGED = "unchanged"  # there were no differences
+    UNCHANGED = "unchanged"  # There was nothing to change.
     CHANGED = "changed"
-    PLANNED = "planned"  # a dry run with differences
-    REFUSED = "refused"  # the request is not safe; nothing was changed
-    FAILED = "failed"  # a step failed, or the cluster could not be processed
-    CHECKED = "checked"  # verify: it changes nothing
-    SKIPPED = "skipped"  # it was not started, because another cluster was not well
+    PLANNED = "planned"  # A dry run has found something to change.
+    REFUSED = "refused"  # The request is not safe, and nothing was changed.
+    FAILED = "failed"  # A step failed, or the cluster could not be processed.
+    CHECKED = "checked"  # The command only reads, as `verify` does.
+    SKIPPED = "skipped"  # The cluster was not started, because another cluster had a problem.
 
     __str__ = str.__str__
 
@@ -42,7 +42,7 @@ class AuthorityReport(Part):
 
 
 class Link(Part):
-    """A connection: can this source reach the peer port of a member?"""
+    """The result of an attempt to connect to a member's peer port, from the controller or another member."""
 
     source: Annotated[str, Field(description='The member that connects, or "controller"')]
     target: Annotated[str, Field(description="The member whose peer port it connects to")]
@@ -60,18 +60,18 @@ class BackupReport(Part):
     id: Annotated[str, Field(description="Its ID, as restore takes it")] = ""
     path: Annotated[str, Field(description="Path or URL of its archive; empty if its manifest is unreadable")] = ""
     size: Annotated[int | None, Field(description="Bytes of its archive")] = None
-    proven_at: Annotated[Time | None, Field(description="When a backup was last restored by a rehearsal")] = None
-    restore_seconds: Annotated[float | None, Field(description="How long that rehearsal took")] = None
+    proven_at: Annotated[Time | None, Field(description="When a backup was last test-restored")] = None
+    restore_seconds: Annotated[float | None, Field(description="How long that test restore took")] = None
     encryption: Annotated[
         list[EncryptionCount] | None,
-        Field(description="How the values in that rehearsal's backup are stored; null if they were not counted"),
+        Field(description="How the values in the test-restored backup are stored; null if they were not counted"),
     ] = None
 
 
 class ClusterData(Part):
-    """The content of a `ClusterReport`."""
+    """The fields of a `ClusterReport`: the result of a run for one cluster."""
 
-    model_config = ConfigDict(defer_build=True)  # runs only create the subclass
+    model_config = ConfigDict(defer_build=True)  # Runs only create the subclass, so this validator is rarely needed.
 
     name: Annotated[str, Field(description="Its deploy_name")]
     outcome: Annotated[Outcome, Field(description="The result of the run for this cluster")]
@@ -98,7 +98,7 @@ class ClusterData(Part):
     ] = None
     usage: Annotated[UsageReport | None, Field(description="What fills the database; null if not counted")] = None
     error: Annotated[str, Field(description="Why the run of this cluster ended early; empty if it did not")] = ""
-    omitted_ok: Annotated[int, Field(description="Findings that are ok, and only in the cluster's own report")] = 0
+    omitted_ok: Annotated[int, Field(description="Number of ok findings that this shortened report omits")] = 0
     restored_backup: Annotated[str, Field(description="ID of the backup that restore uses; otherwise empty")] = ""
     renewal_due_at: Annotated[
         Time | None, Field(description="When the next certificate is due; only set by certs and certs renew")
@@ -125,19 +125,23 @@ class ClusterData(Part):
 
     @property
     def changed_hosts(self) -> set[str]:
-        """The names of the members that were changed, also by a user's task or a reboot."""
+        """The names of the hosts that were changed, including changes by a user's task or a reboot."""
         steps = (step for step in self.plan if step.action in (TASK, REBOOT) and step.changed and step.host)
         return {member.name for member in self.members if member.changed} | {step.host for step in steps}
 
     def count(self, severity: Severity) -> int:
-        """Return the number of findings with this severity that count."""
+        """Return the number of findings with this severity that are neither waived nor caused by another finding."""
         omitted = self.omitted_ok if severity is Severity.OK else 0
         return omitted + sum(finding.severity is severity and finding.counts for finding in self.findings)
 
     @property
     def exit_code(self) -> int:
         """The exit code of a report with only this cluster."""
-        return 3 if self.stopped else 1 if self.count(Severity.CRITICAL) else 4 if self.count(Severity.UNKNOWN) else 0
+        if self.stopped:
+            return 3
+        if self.count(Severity.CRITICAL):
+            return 1
+        return 4 if self.count(Severity.UNKNOWN) else 0
 
     @property
     def owned(self) -> list[tuple[str, CertificateReport]]:
@@ -147,7 +151,7 @@ class ClusterData(Part):
 
     @property
     def ways(self) -> dict[str, dict[str, Link | None]]:
-        """The connections as a matrix: a row for each source, a column for each member. None: not tried."""
+        """The connections to peer ports, by source and then by target member. None means that none was tried."""
         links = {(link.source, link.target): link for link in self.mesh}
         sources = dict.fromkeys(link.source for link in self.mesh)
         names = [member.name for member in self.members]

@@ -1,4 +1,4 @@
-"""A finding of a check."""
+"""The part of a report that has the result of a check: a finding, with its severity, waiver and cause."""
 
 from datetime import date
 from enum import Enum
@@ -11,7 +11,7 @@ from nornir_etcd.util.escape import harmless
 
 
 class Severity(str, Enum):
-    """The severity of a finding. `unknown`: the check could not run, which is never ok. `advice` does not count."""
+    """The severity of a finding. `unknown`: the check could not run, which is never ok. `advice` is no problem."""
 
     OK = "ok"
     ADVICE = "advice"
@@ -19,7 +19,7 @@ class Severity(str, Enum):
     CRITICAL = "critical"
     UNKNOWN = "unknown"
 
-    __str__ = str.__str__  # an f-string shows the word in every release of Python
+    __str__ = str.__str__  # With this, an f-string shows the value in every release of Python.
 
 
 class Waiver(Part):
@@ -35,14 +35,14 @@ class Waiver(Part):
 
 
 class Cause(Part):
-    """The finding that explains another one."""
+    """A reference to the finding that causes another finding."""
 
     code: Annotated[str, Field(description="Code of that finding")]
     subject: Annotated[str, Field(description="Subject of that finding")]
 
 
 class Finding(Part):
-    """A result of a check. Findings form a tree: those with a cause follow from it, and do not count."""
+    """A result of a check. A finding with a `cause` follows from another finding, and is not counted as a problem."""
 
     code: Annotated[str, Field(description="Stable code, such as member.unstarted")]
     severity: Annotated[Severity, Field(description="How serious it is")]
@@ -63,12 +63,12 @@ class Finding(Part):
 
     @property
     def counts(self) -> bool:
-        """Whether it is neither waived nor explained by another finding."""
+        """Whether the finding counts for totals and exit code: it is neither waived nor caused by another finding."""
         return self.waiver is None and self.cause is None
 
     @property
     def raised_on(self) -> str:
-        """For an alarm, whose subject is the cluster: the host of the member that has raised it; otherwise empty."""
+        """The host of the member that has raised the alarm, if this finding is an alarm; otherwise empty."""
         return self.evidence.get("host", "") if self.code == "cluster.alarm" else ""
 
     def __repr__(self) -> str:

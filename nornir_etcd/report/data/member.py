@@ -1,4 +1,4 @@
-"""A member, with its certificates and the counters of its disk."""
+"""The part of a report that describes a member, with its certificates and the counters of its disk."""
 
 from typing import Annotated, Literal
 
@@ -24,7 +24,7 @@ class CertificateReport(Part):
 
 
 class Histogram(Part):
-    """How long an operation of a member took, from its start on."""
+    """The durations of one kind of disk operation, counted since the member started."""
 
     counts: Annotated[
         dict[str, int], Field(description="Number of operations that took at most this many seconds, or inf")
@@ -33,7 +33,7 @@ class Histogram(Part):
 
 
 class DiskCounters(Part):
-    """The counters of a member's disk. A later run measures the disk from here on."""
+    """A reading of a member's disk metrics. A later run compares with it, to measure only the time in between."""
 
     read_at: Annotated[float, Field(description="When they were read, in seconds since the epoch")]
     started_at: Annotated[float, Field(description="When the member started, in seconds since the epoch")]

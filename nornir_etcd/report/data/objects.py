@@ -1,4 +1,4 @@
-"""An object of Kubernetes that `undelete` has looked at. It has its name, and never its content."""
+"""The part of a report that describes a Kubernetes object of `undelete`: its name, and never its content."""
 
 from datetime import datetime
 from typing import Annotated
@@ -37,4 +37,4 @@ class ObjectReport(Part):
         datetime | None, Field(description="Without deleted_at: it was deleted between content_at and this time")
     ] = None
     content_at: Annotated[datetime | None, Field(description="Its content is as it was at this time")] = None
-    other_states: Annotated[list[FormerState], Field(description="Those that were not chosen, the newest first")] = []
+    other_states: Annotated[list[FormerState], Field(description="States that were not chosen, newest first")] = []

@@ -1,11 +1,11 @@
-"""Rows of plain values."""
+"""The data of a table, which the formats can use without importing `Table`."""
 
 from collections.abc import Iterable, Sequence
 from typing import Any
 
 
 class Rows(list[dict[str, Any]]):
-    """The content of a `Table`."""
+    """The data of a `Table`: a dictionary for each row, with a title and the names of the columns."""
 
     def __init__(
         self, title: str, columns: Sequence[str], rows: Iterable[Iterable[Any]], shown: Sequence[str] = ()

@@ -1,4 +1,4 @@
-"""A run of one runbook on all its clusters."""
+"""The top level of a report: a run of one runbook on all its clusters."""
 
 from collections.abc import Sequence
 from typing import Annotated, Literal
@@ -15,9 +15,9 @@ SCHEMA_VERSION: Literal["1"] = "1"
 
 
 class ReportData(Part):
-    """The content of a `Report`."""
+    """The fields of a `Report`: the result of one runbook for all its clusters."""
 
-    model_config = ConfigDict(defer_build=True)  # runs only create the subclass
+    model_config = ConfigDict(defer_build=True)  # Runs only create the subclass, so this validator is rarely needed.
 
     schema_version: Annotated[
         Literal["1"], Field(description="Version of this format. Later releases add fields without changing it")
@@ -46,7 +46,7 @@ class ReportData(Part):
         return [finding for cluster in self.clusters for finding in cluster.findings]
 
     def count(self, severity: Severity) -> int:
-        """Return the number of findings with this severity that count."""
+        """Return the number of findings with this severity that are neither waived nor caused by another finding."""
         return sum(cluster.count(severity) for cluster in self.clusters)
 
     @property
@@ -56,7 +56,7 @@ class ReportData(Part):
 
     @property
     def changed(self) -> bool:
-        """Whether any host was changed. A backup changes none, and neither does a refused run: see `exit_code`."""
+        """Whether any host was changed. This is False after a backup, and after a refused run: see `exit_code`."""
         return any(cluster.changed for cluster in self.clusters)
 
     @property

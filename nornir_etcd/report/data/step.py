@@ -1,4 +1,4 @@
-"""A step of a run."""
+"""The part of a report that describes one step of the plan, and its result."""
 
 from enum import Enum
 from typing import Annotated
@@ -20,10 +20,10 @@ TITLE_LENGTH = 60
 class StepStatus(str, Enum):
     """The result of a step in the plan."""
 
-    PLANNED = "planned"  # a dry run stops here
+    PLANNED = "planned"  # The steps of a dry run keep this status.
     DONE = "done"
     FAILED = "failed"
-    SKIPPED = "skipped"  # an earlier step failed or was refused, or no machine can test-restore a backup
+    SKIPPED = "skipped"  # An earlier step failed or was refused, or no machine can test-restore a backup.
 
     __str__ = str.__str__
 
@@ -56,7 +56,7 @@ class StepReport(Part):
 
     @property
     def title(self) -> str:
-        """Its action; for a user's task, with the beginning of its name or command."""
+        """The step's action. For a user's task, the beginning of its name or command follows."""
         if self.action != TASK:
             return self.action
         name = " ".join(self.reason.split())
@@ -64,7 +64,10 @@ class StepReport(Part):
 
     @property
     def state(self) -> str:
-        """Its status; `changed` or `unchanged` for a user's task that is done. Other steps only run if they must."""
+        """The step's status as it is shown: a user's task that is done shows `changed` or `unchanged` instead.
+
+        Other steps need no such distinction, because they only run if they are needed.
+        """
         if self.action == TASK and self.status is StepStatus.DONE and self.changed is not None:
             return "changed" if self.changed else "unchanged"
         return self.status.value

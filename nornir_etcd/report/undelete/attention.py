@@ -1,4 +1,4 @@
-"""Which objects need attention, and how many."""
+"""Decides which objects of `undelete` need the operator's attention, and counts them."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -16,11 +16,11 @@ LABELS = {
     "still deleted": Severity.WARNING,
     "to check": Severity.WARNING,
 }
-"""Why an object needs attention, the most urgent first."""
+"""The labels that say why an object needs attention, with their severities, the most urgent first."""
 
 
 def attention_label(row: ObjectReport) -> str:
-    """Return one of `LABELS`; empty if the object needs no attention."""
+    """Return the label that says why an object needs attention; empty if it needs none."""
     if row.state in {"refused", "unreadable"}:
         return row.state
     if not row.remedy:
@@ -31,7 +31,10 @@ def attention_label(row: ObjectReport) -> str:
 
 
 def attention_counts(clusters: Iterable[ClusterData]) -> dict[str, int]:
-    """Return how many objects have each label, without zeros. A run that has stopped leaves planned objects deleted."""
+    """Return the number of objects for each attention label that occurs.
+
+    If a run has stopped, its planned objects count as still deleted.
+    """
     counts: Counter[str] = Counter()
     for cluster in clusters:
         is_stopped = cluster.stopped
@@ -41,26 +44,29 @@ def attention_counts(clusters: Iterable[ClusterData]) -> dict[str, int]:
 
 
 def attention_phrase(cluster: ClusterData) -> str:
-    """Return the counts as a part of a headline; empty if no object needs attention."""
+    """Return a phrase such as "2 objects need attention: 2 refused"; empty if no object needs attention."""
     counts = attention_counts([cluster])
     parts = ", ".join(f"{count} {label}" for label, count in counts.items())
     return parts and f"{plural(sum(counts.values()), 'object needs', 'objects need')} attention: {parts}"
 
 
 def is_only_objects(cluster: ClusterData) -> bool:
-    """Whether a run did nothing but `undelete`. A user's runbook may combine it with other commands."""
+    """Return whether a run did nothing but `undelete`. A user's runbook may combine it with other commands."""
     has_other_steps = any(step.action not in (Action.CREATE_OBJECTS, Action.WRITE_OBJECTS) for step in cluster.plan)
     has_checks = bool(cluster.count(Severity.OK))
     return cluster.objects is not None and not (has_other_steps or has_checks or cluster.usage)
 
 
 def shows_members(cluster: ClusterData) -> bool:
-    """Whether the table of members is worth its space. After `undelete`, it only is if a member may be the cause."""
+    """Return whether to show the member table. After `undelete`, only an unhealthy member or an alarm shows it."""
     if is_only_objects(cluster):
         return any(not member.healthy or member.alarms for member in cluster.members)
     return bool(cluster.members)
 
 
 def is_listing(cluster: ClusterData) -> bool:
-    """Whether `undelete` had no targets. A run with targets has rows of the state `deleted` too."""
+    """Return whether `undelete` only listed deleted objects, because it was given no targets.
+
+    The objects' states cannot tell this: a run with targets has objects in the state `deleted` too.
+    """
     return cluster.outcome is Outcome.CHECKED

@@ -1,4 +1,4 @@
-"""The outline of objects on a terminal, and before the question that confirms their plan."""
+"""Renders the objects of `undelete` for a terminal: in the report, and in the question that confirms the plan."""
 
 import io
 from collections.abc import Iterator
@@ -20,19 +20,19 @@ _NAME = rf"and \d+ more$|{SHELL_WORD}"
 
 
 def object_blocks(cluster: ClusterData, detail: Detail) -> list[list[RenderableType]]:
-    """Return what needs attention, then the notes, then the other objects."""
-    others = [list(_group(group)) for group in other_groups(cluster, detail)]
-    return [*_attention(cluster, detail), _notes(cluster), *others]
+    """Return the blocks for a cluster's objects: the objects that need attention, the notes, then all other objects."""
+    other_blocks = [list(_group_lines(group)) for group in other_groups(cluster, detail)]
+    return [*_attention_blocks(cluster, detail), _notes(cluster), *other_blocks]
 
 
 def question_text(cluster: ClusterData, question: str, width: int = WIDTH) -> str:
     """Return the plan with the question below it. Notes and counts come last, so that they stay on the screen."""
-    planned = [list(_group(group)) for group in other_groups(cluster, "short") if group.label == "planned"]
+    planned = [list(_group_lines(group)) for group in other_groups(cluster, "short") if group.label == "planned"]
     phrase = attention_phrase(cluster)
     last = [_sentence(line) for line in (phrase and f"{phrase} (see above)", question) if line]
     text = io.StringIO()
     console = Console(file=text, width=min(width, WIDTH), height=25, color_system=None, force_jupyter=False)
-    for block in filter(None, (*_attention(cluster, "short"), *planned, _notes(cluster), last)):
+    for block in filter(None, (*_attention_blocks(cluster, "short"), *planned, _notes(cluster), last)):
         console.print(*block, Text(), crop=False)
     return "\n".join(line.rstrip() for line in text.getvalue().rstrip().split("\n"))
 
@@ -45,23 +45,23 @@ def _notes(cluster: ClusterData) -> list[RenderableType]:
     return [_sentence(f"· {note}") for note in dict.fromkeys(cluster.notes)]
 
 
-def _attention(cluster: ClusterData, detail: Detail) -> list[list[RenderableType]]:
-    return [[part for group in groups for part in _group(group)] for groups in attention_groups(cluster, detail)]
+def _attention_blocks(cluster: ClusterData, detail: Detail) -> list[list[RenderableType]]:
+    return [[part for group in groups for part in _group_lines(group)] for groups in attention_groups(cluster, detail)]
 
 
-def _group(group: Group) -> Iterator[RenderableType]:
+def _group_lines(group: Group) -> Iterator[RenderableType]:
     label = (group.label.upper(), STYLES[group.severity]) if group.severity else (group.label, "bold")
     yield Wrapped(Text.assemble(label, f" {group.title}"))
     for case in group.cases:
         for batch in case.batches:
             yield Indented(Wrapped(Text(" · ".join(batch.facts), "dim"), 0, PHRASE))
-            yield Indented(Indented(_Lines(batch)))
+            yield Indented(Indented(_BatchView(batch)))
         if case.remedy:
             yield Indented(Wrapped(Text(f"→ {case.remedy}", "cyan")))
 
 
-class _Lines(NamedTuple):
-    """Resources, counts and names in columns. Names begin below their resource if one of them needs the space."""
+class _BatchView(NamedTuple):
+    """The lines of a batch, in columns for resource, count and names. Long names wrap below the resource."""
 
     batch: Batch
 

@@ -21,21 +21,24 @@ from nornir_etcd.report.undelete.times import deleted_together, deletion_epoch, 
 from nornir_etcd.util.escape import harmless, printable
 
 Detail = Literal["short", "plan", "all"]
-"""`plan` names each object that would come back. Only `all` has no limits."""
+"""How many objects are named: `short` names a few, `plan` each object that would come back, and `all` every object."""
 
 MAX_ATTENTION = 200
-"""About this many objects are named for each label."""
+"""The approximate limit of objects that are named for each attention label."""
 MAX_NAMES = 20
-"""Names in a line of deleted objects, and differences or other states of an object."""
+"""The most names in a line of deleted objects. It also limits the differences and other states of an object."""
 FEW_NAMES = 3
-"""Names in a line of objects about which there is nothing to say."""
+"""The most names in a line of routine objects, such as objects that came back without a remark."""
 
 _STATES = ("planned", "created", "written", "deleted", "left-out", "exists")
 _Value = TypeVar("_Value")
 
 
 class Line(NamedTuple):
-    """Objects of one resource. Names and differences are quoted as for a shell, and may end with a count."""
+    """One line of the outline: the objects of one resource that have the same differences.
+
+    Names and differences are quoted as for a shell, and may end with "and 3 more".
+    """
 
     resource: str
     total: int
@@ -44,7 +47,7 @@ class Line(NamedTuple):
 
 
 class Batch(NamedTuple):
-    """Objects that were deleted together. `facts` are their namespace, their deletion and their content."""
+    """Objects that were deleted together. `facts` name their namespace, time of deletion, and source of content."""
 
     facts: list[str]
     lines: list[Line]
@@ -52,7 +55,7 @@ class Batch(NamedTuple):
 
 
 class Case(NamedTuple):
-    """Objects with the same remedy. It is empty if there is none, or if the next group shows it."""
+    """Objects with the same remedy. `remedy` is empty if they have none, or if a following group shows it."""
 
     batches: list[Batch]
     remedy: str
@@ -69,15 +72,15 @@ class Group(NamedTuple):
 
 def attention_groups(cluster: ClusterData, detail: Detail) -> list[list[Group]]:
     """Return the objects that need attention, the most urgent first. The groups of an inner list share one remedy."""
-    by_label = {attention_label(rows[0]): rows for rows in _grouped(cluster.objects or (), attention_label)}
+    by_label = {attention_label(rows[0]): rows for rows in _group_by(cluster.objects or (), attention_label)}
     sections: list[list[Group]] = []
     for label, severity in LABELS.items():
         rows = by_label.get(label, [])
         shown = rows if detail == "all" else _sample(rows)
         totals = Counter(map(_state_and_reason, rows))
-        same_reasons = _grouped(shown, _state_and_reason)
-        groups = [_group(alike, totals[_state_and_reason(alike[0])], detail) for alike in same_reasons]
-        sections += map(_with_one_remedy, _grouped(groups, _only_remedy))
+        same_reasons = _group_by(shown, _state_and_reason)
+        groups = [_build_group(alike, totals[_state_and_reason(alike[0])], detail) for alike in same_reasons]
+        sections += map(_with_remedy_on_last, _group_by(groups, _shared_remedy_key))
         if omitted := len(rows) - len(shown):
             title = f'{plural(omitted, "more object")}; -v and report.table("objects") show all'
             sections.append([Group(label, severity.value, title, [])])
@@ -85,16 +88,16 @@ def attention_groups(cluster: ClusterData, detail: Detail) -> list[list[Group]]:
 
 
 def other_groups(cluster: ClusterData, detail: Detail) -> list[Group]:
-    """Return the objects that need no attention. Of each state, those with a reason come first."""
+    """Return the groups of objects that need no attention. Within a state, groups with a reason come first."""
     rows = [row for row in cluster.objects or () if not attention_label(row)]
     rows.sort(key=lambda row: (_STATES.index(row.state), not row.reason))
-    groups = [_group(alike, len(alike), detail) for alike in _grouped(rows, _state_and_reason)]
+    groups = [_build_group(alike, len(alike), detail) for alike in _group_by(rows, _state_and_reason)]
     if cluster.stopped:
         return [group._replace(label="still deleted") if group.label == "planned" else group for group in groups]
     return groups
 
 
-def _grouped(values: Iterable[_Value], key: Callable[[_Value], Hashable]) -> list[list[_Value]]:
+def _group_by(values: Iterable[_Value], key: Callable[[_Value], Hashable]) -> list[list[_Value]]:
     groups: dict[Hashable, list[_Value]] = {}
     for value in values:
         groups.setdefault(key(value), []).append(value)
@@ -106,10 +109,10 @@ def _state_and_reason(row: ObjectReport) -> Hashable:
 
 
 def _sample(rows: list[ObjectReport]) -> list[ObjectReport]:
-    """Return a limited number of objects. Reasons and remedies take turns, so that a frequent one hides no rare one."""
+    """Return about `MAX_ATTENTION` objects, taken from each reason and remedy in turn, so that rare cases show."""
     if len(rows) <= MAX_ATTENTION:
         return rows
-    reasons = [_grouped(alike, lambda row: row.remedy) for alike in _grouped(rows, _state_and_reason)]
+    reasons = [_group_by(alike, lambda row: row.remedy) for alike in _group_by(rows, _state_and_reason)]
     cases = [case for case in chain.from_iterable(zip_longest(*reasons)) if case]
     share = max(MAX_NAMES, MAX_ATTENTION // len(cases))
     sample: list[ObjectReport] = []
@@ -119,17 +122,17 @@ def _sample(rows: list[ObjectReport]) -> list[ObjectReport]:
     return sample
 
 
-def _only_remedy(group: Group) -> Hashable:
-    """Return the remedy for all objects of a group, or else a key that no other group has."""
+def _shared_remedy_key(group: Group) -> Hashable:
+    """Return the key by which groups share a remedy: a group's only remedy, or else a unique key."""
     return (len(group.cases) == 1 and group.cases[0].remedy) or id(group)
 
 
-def _with_one_remedy(groups: list[Group]) -> list[Group]:
-    *others, last = groups
-    return [*(group._replace(cases=[group.cases[0]._replace(remedy="")]) for group in others), last]
+def _with_remedy_on_last(groups: list[Group]) -> list[Group]:
+    *earlier_groups, last = groups
+    return [*(group._replace(cases=[group.cases[0]._replace(remedy="")]) for group in earlier_groups), last]
 
 
-def _group(rows: list[ObjectReport], total: int, detail: Detail) -> Group:
+def _build_group(rows: list[ObjectReport], total: int, detail: Detail) -> Group:
     first = rows[0]
     label = attention_label(first)
     title = plural(total, "object")
@@ -139,25 +142,31 @@ def _group(rows: list[ObjectReport], total: int, detail: Detail) -> Group:
         title += f" ({first.state})"
     if first.reason:
         title += f": {harmless(' '.join(first.reason.split()))}"
-    same_remedies = _grouped(rows, lambda row: row.remedy)
+    same_remedies = _group_by(rows, lambda row: row.remedy)
     cases = [
-        Case(list(_batches(chain.from_iterable(similar), detail)), _joined([alike[0].remedy for alike in similar]))
-        for similar in _grouped(same_remedies, lambda alike: _wording(alike[0]))
+        Case(
+            list(_batches(chain.from_iterable(similar), detail)),
+            _merge_remedies([alike[0].remedy for alike in similar]),
+        )
+        for similar in _group_by(same_remedies, lambda alike: _remedy_wording_key(alike[0]))
     ]
     cases.sort(key=lambda case: not case.remedy)  # A remedy must not stand below objects that it is not meant for.
     return Group(label or first.state, label and LABELS[label].value, title, cases)
 
 
-def _wording(row: ObjectReport) -> Hashable:
-    """Return what remedies have in common that only differ in a command, if that shows which object it is for."""
-    (before, commands), *rest = command_parts(row.remedy)
-    if len(rest) == 1 and row.name in commands[0]:
-        return before, rest[0][0]
+def _remedy_wording_key(row: ObjectReport) -> Hashable:
+    """Return the key by which remedies are merged: the text around the command, if the command names the object.
+
+    Otherwise the key is the whole remedy.
+    """
+    (before, commands), *later_parts = command_parts(row.remedy)
+    if len(later_parts) == 1 and row.name in commands[0]:
+        return before, later_parts[0][0]
     return row.remedy
 
 
-def _joined(remedies: Sequence[str]) -> str:
-    """Return remedies of the same wording as one, with all their commands."""
+def _merge_remedies(remedies: Sequence[str]) -> str:
+    """Merge remedies that differ only in their commands into one remedy with all these commands."""
     if len(remedies) == 1:
         return printable(remedies[0])
     (before, _), (after, _) = command_parts(remedies[0])
@@ -166,41 +175,41 @@ def _joined(remedies: Sequence[str]) -> str:
 
 
 def _namespace(row: ObjectReport) -> str:
-    """Return the namespace under which an object is shown. A namespace stands with its content."""
+    """Return the namespace under which an object is shown. A Namespace object is shown with the objects in it."""
     return row.name if row.resource == "namespaces" else row.namespace
 
 
 def _batch_key(row: ObjectReport) -> Hashable:
     known_times = (bool(row.deleted_at), bool(row.deleted_at or row.deleted_before), bool(row.content_at))
-    others = tuple((state.source, bool(state.deleted_at), bool(state.content_at)) for state in row.other_states)
-    return _namespace(row), row.source, known_times, others
+    other_states = tuple((state.source, bool(state.deleted_at), bool(state.content_at)) for state in row.other_states)
+    return _namespace(row), row.source, known_times, other_states
 
 
 def _batches(rows: Iterable[ObjectReport], detail: Detail) -> Iterator[Batch]:
-    """Yield the newest deletion first: it is most likely the accident."""
-    batches = [batch for alike in _grouped(rows, _batch_key) for batch in deleted_together(alike)]
+    """Group objects into batches, and yield the newest deletion first, because it is most likely the accident."""
+    batches = [batch for alike in _group_by(rows, _batch_key) for batch in deleted_together(alike)]
     limit = None if detail == "all" else MAX_NAMES
     for batch in sorted(batches, key=lambda batch: (-deletion_epoch(batch[0]), _namespace(batch[0]))):
         batch.sort(key=lambda row: (row.resource != "namespaces", row.resource, row.name))
         first = batch[0]
-        place = f"in {_quoted(_namespace(first))}" if _namespace(first) else "cluster-wide"
+        place = f"in {_quote_name(_namespace(first))}" if _namespace(first) else "cluster-wide"
         deletion, content = origin(batch)
-        if first.state == "exists" and not deletion_epoch(first):  # it may never have been deleted
+        if first.state == "exists" and not deletion_epoch(first):  # The object may never have been deleted.
             deletion = ""
         lines = [
             Line(
-                _quoted(alike[0].resource),
+                _quote_name(alike[0].resource),
                 len(alike),
-                _listed([row.name for row in alike], _name_limit(first, detail)),
-                _listed(alike[0].differences, limit),
+                _name_list([row.name for row in alike], _name_limit(first, detail)),
+                _name_list(alike[0].differences, limit),
             )
-            for alike in _grouped(batch, lambda row: (row.resource, *row.differences))
+            for alike in _group_by(batch, lambda row: (row.resource, *row.differences))
         ]
         states = list(zip(*(row.other_states for row in batch), strict=True))
-        others = [_facts("other state", *origin(alike)) for alike in states[:limit]]
-        if len(others) < len(states):
-            others.append([f"and {plural(len(states) - len(others), 'more state')}"])
-        yield Batch(_facts(place, deletion, content), lines, others)
+        other_states = [_facts("other state", *origin(alike)) for alike in states[:limit]]
+        if len(other_states) < len(states):
+            other_states.append([f"and {plural(len(states) - len(other_states), 'more state')}"])
+        yield Batch(_facts(place, deletion, content), lines, other_states)
 
 
 def _name_limit(row: ObjectReport, detail: Detail) -> int | None:
@@ -214,14 +223,14 @@ def _facts(*phrases: str) -> list[str]:
     return [printable(phrase) for phrase in phrases if phrase]
 
 
-def _listed(names: Sequence[str], limit: int | None) -> str:
+def _name_list(names: Sequence[str], limit: int | None) -> str:
     shown = names[:limit]
-    text = ", ".join(map(_quoted, shown))
+    text = ", ".join(map(_quote_name, shown))
     return text if len(shown) == len(names) else f"{text} and {len(names) - len(shown)} more"
 
 
-def _quoted(name: str) -> str:
-    """Return a name that cannot be read as two. Those of RBAC objects may have nearly any character."""
+def _quote_name(name: str) -> str:
+    """Quote a name if it could be read as two names. The names of RBAC objects may have nearly any character."""
     text = printable(name)
     if set(text) & set(" '\"`\\"):
         return shlex.quote(text)

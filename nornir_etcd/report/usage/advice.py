@@ -1,4 +1,4 @@
-"""What to do about the resources that take the most."""
+"""Advises what to do about the resources that take the most space in a database."""
 
 import re
 from collections.abc import Iterator
@@ -9,17 +9,17 @@ from nornir_etcd.report.usage.encryption import encryption_advice
 from nornir_etcd.report.usage.model import OTHER, ResourceUsage, UsageReport
 
 FIRST = 3
-"""Resources that get advice."""
+"""The number of largest resources that get advice, and that the usage summary names."""
 LARGE = 32 * 1024 * 1024
-"""Bytes below which a resource needs no advice: 1.6 % of etcd's default quota."""
+"""The size below which a resource needs no advice: 1.6 % of etcd's default quota."""
 LOOP = 100
-"""Revisions of a key from which it is written in a loop: one every 3 s between two compactions of an API server."""
+"""The number of revisions that suggests a write loop: one every 3 s between two compactions by an API server."""
 KEY_SHARE_DIVISOR = 20
-"""A key is named if it has as much of a resource's former revisions as one of this many keys."""
+"""Advice names a key if it takes at least 1/20 of the space of its resource's previous revisions."""
 NAMESPACE_SHARE_DIVISOR = 4
-"""A namespace, or Helm, is named if it has one part in this many of a resource."""
+"""Advice names a namespace, or Helm, if it takes at least 1/4 of a resource's space."""
 _NAME = "[a-z0-9][a-z0-9.-]*"
-"""Only names that Kubernetes allows get into a command that people copy."""
+"""The pattern for names that Kubernetes allows. Only such names get into a command that people copy."""
 
 
 def with_advice(usage: UsageReport) -> UsageReport:
@@ -36,12 +36,12 @@ def _advice(resource: ResourceUsage, usage: UsageReport) -> Iterator[str]:
     if resource.total_size < LARGE or resource.name == OTHER:
         return
     if resource.former_size >= min(LARGE, resource.size):
-        yield _about_revisions(resource, usage)
+        yield _revision_advice(resource, usage)
     if resource.size >= min(LARGE, resource.former_size):
-        yield _about_objects(resource, usage) + _which_cluster(resource, usage)
+        yield _object_advice(resource, usage) + _cluster_hint(resource, usage)
 
 
-def _about_revisions(resource: ResourceUsage, usage: UsageReport) -> str:
+def _revision_advice(resource: ResourceUsage, usage: UsageReport) -> str:
     compaction = "check `--etcd-compaction-interval` of the API servers, or etcd's `--auto-compaction-retention`"
     if not usage.compact_revision:
         compaction = f"etcd was never compacted: {compaction}"
@@ -54,7 +54,7 @@ def _about_revisions(resource: ResourceUsage, usage: UsageReport) -> str:
     return loop if usage.compact_revision else f"{loop}; {compaction}"
 
 
-def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
+def _object_advice(resource: ResourceUsage, usage: UsageReport) -> str:
     name = resource.kubectl_name
     if not resource.prefix:
         return (
@@ -65,9 +65,15 @@ def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
             "these look like objects of Kubernetes, but their keys do not show how to list them: find the API server "
             f"or the client that writes below {resource.prefix}, and do not delete them in etcd itself"
         )
-    first = max(resource.namespaces, key=lambda share: share.size, default=None)
-    stands_out = first and first.size * NAMESPACE_SHARE_DIVISOR >= resource.size and re.fullmatch(_NAME, first.name)
-    scope = f" -n {first.name}" if first and stands_out else " -A" if first and first.name else ""
+    largest = max(resource.namespaces, key=lambda share: share.size, default=None)
+    stands_out = (
+        largest and largest.size * NAMESPACE_SHARE_DIVISOR >= resource.size and re.fullmatch(_NAME, largest.name)
+    )
+    scope = ""
+    if largest and stands_out:
+        scope = f" -n {largest.name}"
+    elif largest and largest.name:
+        scope = " -A"
     if name == "events":
         return (
             f"find what repeats with `kubectl get events{scope}`; lower `--event-ttl` of the API servers "
@@ -94,12 +100,12 @@ def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
 
 
 def _has_all_secrets(resource: ResourceUsage, usage: UsageReport) -> bool:
-    """Whether the secrets of Helm, which are counted over all prefixes, are those of this resource."""
+    """Return whether no other prefix has Secrets. Only then do all of Helm's Secrets belong to this resource."""
     return all(other is resource or other.name.partition(" ")[0] != "secrets" for other in usage.resources)
 
 
-def _which_cluster(resource: ResourceUsage, usage: UsageReport) -> str:
-    """Return the end of an advice with a command, if several clusters share the database."""
+def _cluster_hint(resource: ResourceUsage, usage: UsageReport) -> str:
+    """Return a hint on which Kubernetes cluster to run kubectl against; empty unless several share the database."""
     prefixes = {other.prefix for other in usage.resources} - {"", "/openshift.io"}
     if resource.kubectl_name and resource.prefix in prefixes and len(prefixes) > 1:
         return f"; use the cluster whose API servers have --etcd-prefix={resource.prefix}"

@@ -1,4 +1,4 @@
-"""What clients keep in etcd besides keys: leases and watchers. They cost memory, and leak if a client forgets them."""
+"""Reports the leases and watchers of etcd's clients. Both cost memory, and leak if a client forgets them."""
 
 from collections.abc import Iterator
 
@@ -7,9 +7,15 @@ from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.report.usage.model import MemberUsage, UsageReport
 
 MANY_LEASES = 5000
-"""An API server shares a lease among the events of a minute, up to 1,000 (--lease-reuse-duration-seconds)."""
+"""The number of leases from which the report gives advice.
+
+An API server needs few: up to 1,000 events of the same minute share a lease (--lease-reuse-duration-seconds).
+"""
 MANY_WATCHERS = 5000
-"""On one member. With its watch cache, an API server has about one for each resource."""
+"""The number of watchers on one member from which the report gives advice.
+
+With its watch cache, an API server needs about one watcher for each resource.
+"""
 
 
 def member_usage(name: str, scrape: Scrape | None) -> MemberUsage:
@@ -25,11 +31,12 @@ def member_usage(name: str, scrape: Scrape | None) -> MemberUsage:
 
 
 def lease_text(usage: UsageReport) -> str:
-    """Return the number of leases; empty if it is unknown."""
+    """Return the number of leases as text, such as "about 12,000 leases"; empty if it is unknown."""
     if usage.lease_count is None:
         return ""
     about = "about " if usage.is_lease_count_estimated else ""
-    return f"{about}{usage.lease_count:,} lease{'s' * (usage.lease_count != 1)}"
+    noun = "lease" if usage.lease_count == 1 else "leases"
+    return f"{about}{usage.lease_count:,} {noun}"
 
 
 def client_advice(usage: UsageReport) -> Iterator[str]:
@@ -43,7 +50,8 @@ def client_advice(usage: UsageReport) -> Iterator[str]:
     for member in usage.members:
         if (member.watchers or 0) >= MANY_WATCHERS:
             streams = member.watch_streams
-            on_streams = f" on {streams:,} stream{'s' * (streams != 1)}" if streams else ""
+            noun = "stream" if streams == 1 else "streams"
+            on_streams = f" on {streams:,} {noun}" if streams else ""
             yield (
                 f"{member.name} has {member.watchers:,} watchers{on_streams}: each takes memory until it is cancelled "
                 "or its client disconnects; if their number keeps growing, look for a client that never cancels them"

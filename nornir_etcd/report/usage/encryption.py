@@ -1,4 +1,4 @@
-"""How values are encrypted, as text. Whether an API server has a key is not known here, so none is judged."""
+"""Describes how values are encrypted at rest. It does not check whether the API servers still have the keys."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -7,13 +7,16 @@ from nornir_etcd.etcd.encryption import IDENTITY, KMS
 from nornir_etcd.etcd.encryption_counts import SECRETS, UNKNOWN, EncryptionCount
 
 NAMED_KEYS = 3
-"""Keys that a sentence names."""
+"""The most encryption keys that the sentence about Secrets names."""
 _WRITE_AGAIN = "`kubectl get secrets -A -o json | kubectl replace -f -`"
-"""As in https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/#ensure-all-secrets-are-encrypted."""
+"""The command that writes all Secrets again, so that they are encrypted.
+
+It is from https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/#ensure-all-secrets-are-encrypted.
+"""
 
 
 def secrets_text(counts: Sequence[EncryptionCount] | None) -> str:
-    """Return how Secrets are stored: Secrets: 201 with aescbc key new, 2 in plain text. Empty if there are none."""
+    """Return a text such as "Secrets: 201 with aescbc key new, 2 in plain text"; empty if there are no Secrets."""
     sums: Counter[str] = Counter()
     plain = 0
     for row in counts or ():
@@ -22,8 +25,12 @@ def secrets_text(counts: Sequence[EncryptionCount] | None) -> str:
         elif row.resource == SECRETS:
             sums[_key_name(row)] += row.count
     named = sums.most_common(NAMED_KEYS)
-    rest = sums.total() - sum(count for _, count in named)
-    parts = [*((f"with {name}", count) for name, count in named), ("with other keys", rest), ("in plain text", plain)]
+    unnamed = sums.total() - sum(count for _, count in named)
+    parts = [
+        *((f"with {name}", count) for name, count in named),
+        ("with other keys", unnamed),
+        ("in plain text", plain),
+    ]
     text = ", ".join(f"{count:,} {how}" for how, count in parts if count)
     return f"Secrets: {text}" if text else ""
 
@@ -35,7 +42,7 @@ def _key_name(row: EncryptionCount) -> str:
 
 
 def encryption_rows(counts: Sequence[EncryptionCount]) -> list[list[str]]:
-    """Return resource, provider, key and count of each row. A resource has its prefix if there are several."""
+    """Return table rows of resource, provider, key and count. With several etcd prefixes, each row names its own."""
     has_several = len({row.prefix for row in counts} - {""}) > 1
     return [
         [
@@ -49,7 +56,7 @@ def encryption_rows(counts: Sequence[EncryptionCount]) -> list[list[str]]:
 
 
 def encryption_advice(counts: Sequence[EncryptionCount]) -> Iterator[str]:
-    """Yield what to do about Secrets in plain text, for the cluster that has the most."""
+    """Yield advice about Secrets in plain text, for the etcd prefix that has the most of them."""
     secrets = [row for row in counts if row.resource == SECRETS]
     plain = max((row for row in secrets if row.provider == IDENTITY), key=lambda row: row.count, default=None)
     if plain is None:

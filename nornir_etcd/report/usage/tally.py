@@ -14,15 +14,18 @@ from nornir_etcd.report.usage.model import OTHER, KeyUsage, ResourceUsage, Share
 RESOURCES = 50
 NAMESPACES = 20
 KEYS = 20
-"""How many are listed."""
+"""The numbers of resources, namespaces and keys that a report lists."""
 MOST_NAMESPACES = 10_000
-"""Namespaces whose sums over all resources are exact: as many as Kubernetes supports."""
-_BEFORE_PREFIX = "\0"
-"""In the name of a group: the same resource under two prefixes belongs to two clusters. No `key_text` has it."""
+"""The number of namespaces up to which their totals are exact. Kubernetes supports this many."""
+_PREFIX_SEPARATOR = "\0"
+"""The separator between resource and etcd prefix in a group's name. `key_text` never returns this character.
+
+The name needs the prefix, because the same resource under two prefixes belongs to two Kubernetes clusters.
+"""
 
 
 class _Sum:
-    """The sums of some keys, and of the largest groups among them."""
+    """The running totals of a set of keys, with the totals of its largest subgroups."""
 
     __slots__ = ("busiest", "former_revisions", "former_size", "groups", "key_count", "size")
 
@@ -49,42 +52,47 @@ class _Sum:
             if former_size > self.busiest[3]:
                 self.busiest = stored
 
-    def group(self, name: str, most: int) -> "_Sum":
-        """Return a group. To make room for it, small ones are merged: sorted keys do not return to them."""
+    def group(self, name: str, limit: int) -> "_Sum":
+        """Return the subgroup with this name, and create it if needed.
+
+        To limit memory, small subgroups are merged first. Keys arrive sorted, so a finished subgroup gets no more keys.
+        """
         if name not in self.groups:
-            if len(self.groups) > 2 * most:
-                self.largest(most, spared=("", TOP))  # keys in no folder stand between the folders
+            if len(self.groups) > 2 * limit:
+                # These two groups are never finished: keys in no folder are sorted between the folders.
+                self.keep_largest(limit, spared=("", TOP))
             self.groups[name] = _Sum()
         return self.groups[name]
 
-    def largest(self, most: int, spared: Container[str] = ()) -> list[tuple[str, "_Sum"]]:
-        """Merge all but the largest and the spared groups into one, and return what is left."""
-        rest = self.groups.pop(OTHER, _Sum())
+    def keep_largest(self, limit: int, spared: Container[str] = ()) -> list[tuple[str, "_Sum"]]:
+        """Merge all subgroups but the `limit` largest and the `spared` into "(other)", and return the subgroups."""
+        merged = self.groups.pop(OTHER, _Sum())
         ranked = sorted(self.groups.items(), key=lambda pair: (-pair[1].size - pair[1].former_size, pair[0]))
-        self.groups = dict(ranked[:most])
-        for name, group in ranked[most:]:
+        self.groups = dict(ranked[:limit])
+        for name, group in ranked[limit:]:
             if name in spared:
                 self.groups[name] = group
             else:
-                rest.add(group)
-        if rest.size or rest.former_size:
-            self.groups[OTHER] = rest
+                merged.add(group)
+        if merged.size or merged.former_size:
+            self.groups[OTHER] = merged
         return list(self.groups.items())
 
     def fields(self, name: str) -> dict[str, Any]:
         sums = ("key_count", "size", "former_revisions", "former_size")
         return {"name": name} | {field: getattr(self, field) for field in sums}
 
-    def shares(self, most: int) -> list[Share]:
-        return [Share(**group.fields(name)) for name, group in self.largest(most)]
+    def shares(self, limit: int) -> list[Share]:
+        return [Share(**group.fields(name)) for name, group in self.keep_largest(limit)]
 
 
 class Tally:
-    """Counts keys.
+    """Adds up the keys of a database by resource and namespace, and finds the largest and most revised keys.
 
     Args:
         keys: each key once, sorted by name.
-        prefixes: it must know the prefix of a key when that is yielded. By default, the usual ones.
+        prefixes: the etcd prefixes of the API servers; by default, the usual prefixes. A key's prefix must be known by
+            the time that `keys` yields the key.
     """
 
     def __init__(self, keys: Iterable[StoredKey], prefixes: Prefixes | None = None) -> None:
@@ -100,13 +108,13 @@ class Tally:
         sums = _Sum()
         helm = None
         prefix = b""
-        least_size = 0
-        least_revisions = 1
+        size_to_beat = 0
+        revisions_to_beat = 1
         for stored in keys:
             key, size, revisions, _, header = stored
-            if (its_folder := key[: key.rfind(b"/") + 1]) != folder:
-                self._add(prefix, place, sums)
-                folder = its_folder
+            if (key_folder := key[: key.rfind(b"/") + 1]) != folder:
+                self._add_folder(prefix, place, sums)
+                folder = key_folder
                 prefix = self._prefixes.of(folder)
                 place = place_of(key, prefix)
                 sums = _Sum()
@@ -117,17 +125,17 @@ class Tally:
                 self._encryption.count(key, header)
             if helm and key.startswith(helm):
                 self._helm.count(stored)
-            if size > least_size:
-                least_size = _rank(self._largest, size, stored) or least_size
-            if revisions > least_revisions:
-                least_revisions = _rank(self._most_revised, revisions, stored) or least_revisions
-        self._add(prefix, place, sums)
+            if size > size_to_beat:
+                size_to_beat = _push_top_key(self._largest, size, stored) or size_to_beat
+            if revisions > revisions_to_beat:
+                revisions_to_beat = _push_top_key(self._most_revised, revisions, stored) or revisions_to_beat
+        self._add_folder(prefix, place, sums)
 
-    def _add(self, prefix: bytes, place: Place, sums: _Sum) -> None:
-        """Add the keys of a folder."""
+    def _add_folder(self, prefix: bytes, place: Place, sums: _Sum) -> None:
+        """Add the totals of one folder of keys to its resource, its namespace and the grand total."""
         if not sums.size and not sums.former_size:
             return
-        name = f"{place.resource}{_BEFORE_PREFIX}{prefix.hex()}" if place.is_kubernetes else place.resource
+        name = f"{place.resource}{_PREFIX_SEPARATOR}{prefix.hex()}" if place.is_kubernetes else place.resource
         resource = self._total.group(name, RESOURCES)
         for group in (self._total, resource, resource.group(place.namespace, NAMESPACES)):
             group.add(sums)
@@ -135,13 +143,13 @@ class Tally:
             self._namespaces.group(place.namespace, MOST_NAMESPACES).add(sums)
 
     def report(self, **source: Any) -> UsageReport:
-        """Return the report, without advice.
+        """Return the totals as a usage report, without advice.
 
         Args:
             source: the fields of the report that describe what was read.
         """
-        groups = self._total.largest(RESOURCES)
-        names = self._names([group for group, _ in groups])
+        groups = self._total.keep_largest(RESOURCES)
+        names = self._name_fields([group for group, _ in groups])
         resources = [
             ResourceUsage(
                 **sums.fields("") | names[group],
@@ -155,15 +163,18 @@ class Tally:
             helm=Share(**self._helm.fields("Helm")),
             resources=resources,
             namespaces=self._namespaces.shares(NAMESPACES),
-            largest=_ranked(self._largest),
-            most_revised=_ranked(self._most_revised),
+            largest=_top_keys(self._largest),
+            most_revised=_top_keys(self._most_revised),
             encryption=list(self._encryption.rows()),
             **source,
         )
 
-    def _names(self, groups: list[str]) -> dict[str, dict[str, str]]:
-        """Return the fields that name each group. A name has its prefix if the database serves several clusters."""
-        parts = {group: group.partition(_BEFORE_PREFIX)[::2] for group in groups}
+    def _name_fields(self, groups: list[str]) -> dict[str, dict[str, str]]:
+        """Return the fields `name`, `prefix` and `kubectl_name` for each resource group.
+
+        A name includes its etcd prefix if the database serves several Kubernetes clusters.
+        """
+        parts = {group: group.partition(_PREFIX_SEPARATOR)[::2] for group in groups}
         prefixes = {bytes.fromhex(prefix) for _, prefix in parts.values() if prefix}
         uses = Counter(resource for resource, _ in parts.values())
         names = {}
@@ -184,13 +195,13 @@ class Tally:
         return names
 
 
-def _rank(heap: list[tuple[int, StoredKey]], figure: int, stored: StoredKey) -> int:
-    """Put a key among the first, and return the figure that the next one must exceed; 0 while there is room."""
+def _push_top_key(heap: list[tuple[int, StoredKey]], figure: int, stored: StoredKey) -> int:
+    """Push a key onto a heap of the top keys. Return the figure that the next key must exceed, or 0 if any fits."""
     (heappush if len(heap) < KEYS else heappushpop)(heap, (figure, stored))
     return heap[0][0] if len(heap) == KEYS else 0
 
 
-def _ranked(heap: list[tuple[int, StoredKey]]) -> list[KeyUsage]:
+def _top_keys(heap: list[tuple[int, StoredKey]]) -> list[KeyUsage]:
     return [_key_usage(stored) for _, stored in sorted(heap, key=lambda entry: (-entry[0], entry[1]))]
 
 

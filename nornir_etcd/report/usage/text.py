@@ -1,4 +1,4 @@
-"""What fills a database, as sentences and tables of text. All output formats use them.
+"""Describes the usage of a database in sentences and tables of text, which all output formats share.
 
 An estimate has the word "about" before it, or a tilde in a table.
 """
@@ -14,7 +14,7 @@ from nornir_etcd.report.usage.model import OTHER, KeyUsage, MemberUsage, Share, 
 
 ROWS = 10
 KEY_ROWS = 5
-"""Rows of a short table."""
+"""The rows of a short table: `ROWS` for resources and encryption, `KEY_ROWS` for namespaces and keys."""
 FIGURES = (
     "keys",
     "size",
@@ -28,11 +28,11 @@ FIGURES = (
     "memory",
     "values",
 )
-"""The columns with figures."""
+"""The headings of the columns that contain numbers, which are aligned to the right."""
 
 
 class Section(NamedTuple):
-    """A table."""
+    """One table of the usage report, with its title and its cells as text."""
 
     title: str
     headings: list[str]
@@ -40,19 +40,19 @@ class Section(NamedTuple):
 
 
 def usage_sentence(usage: UsageReport) -> str:
-    """Return what fills a database: events 1.20 GiB (61 %), secrets 400 MiB (20 %); former revisions take 300 MiB."""
+    """Return the usage in one line: events 1.20 GiB (61 %), secrets 400 MiB (20 %); former revisions take 300 MiB."""
     total = usage.total
-    first = sorted((resource for resource in usage.resources if resource.size), key=lambda resource: -resource.size)
-    named = (f"{part.name} {size(part.size)} ({percent(part.size, total.total_size)})" for part in first[:FIRST])
+    by_size = sorted((resource for resource in usage.resources if resource.size), key=lambda resource: -resource.size)
+    named = (f"{part.name} {size(part.size)} ({percent(part.size, total.total_size)})" for part in by_size[:FIRST])
     present = ", ".join(named) or "no keys"
     parts = [present]
     if total.former_size * 100 > total.total_size:
         former = f"former revisions take {'about ' if usage.live else ''}{size(total.former_size)}"
-        most = max(usage.resources, key=lambda resource: resource.former_size)
-        if most.busiest and most.former_size * 2 > total.former_size:
-            is_one = most.busiest.former_size * 2 > total.former_size
-            former += f", mostly of {most.busiest.key if is_one else most.name}"
-        parts.insert(total.former_size <= total.size, former)
+        most_revised = max(usage.resources, key=lambda resource: resource.former_size)
+        if most_revised.busiest and most_revised.former_size * 2 > total.former_size:
+            is_one_key = most_revised.busiest.former_size * 2 > total.former_size
+            former += f", mostly of {most_revised.busiest.key if is_one_key else most_revised.name}"
+        parts = [present, former] if total.former_size <= total.size else [former, present]
     if (unseen := (usage.db_size_in_use or 0) - total.total_size) > max(LARGE, total.total_size):
         parts.append(f"about {size(unseen)} more is in use, by deleted keys or partly filled pages")
     if (usage.lease_count or 0) >= MANY_LEASES:
@@ -66,7 +66,7 @@ def usage_sentence(usage: UsageReport) -> str:
 
 
 def usage_facts(usage: UsageReport) -> Iterator[str]:
-    """Yield what was counted, how it has grown, and what could not be seen."""
+    """Yield the notes for the usage tables: totals and source, leases, growth, and the limits of the measurement."""
     total = usage.total
     in_use = f", {size(usage.db_size_in_use)} in use" if usage.db_size_in_use else ""
     compacted = f"compacted at {usage.compact_revision}" if usage.compact_revision else "never compacted"
@@ -84,7 +84,7 @@ def usage_facts(usage: UsageReport) -> Iterator[str]:
 
 
 def usage_growth(usage: UsageReport) -> Iterator[str]:
-    """Yield how all keys have grown, and which resource the most, if there is an earlier report."""
+    """Yield a line with the total growth and the resource that grew most, if there is an earlier report."""
     if usage.since:
         most = max(usage.resources, key=lambda resource: resource.added_size or 0, default=None)
         of_most = f"; the most in {most.name}: {growth(most)}" if most and (most.added_size or 0) > 0 else ""
@@ -99,17 +99,17 @@ def usage_sections(usage: UsageReport, *, full: bool) -> list[Section]:
         full: all rows, and not only the first.
     """
     rows, key_rows = (None, None) if full else (ROWS, KEY_ROWS)
-    resources = _shares("resource", usage.resources[:rows], usage)
+    resources = _share_section("resource", usage.resources[:rows], usage)
     resources.headings.append("largest namespace")
     for row, resource in zip(resources.rows, usage.resources, strict=False):
         first = resource.namespaces[0] if resource.namespaces else None
         row.append(f"{first.name} ({percent(first.total_size, resource.total_size)})" if first and first.name else "")
     sections = (
         resources,
-        _shares("namespace", usage.namespaces[:key_rows], usage),
-        _keys("largest keys", usage.largest[:key_rows], usage),
-        _keys("most revisions", usage.most_revised[:key_rows], usage),
-        _encryption(usage, rows),
+        _share_section("namespace", usage.namespaces[:key_rows], usage),
+        _key_section("largest keys", usage.largest[:key_rows], usage),
+        _key_section("most revisions", usage.most_revised[:key_rows], usage),
+        _encryption_section(usage, rows),
         member_section(usage.members),
     )
     return [section for section in sections if section.rows]
@@ -127,14 +127,14 @@ def member_section(members: Sequence[MemberUsage]) -> Section:
     return Section("Watchers and memory", headings, rows if is_known else [])
 
 
-def _encryption(usage: UsageReport, most: int | None) -> Section:
+def _encryption_section(usage: UsageReport, max_rows: int | None) -> Section:
     rows = encryption_rows(usage.encryption or ())
-    if most and (rest := (usage.encryption or [])[most:]):
-        rows[most:] = [[OTHER, OTHER, OTHER, f"{sum(row.count for row in rest):,}"]]
+    if max_rows and (omitted := (usage.encryption or [])[max_rows:]):
+        rows[max_rows:] = [[OTHER, OTHER, OTHER, f"{sum(row.count for row in omitted):,}"]]
     return Section("Encryption at rest", ["encryption of", "provider", "key name", "values"], rows)
 
 
-def _shares(heading: str, shares: Sequence[Share], usage: UsageReport) -> Section:
+def _share_section(heading: str, shares: Sequence[Share], usage: UsageReport) -> Section:
     rows = [
         [
             share.name,
@@ -151,7 +151,7 @@ def _shares(heading: str, shares: Sequence[Share], usage: UsageReport) -> Sectio
     return Section(f"Largest {heading}s", [*headings, *(["growth"] if usage.since else [])], rows)
 
 
-def _keys(heading: str, keys: Sequence[KeyUsage], usage: UsageReport) -> Section:
+def _key_section(heading: str, keys: Sequence[KeyUsage], usage: UsageReport) -> Section:
     rows = [
         [key.key, size(key.size) if key.size else "deleted", f"{key.revisions:,}", former(key, usage)] for key in keys
     ]
@@ -159,16 +159,19 @@ def _keys(heading: str, keys: Sequence[KeyUsage], usage: UsageReport) -> Section
 
 
 def former(part: Share | KeyUsage, usage: UsageReport) -> str:
-    """Return the size of former revisions."""
+    """Return the size of previous revisions as a table cell: with ~ if it is estimated, and - if there are none."""
     return f"{'~' if usage.live else ''}{size(part.former_size)}" if part.former_size else "-"
 
 
 def growth(share: Share) -> str:
-    """Return what was added: +1.20 MiB, +300 keys. Empty if nothing was, or if it is unknown."""
+    """Return a share's growth as text, such as "+1.20 MiB, +300 keys"; empty if it is zero or unknown."""
     added_size = share.added_size or 0
     added_keys = share.added_keys or 0
     parts = [f"{'-' if added_size < 0 else '+'}{size(abs(added_size))}"] if added_size else []
-    return ", ".join([*parts, f"{added_keys:+,} key{'s' * (abs(added_keys) > 1)}"] if added_keys else parts)
+    if added_keys:
+        noun = "keys" if abs(added_keys) > 1 else "key"
+        parts.append(f"{added_keys:+,} {noun}")
+    return ", ".join(parts)
 
 
 def percent(part: int, whole: int) -> str:

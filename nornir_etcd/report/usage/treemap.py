@@ -1,4 +1,4 @@
-"""The treemap: a rectangle for each resource, and in it one for each namespace, as large as their bytes."""
+"""Lays out the treemap of a database: a rectangle for each resource and each namespace in it, sized by bytes."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -14,7 +14,7 @@ LINE = 17
 LETTER = 7.4
 MARGIN = 7
 GAP = 2
-"""Height of a line, average width of a letter, space before a text, and around a resource."""
+"""In pixels: a line's height, a letter's average width, the margin before a text, and the gap around a resource."""
 HEADING = 26
 LEAST_LETTERS = 6
 
@@ -32,11 +32,11 @@ class Tile(NamedTuple):
     """A resource or a namespace in the treemap.
 
     Attributes:
-        box: where it is.
-        look: its classes in the style sheet.
-        title: all about it, for a tooltip.
-        lines: as much text as fits.
-        former: the part of it that former revisions take, from 0 to 1.
+        box: the tile's position and size.
+        look: the tile's CSS classes.
+        title: the full description, for a tooltip.
+        lines: the lines of text that fit into the tile.
+        former: the fraction of the tile that previous revisions take, from 0 to 1.
     """
 
     box: Box
@@ -47,26 +47,30 @@ class Tile(NamedTuple):
 
 
 def squarified(sizes: Sequence[int], box: Box) -> list[Box]:
-    """Divide a box into one for each size, as square as possible (Bruls, Huizing and van Wijk, Squarified Treemaps).
+    """Divide a box into rectangles whose areas match `sizes`, each as square as possible.
+
+    The algorithm is from Bruls, Huizing and van Wijk, "Squarified Treemaps".
 
     Args:
-        sizes: all above 0, and the largest first.
-        box: it must have an area.
+        sizes: the sizes, all above 0, and the largest first.
+        box: the rectangle to divide, with an area above 0.
     """
     boxes: list[Box] = []
-    while rest := sizes[len(boxes) :]:
+    while unplaced := sizes[len(boxes) :]:
         x, y, width, height = box
         long = max(width, height)
         short = min(width, height)
         count = 1
-        shape = long / short / sum(rest)
-        while count < len(rest) and _worst(rest[: count + 1], shape) <= _worst(rest[:count], shape):
+        shape = long / short / sum(unplaced)
+        while count < len(unplaced) and _worst_aspect_ratio(unplaced[: count + 1], shape) <= _worst_aspect_ratio(
+            unplaced[:count], shape
+        ):
             count += 1
-        thickness = long * sum(rest[:count]) / sum(rest)
-        left = long * sum(rest[count:]) / sum(rest)
+        thickness = long * sum(unplaced[:count]) / sum(unplaced)
+        left = long * sum(unplaced[count:]) / sum(unplaced)
         start = 0.0
-        for part in rest[:count]:
-            length = short * part / sum(rest[:count])
+        for part in unplaced[:count]:
+            length = short * part / sum(unplaced[:count])
             boxes.append(
                 Box(x, y + start, thickness, length) if width >= height else Box(x + start, y, length, thickness)
             )
@@ -75,14 +79,14 @@ def squarified(sizes: Sequence[int], box: Box) -> list[Box]:
     return boxes
 
 
-def _worst(row: Sequence[int], shape: float) -> float:
-    """Return the worst ratio of the sides among the boxes in a row along the shorter side."""
+def _worst_aspect_ratio(row: Sequence[int], shape: float) -> float:
+    """Return the worst aspect ratio of the boxes for these sizes, if they form a row along the shorter side."""
     ratios = (shape * sum(row) ** 2 / part for part in row)
     return max(max(ratio, 1 / ratio) for ratio in ratios)
 
 
 def treemap(usage: UsageReport) -> Iterator[Tile]:
-    """Yield each resource, and after it the namespaces that are drawn on it."""
+    """Yield the tile of each resource, followed by the tiles of the namespaces that are drawn on it."""
     resources = [resource for resource in usage.resources if resource.total_size]
     boxes = squarified([resource.total_size for resource in resources], Box(0, 0, WIDTH, HEIGHT))
     for number, (resource, (x, y, width, height)) in enumerate(zip(resources, boxes, strict=True)):
@@ -95,10 +99,10 @@ def treemap(usage: UsageReport) -> Iterator[Tile]:
         if not any(share.name for share in shares) or min(box.width, box.height) < 2 * HEADING:
             yield tile
             continue
-        figures = f"{_size(resource, usage)} · {percent(resource.total_size, usage.total.total_size)}"
-        headings = (f"{resource.name} · {figures}", f"{resource.name} · {_size(resource, usage)}")
-        heading = next((text for text in headings if _fitted([text], box) == [text]), resource.name)
-        yield tile._replace(lines=_fitted([heading], box), former=0)
+        figures = f"{_size_text(resource, usage)} · {percent(resource.total_size, usage.total.total_size)}"
+        headings = (f"{resource.name} · {figures}", f"{resource.name} · {_size_text(resource, usage)}")
+        heading = next((text for text in headings if _fit_lines([text], box) == [text]), resource.name)
+        yield tile._replace(lines=_fit_lines([heading], box), former=0)
         inside = Box(box.x + GAP, box.y + HEADING, box.width - 2 * GAP, box.height - HEADING - GAP)
         for share, part in zip(shares, squarified([share.total_size for share in shares], inside), strict=True):
             name = f"{resource.name} in {share.name}" if share.name else f"{resource.name} without a namespace"
@@ -108,19 +112,19 @@ def treemap(usage: UsageReport) -> Iterator[Tile]:
 def _tile(share: Share, name: str, box: Box, look: str, usage: UsageReport) -> Tile:
     title = f"{name}: {share.key_count:,} {'key' if share.key_count == 1 else 'keys'}, {size(share.size)}"
     if share.former_size:
-        title += f"; former revisions: {'about ' * usage.live}{size(share.former_size)}"
+        title += f"; former revisions: {'about ' if usage.live else ''}{size(share.former_size)}"
     if added := growth(share):
         title += f"; growth: {added}"
-    lines = _fitted([share.name or "no namespace", _size(share, usage)], box)
+    lines = _fit_lines([share.name or "no namespace", _size_text(share, usage)], box)
     return Tile(Box(*(round(side, 1) for side in box)), look, title, lines, share.former_size / share.total_size)
 
 
-def _size(share: Share, usage: UsageReport) -> str:
+def _size_text(share: Share, usage: UsageReport) -> str:
     return f"{'~' if usage.live and share.former_size else ''}{size(share.total_size)}"
 
 
-def _fitted(lines: Sequence[str], box: Box) -> list[str]:
-    """Return the lines that fit into a box. The first one is shortened if needed; a figure is not."""
+def _fit_lines(lines: Sequence[str], box: Box) -> list[str]:
+    """Return the lines that fit into a box. The first line is shortened if needed; other long lines are dropped."""
     letters = int((box.width - 1.5 * MARGIN) / LETTER)
     rows = int((box.height - MARGIN) / LINE)
     first = lines[0] if len(lines[0]) <= letters else f"{lines[0][: letters - 1]}…"
