@@ -20,7 +20,7 @@ import typer
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.help import CommandWithHelp, GroupWithHelp
 from nornir_etcd.cli.interrupt import CONTINUES
-from nornir_etcd.cli.lockfile import LockHeld, locked
+from nornir_etcd.cli.lockfile import LockHeld, hold_lock_file
 from nornir_etcd.cli.options import (
     CommonOptions,
     source_file,
@@ -176,7 +176,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
         if session.only_changes:
             last_report_path = last_run.checked(session.only_changes)
         check_command_options(session, values)
-        with locked(session.lock) if session.lock else nullcontext():
+        with hold_lock_file(session.lock) if session.lock else nullcontext():
             nr = load_nornir(session, needs_hosts=needs_hosts)
             if _reads_all_hosts_from_here(runbook, session, values):
                 from nornir_etcd.engine.early_logins import begin_logins
@@ -195,7 +195,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
         logger.exception("the run ended early")
         lines = [f"internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"]
     is_repeated = last_report_path and not last_run.is_new_failure(last_report_path, runbook.__name__, lines)
-    if is_repeated and style != "nagios" and not prompts.is_there():
+    if is_repeated and style != "nagios" and not prompts.is_interactive():
         return USAGE
     return prompts.print_failure(style, USAGE, *lines)
 

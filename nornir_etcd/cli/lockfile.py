@@ -15,7 +15,7 @@ class LockHeld(NornirEtcdError):
 
 
 @contextmanager
-def locked(path: Path) -> Iterator[None]:
+def hold_lock_file(path: Path) -> Iterator[None]:
     """Hold a lock while the block runs. If the process ends, the lock is released too.
 
     Args:

@@ -56,7 +56,7 @@ def errors_reported() -> Iterator[None]:
         raise SystemExit(refuse(USAGE, *str(error).split("\n"))) from error
 
 
-def is_there() -> bool:
+def is_interactive() -> bool:
     """Return whether a user can answer questions. Always False in CI, even if there is a terminal."""
     return os.environ.get("CI") != "true" and sys.stdin.isatty() and sys.stderr.isatty()
 
@@ -98,7 +98,7 @@ def ask(option: str, secret: str, *, instead: str, twice: bool = False) -> str:
     Raises:
         InventoryError: there is no terminal, the answer is empty, or the second answer differs.
     """
-    if not is_there():
+    if not is_interactive():
         raise InventoryError(f"{option}: there is no terminal to ask on; {instead}")
     try:
         with answerable():

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from nornir_etcd.cli.lockfile import locked
+from nornir_etcd.cli.lockfile import hold_lock_file
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import Event, EventFile
 from nornir_etcd.report.outputs import check_outputs
@@ -176,7 +176,7 @@ def test_neither_events_nor_a_lock_go_by_a_link_of_another_user(tmp_path: Path) 
         strangers_link(tmp_path / name, to)
     with pytest.raises(InventoryError, match="a link that user 1234 created"):
         EventFile(tmp_path / "events")
-    with pytest.raises(InventoryError, match="a link that user 1234 created"), locked(tmp_path / "lock"):
+    with pytest.raises(InventoryError, match="a link that user 1234 created"), hold_lock_file(tmp_path / "lock"):
         pytest.fail("it was locked")
     assert (victim.read_text(), (tmp_path / "new").exists()) == ("root's", False)
 

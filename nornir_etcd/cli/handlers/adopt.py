@@ -117,7 +117,7 @@ def _add_new_members(
         prompts.say(f"! {note}")
     if additions.hosts:
         print(f"{host_file}:\n{harmless(additions.texts[host_file])}")  # noqa: T201 - output of a command
-        if not confirmed and not (prompts.is_there() and prompts.confirm("These hosts are added.")):
+        if not confirmed and not (prompts.is_interactive() and prompts.confirm("These hosts are added.")):
             raise InventoryError(f"{host_file}: nothing was added; pass --yes to confirm")
         append_hosts(additions)
         prompts.say(f"{plural(len(additions.hosts), 'host')} added; check the cluster with `nornir-etcd verify`")
@@ -132,7 +132,7 @@ def _confirm_host_keys(keys: Mapping[str, Sequence[HostKey]], *, confirmed: bool
     for host, offered in sorted(keys.items()):
         for key in offered:
             prompts.say(f"new host key of {host}: {key.kind} {key.fingerprint}")
-    if confirmed or not prompts.is_there():
+    if confirmed or not prompts.is_interactive():
         return confirmed
     return prompts.confirm("Compare them with `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the hosts.")
 

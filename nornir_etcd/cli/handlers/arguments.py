@@ -38,7 +38,7 @@ def arguments_for(
     """
     # --within is converted to days here, because a user's plain function has no wrapper that would convert it.
     values = {**values, **read_arguments({name: values[name] for name in ("within",) if name in values})}
-    can_ask = prompts.is_there()
+    can_ask = prompts.is_interactive()
     get = values.get
     parameters = signature(runbook).parameters
     arguments = {**values, "options": SimpleNamespace(**session._asdict(), **values)} | {

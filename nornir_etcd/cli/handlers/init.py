@@ -70,7 +70,7 @@ def _update_workspace(directory: Path, *, confirmed: bool) -> None:
             prompts.say(f"{word:8}{name}")
     if any(name.startswith("templates/") for name in offered.updates):
         prompts.say("With new templates, the next deploy may restart members: deploy --dry-run shows what changes")
-    if not confirmed and not prompts.is_there():
+    if not confirmed and not prompts.is_interactive():
         raise InventoryError(f"{directory}: nothing was changed, because there is no terminal to ask on; pass --yes")
     if confirmed or prompts.confirm("This adds what is new, and keeps your own changes."):
         with held():

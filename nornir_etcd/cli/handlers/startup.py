@@ -50,7 +50,7 @@ def _version_problems(version: str | None, values: Mapping[str, Any]) -> Iterato
 
 
 def _common_option_problems(session: CommonOptions, values: Mapping[str, Any]) -> Iterator[str]:
-    if values.get("pause") and not prompts.is_there():
+    if values.get("pause") and not prompts.is_interactive():
         yield "--pause: there is no terminal to ask on"
     if (session.processes or 0) > MAX_PROCESSES:
         yield f"--processes: expected at most {MAX_PROCESSES}, found {session.processes}"

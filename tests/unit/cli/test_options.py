@@ -163,12 +163,12 @@ def test_somebody_is_asked_while_nothing_is_drawn(nr: Nornir, monkeypatch: pytes
 
 
 def test_what_was_agreed_to_is_handed_on(nr: Nornir, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(prompts, "is_there", lambda: False)
+    monkeypatch.setattr(prompts, "is_interactive", lambda: False)
     agreed = {"accept_no_margin": True, "repair": True, "purge": True, "update_apiserver": False}
     arguments = given(nr, runbook=runbooks.members_apply, **agreed)
     assert agreed.items() <= arguments.items()
     assert arguments["ask"] is None
-    monkeypatch.setattr(prompts, "is_there", lambda: True)
+    monkeypatch.setattr(prompts, "is_interactive", lambda: True)
     assert given(nr, runbook=runbooks.members_apply)["ask"] is not None
 
 

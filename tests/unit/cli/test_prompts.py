@@ -31,4 +31,4 @@ def test_anything_else_and_no_answer_at_all_do_not() -> None:
 
 def test_in_ci_nobody_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CI", "true")
-    assert not prompts.is_there()
+    assert not prompts.is_interactive()
