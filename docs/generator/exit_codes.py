@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from docs.generator.commands import all_commands
 from docs.generator.markdown import blocks, codes, paragraph, table
-from nornir_etcd.cli.backup import DAMAGED
-from nornir_etcd.cli.hosts import REFUSED, UNREACHED
+from nornir_etcd.report.exit_codes import DAMAGED
+from nornir_etcd.report.exit_codes import REFUSED, UNREACHED
 from nornir_etcd.cli.report import WORSE
 from nornir_etcd.report.exit_codes import INTERRUPTED, NAGIOS_UNKNOWN, NOT_CHECKED, USAGE, exit_code
 from nornir_etcd.report.model import Report

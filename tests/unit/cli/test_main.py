@@ -42,9 +42,8 @@ CHANGES = (
     "grpc",
     "nornir_etcd.ansible",
     "nornir_etcd.apply.waves",
-    "nornir_etcd.cli.hosts",
-    "nornir_etcd.cli.images",
-    "nornir_etcd.plan.corruption",
+    "nornir_etcd.cli.handlers.hosts",
+    "nornir_etcd.cli.handlers.images",
     "nornir_etcd.plan.planner",
 )
 """What `verify` does without."""

@@ -13,7 +13,9 @@ from nornir.core.inventory import Defaults, Group, Groups, Host, Hosts, Inventor
 
 from nornir_etcd import runbooks
 from nornir_etcd.cli import prompts
-from nornir_etcd.cli.options import CommonOptions, arguments_for, check_command_options
+from nornir_etcd.cli.handlers.arguments import arguments_for
+from nornir_etcd.cli.handlers.startup import check_command_options
+from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.cli.parameters import ALSO, FOR_JOBS, JOBS, NEEDS, offered
 from nornir_etcd.cli.progress import ProgressProcessor
 from nornir_etcd.exceptions import InventoryError
@@ -165,12 +167,12 @@ def test_somebody_is_asked_while_nothing_is_drawn(nr: Nornir, monkeypatch: pytes
 
 
 def test_what_was_agreed_to_is_handed_on(nr: Nornir, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(prompts, "is_there", lambda: False)
+    monkeypatch.setattr(prompts, "is_interactive", lambda: False)
     agreed = {"accept_no_margin": True, "repair": True, "purge": True, "update_apiserver": False}
     arguments = given(nr, runbook=runbooks.members_apply, **agreed)
     assert agreed.items() <= arguments.items()
     assert arguments["ask"] is None
-    monkeypatch.setattr(prompts, "is_there", lambda: True)
+    monkeypatch.setattr(prompts, "is_interactive", lambda: True)
     assert given(nr, runbook=runbooks.members_apply)["ask"] is not None
 
 
