@@ -36,7 +36,7 @@ def rollout_for(run: RunContext) -> Rollout:
         InventoryError: a limit is not a whole number of 0 or more.
     """
     fleet = run.options.fleet
-    numbers = {"canary": fleet.canary, "batch": fleet.batch, "max_failures": fleet.max_failures}
+    numbers: dict[str, Any] = {"canary": fleet.canary, "batch": fleet.batch, "max_failures": fleet.max_failures}
     if wrong := [name for name, number in numbers.items() if not isinstance(number, int) or number < 0]:
         expected = "expected a whole number of 0 or more"
         raise InventoryError(*(f"{argument(name)}: {expected}, found {numbers[name]!r}" for name in wrong))
