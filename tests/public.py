@@ -21,6 +21,7 @@ from nornir_etcd import exceptions, tasks
 from nornir_etcd.cli.main import app
 from nornir_etcd.engine.checks_list import GROUP as CHECKS_GROUP
 from nornir_etcd.engine.checks_list import catalogue
+from nornir_etcd.engine.command import Command
 from nornir_etcd.lab.cli import app as lab
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.report import model, outputs
@@ -115,7 +116,8 @@ def types(words: Container[str] | None) -> dict[str, list[str]]:
             of their attributes are listed. None: all.
     """
     things = offered().values()
-    whole = {Cluster, Member, *(class_of(thing) for thing in things if not inspect.isfunction(thing))}
+    # Release cbc0b46a lists `Command`, because its commands were annotated to return one.
+    whole = {Cluster, Command, Member, *(class_of(thing) for thing in things if not inspect.isfunction(thing))}
     whole.update(kind for thing in things if inspect.isfunction(thing) for kind in types_in_signature(thing))
     reached = set(whole)
     waiting = list(whole)
