@@ -1,4 +1,12 @@
-"""Builds the inventory of an adopted cluster: the name, connection and variables of each member's host."""
+"""Builds the inventory of an adopted cluster from its members, and explains which commands will refuse them."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+
+from nornir_etcd.adoption.host_facts import EtcdProcess
+from nornir_etcd.deployment.modes import reader_of
+from nornir_etcd.model.definition import command_flags, image_of
+from nornir_etcd.plan.deployment.edits import READING
 
 import posixpath
 import re
@@ -6,7 +14,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from typing import Any, NamedTuple
 
 from nornir_etcd.adoption.host_facts import POD, HostFacts
-from nornir_etcd.adoption.limits import limit_notes
 from nornir_etcd.adoption.origin import ROLE, Origin, starting_file, version_and_image
 from nornir_etcd.adoption.tls import listed_tls_variables, tls_variables
 from nornir_etcd.adoption.variables import address_of, member_variables
@@ -27,6 +34,8 @@ from nornir_etcd.settings.values import member_name, simple_name
 
 REPLACED = ("etcd_preset", "etcd_pki_dir", "etcd_general_ca", "etcd_client_certificates")
 """Variables that describe the files of the Ansible role, which `deploy` replaces."""
+_JOIN_FLAGS = {"initial-cluster": "member=https://192.0.2.1:2380", "initial-cluster-state": "existing"}
+"""Example flags of a joining member, which are used to test whether a definition can be edited."""
 
 
 class ClusterMember(NamedTuple):
@@ -254,3 +263,26 @@ def _member_notes(host: str, member: ClusterMember, *, kubeadm: bool) -> Iterato
         # kubeadm writes etcd.local.dataDir for both the flag and the mount (cmd/kubeadm/app/phases/etcd/local.go).
         remedy = "pass --etcd-upgrade=false to `kubeadm upgrade`, or it starts etcd without this data"
         yield f"{host}: its data is in {data}, which kubeadm does not know; {remedy}"
+
+
+def limit_notes(processes: Mapping[str, EtcdProcess]) -> Iterator[str]:
+    """Yield one note for each reason why commands will be refused. `processes` has the etcd of each host."""
+    hosts = defaultdict[str, list[str]](list)
+    for host, etcd in processes.items():
+        if limit := _limitation(etcd):
+            hosts[limit].append(host)
+    for limit, names in hosts.items():
+        yield f"{', '.join(names)}: {limit}; these commands work: {READING}"
+
+
+def _limitation(etcd: EtcdProcess) -> str:
+    if not etcd.text:
+        refused = "deploy, upgrade, members, restore and recover are refused"
+        return f"no unit or static Pod of its own starts etcd, so nornir-etcd never stops it: {refused}"
+    try:
+        command_flags(etcd.text)
+        reader_of(etcd.text).edited(etcd.text, _JOIN_FLAGS, image_of(etcd.text))
+    except ValueError as error:
+        refused = "upgrade, members apply and a deploy that changes flags may refuse, and show what to change by hand"
+        return f"its files cannot be edited ({error}): {refused}"
+    return ""

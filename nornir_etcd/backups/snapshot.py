@@ -230,10 +230,10 @@ class _SnapshotSearch:
             found = f"{extra} bytes after its last page: it is truncated, or something was appended"
             raise cut_off(name, "a database that ends with a page or with its SHA-256", found)
         try:
-            is_etcd_database = is_of_etcd(reader(file))
+            is_from_etcd = is_of_etcd(reader(file))
         except (ValueError, OverflowError) as error:
             raise BackupDamaged(name, expected=_EXPECTED, found=str(error), remedy="use another one") from error
-        if not is_etcd_database:
+        if not is_from_etcd:
             found = "a bbolt database of another program"
             self._wrong_file_error = BackupError(name, expected=_EXPECTED, found=found, remedy="pass another file")
         elif self._snapshot:

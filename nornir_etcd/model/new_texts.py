@@ -1,6 +1,16 @@
-"""Builds new definitions in an adopted cluster: for a joining host, and for a member that changes its deploy mode."""
+"""Builds the parts of a member's expected definition that come from files on the hosts instead of the template.
 
+In an adopted cluster, that includes the definition of a joining host, and of a member that changes its deploy mode.
+"""
 from __future__ import annotations
+
+from collections.abc import Iterable
+
+from nornir_etcd.deployment.modes import require_changeable
+from nornir_etcd.model.definition import FirstStart
+from nornir_etcd.model.in_place import kept
+from nornir_etcd.model.member_state import MemberState
+
 
 import re
 from collections.abc import Iterable
@@ -40,7 +50,6 @@ JOIN = "add the member by hand, with `etcdctl member add` and the flags that it 
 _CANNOT_MOVE = "its etcd_deploy_mode cannot be changed"
 _METRICS = "listen-metrics-urls"
 _ANSWER_ON_LOOPBACK = ("127.0.0.1", "localhost", "0.0.0.0", "::")  # noqa: S104 - compared, not bound
-
 
 def joining(member: MemberState, members: Iterable[MemberState], start: FirstStart | None) -> str | None:
     """Return the definition for a host that joins, adapted from another member's; None if no member has one.
@@ -155,3 +164,41 @@ def _with_probe_url(metrics_urls: str) -> str:
     if any(url.port == METRICS_PORT and url.hostname in _ANSWER_ON_LOOPBACK for url in urls):
         return metrics_urls
     return f"{metrics_urls},{METRICS_URL}".lstrip(",")
+
+
+def text_without_template(
+    member: MemberState, members: Iterable[MemberState], first_start: FirstStart | None
+) -> str | None:
+    """Return a member's expected definition in an adopted cluster; None if the template has to be rendered.
+
+    A member in a read-only deploy mode has no definition, so the result is empty.
+
+    Args:
+        member: the member, with the known state of its host.
+        members: the other members, with the known state of their hosts. A new member's definition is copied from
+            theirs.
+        first_start: values for a first start that is still to come.
+
+    Raises:
+        Uneditable: the definition cannot be edited.
+    """
+    if not member.form.can_start:
+        return ""
+    if not member.paths.foreign:
+        return None
+    if member.definition is not None:
+        return kept(member)
+    return None if member.is_moving else joining(member, members, first_start)
+
+
+def adapted_to_host(rendered: str, member: MemberState) -> str:
+    """Return a rendered definition plus what must survive on the host: drop-ins, or the flags of a moving member.
+
+    Raises:
+        Uneditable: the definition cannot be edited.
+    """
+    if member.paths.foreign and member.is_moving:
+        return kept(in_expected_form(member, rendered))
+    if not member.definition:
+        return rendered
+    return require_changeable(member.form).with_additions(rendered, member.definition)

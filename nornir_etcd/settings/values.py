@@ -1,5 +1,11 @@
 """Validates variables. Each function returns a normalized value, or raises InvalidValue."""
 
+import json
+from contextlib import suppress
+from functools import lru_cache
+
+from nornir_etcd.settings.problems import Unwanted
+
 import posixpath
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -8,7 +14,6 @@ from fractions import Fraction
 
 from nornir_etcd.etcd import flag_values, versions
 from nornir_etcd.etcd.flags import BOOLEAN, OWN_FLAGS, REFUSED_FLAGS, TEXT, UNKNOWN, WHOLE_NUMBER, value_form
-from nornir_etcd.settings.inline import parsed
 from nornir_etcd.settings.problems import Unwanted, shortened
 from nornir_etcd.util import quantities
 from nornir_etcd.util.foreign_paths import LOCAL_NAME, is_remote
@@ -28,6 +33,9 @@ _NODE_PATH = r"(/[A-Za-z0-9._+@=,-]+)+"
 _FLAG = r"[a-z0-9]+(-[a-z0-9]+)*"
 _MAX_PATH = 1024
 _SYSTEM_FOLDER = r"/(bin|boot|dev|etc|home|lib|lib64|media|mnt|opt|proc|root|run|sbin|srv|sys|tmp|usr|var|var/lib)"
+MAX_LENGTH = 65536
+"""The maximum length of a YAML value. Parsing this many characters takes about a second."""
+MAX_DEPTH = 8
 
 
 def not_text(value: object, expected: str) -> Unwanted:
@@ -271,3 +279,32 @@ def checked_item(check: Callable[[object], str], item: object) -> str:
         return check(item)
     except Unwanted as error:
         raise Unwanted(f"{error.expected} (not {shortened(item)})", error.remedy) from None
+
+
+def parsed(value: object, expected: str) -> object:
+    """Parse a string as JSON, or else as YAML like the inventory. Return a value of any other type unchanged."""
+    if not isinstance(value, str):
+        return value
+    with suppress(ValueError, RecursionError):
+        return json.loads(value)
+    return _parse_yaml(value, f"{expected}, as YAML or JSON")
+
+
+@lru_cache(maxsize=64)  # The same value of --set is parsed for every host.
+def _parse_yaml(text: str, expected: str) -> object:
+    from ruamel.yaml import YAML, events  # noqa: PLC0415 - ruamel.yaml is slow to import
+
+    if len(text) > MAX_LENGTH:
+        raise Unwanted(f"{expected} of at most {MAX_LENGTH} characters")
+    try:
+        depth = 0
+        for event in YAML(typ="safe", pure=True).parse(text):
+            depth += isinstance(event, events.CollectionStartEvent) - isinstance(event, events.CollectionEndEvent)
+            if depth > MAX_DEPTH or isinstance(event, events.AliasEvent):  # nested aliases can fill the memory
+                break
+        else:
+            return YAML(typ="safe", pure=True).load(text)
+    except Exception as error:  # noqa: BLE001 - a value that does not fit its tag raises anything
+        mark = getattr(error, "problem_mark", None)
+        raise Unwanted(expected, f"correct it near character {mark.index + 1}" if mark else "") from None
+    raise Unwanted(f"{expected} without aliases, nested at most {MAX_DEPTH} deep")

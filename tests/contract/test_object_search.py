@@ -23,7 +23,7 @@ from nornir_etcd.etcd_client.maintenance_rpc import compact
 from nornir_etcd.exceptions import BackupError, StepFailed
 from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource
 from nornir_etcd.plan.undelete.choice import choose
-from nornir_etcd.plan.undelete.exclusion import apply_exclusions
+from nornir_etcd.plan.undelete.request import apply_exclusions
 from nornir_etcd.plan.undelete.item import Item, Present
 from nornir_etcd.plan.undelete.request import Request, exclusions_in, targets_in
 from nornir_etcd.util.times import exact_time, time_in

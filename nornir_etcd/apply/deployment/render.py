@@ -7,7 +7,7 @@ from nornir.core import Nornir
 from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import FirstStart
-from nornir_etcd.model.expected_text import adapted_to_host, text_without_template
+from nornir_etcd.model.new_texts import adapted_to_host, text_without_template
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation

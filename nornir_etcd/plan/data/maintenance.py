@@ -3,6 +3,14 @@
 The steps are those of https://etcd.io/docs/v3.5/op-guide/maintenance/.
 """
 
+from collections.abc import Iterator
+
+from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement
+from nornir_etcd.plan.corruption import corrupt_alarms
+from nornir_etcd.plan.hashes import hash_disagreement
+from nornir_etcd.plan.unlisted import is_joining
+from nornir_etcd.unknown import Unknown
+
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -20,7 +28,6 @@ from nornir_etcd.plan.apiserver.reliance import failing_without, improvable, is_
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import backed_up, sender
 from nornir_etcd.plan.data.compaction import compacted_revision, judge_compaction
-from nornir_etcd.plan.data.maintenance_health import health_problem
 from nornir_etcd.plan.data.offline import finishing, gets_tool, tool_obstacle
 from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.plan.deployment.origin import data_elsewhere
@@ -42,7 +49,6 @@ The pause then lasts some tenths of a second, which does less harm than cutting 
 SEE = "`nornir-etcd verify` shows the cause, and what to do"
 LOST = "current keys stay, older revisions are dropped, and watchers must list again"
 Statuses = dict[str, MemberStatus]
-
 
 class Maintenance(NamedTuple):
     """The inputs of the maintenance planner: the operator's permission and additional readings.
@@ -302,3 +308,34 @@ def step_refusal(step: Step, state: ClusterState, desired: Desired) -> Refusal |
             remedy=remedy,
         )
     return None
+
+
+def health_problem(state: ClusterState) -> str:
+    """Return the first problem of the members or their data in a deep observation; empty if there is none.
+
+    This is stricter than a quorum: every member must be healthy. The alarm NOSPACE does not count.
+    """
+    return next(_health_problems(state), "")
+
+
+def _health_problems(state: ClusterState) -> Iterator[str]:
+    if state.live is None:
+        yield "no quorum answers"
+    if unclear := list_disagreement(state):
+        yield unclear.reason
+    yield from (f"{info.label} has not joined as a voter" for info in state.listed if is_joining(info))
+    yield from (f"{info.label} is not in the inventory" for info in state.listed if info.id not in state.by_id)
+    for member in state.members:
+        if member.name not in state.healthy:
+            yield f"{member.name} {'cannot be asked from here' if is_blind(member.endpoint) else 'is not healthy'}"
+        if member.host.error is not None:
+            yield f"{member.name} cannot be read over SSH"
+        if member.name in state.restarting:
+            yield f"{member.name} is about to restart"
+    endpoints = state.observation.endpoints.values()
+    if all(isinstance(endpoint.alarms, Unknown) for endpoint in endpoints):
+        yield "no member returns its alarms"
+    if corrupt_alarms(endpoints):
+        yield "etcd has raised a CORRUPT alarm"
+    if hash_disagreement(state):
+        yield "the members have different data"

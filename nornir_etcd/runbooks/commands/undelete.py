@@ -43,7 +43,7 @@ from nornir_etcd.observe.apiserver import with_readiness
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.plan.undelete.exclusion import apply_exclusions
+from nornir_etcd.plan.undelete.request import apply_exclusions
 from nornir_etcd.plan.undelete.planner import Choice, plan_undelete
 from nornir_etcd.plan.undelete.request import Request, chosen_time, exclusions_in, targets_in
 from nornir_etcd.report.advised_commands import UNDELETE_COMMAND, with_options

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings import Settings, load_settings
-from nornir_etcd.settings.inline import MAX_LENGTH
+from nornir_etcd.settings.values import MAX_LENGTH
 from nornir_etcd.settings.load import CONTROLLER_PATHS
 from nornir_etcd.settings.problems import shortened
 from tests.effort import examples
