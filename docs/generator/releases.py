@@ -43,21 +43,21 @@ def _source(text: str) -> str:
 
 
 def _supported(line: tuple[int, int]) -> tuple[object, ...]:
-    (newest,) = (version for version in versions.NEWEST if version.line == line)
-    defragments = next((version for version in versions.DEFRAGMENT if version.line == line), "all")
+    (newest,) = (version for version in versions.NEWEST if version.series == line)
+    defragments = next((version for version in versions.DEFRAGMENT if version.series == line), "all")
     secure = versions.security_floor(newest) or "none: it no longer gets fixes"
     return f"{line[0]}.{line[1]}", newest, secure, "yes" if line in versions.DOWNGRADES else "no", defragments
 
 
 def _bad(bad: versions.BadRelease) -> tuple[object, ...]:
     releases = bad.first if bad.first == bad.last else f"{bad.first} to {bad.last}"
-    return releases, sentence(bad.why), "yes" if bad.refused else "no", bad.use, _source(bad.source)
+    return releases, sentence(bad.why), "yes" if bad.is_refused else "no", bad.fixed_in, _source(bad.source)
 
 
 def page() -> str:
     """Return the page."""
     header = ["minor", "newest known", "first without known security holes", "downgrade to the minor before"]
-    floors = [(floor.least, sentence(floor.why), _source(floor.source)) for floor in versions.STEP_FLOORS]
+    floors = [(floor.minimum, sentence(floor.why), _source(floor.source)) for floor in versions.STEP_FLOORS]
     return blocks(
         TESTED,
         SUPPORTED,

@@ -203,7 +203,7 @@ def check_name(host: str, subject: str, name: str) -> None:
     try:
         simple_name(name)
     except Unwanted as error:
-        raise InventoryError(f"{host}: {subject}: {error.against(shortened(name))}; correct it on the host") from None
+        raise InventoryError(f"{host}: {subject}: {error.message_for(shortened(name))}; correct it on the host") from None
 
 
 def adoption_notes(

@@ -182,7 +182,7 @@ def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
             # Prefer a certificate with a name that etcd requires, then one that is only for clients, then one in the
             # CA's folder (admin-*, healthcheck-client).
             is_elsewhere = posixpath.dirname(path) != posixpath.dirname(trusted)
-            lacks_name = not any(map(info.names, _allowed_names(host)))
+            lacks_name = not any(map(info.is_valid_for, _allowed_names(host)))
             accepted.append((lacks_name, "serverAuth" in info.usages, is_elsewhere, path, key))
     return min(accepted)[3:] if accepted else None
 

@@ -72,7 +72,7 @@ def read_ansible_hosts(inventories: Sequence[Path], group: str = "") -> list[Ans
     """
     if not inventories:
         return []
-    is_etcd = bool(group or Ansible(inventories).inventory("all")[0].get(GROUP))
+    is_etcd = bool(group or Ansible(inventories).list_inventory("all")[0].get(GROUP))
     inventory = load_members(inventories, group=(group or GROUP) if is_etcd else "all", secrets=False)
     # If the inventory has a single host, its address is among the group's variables.
     shared = inventory.groups.get(GROUP, {})

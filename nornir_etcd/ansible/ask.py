@@ -62,7 +62,7 @@ class Ansible(NamedTuple):
     inventories: Sequence[Path]
     options: Sequence[str] = ()
 
-    def inventory(self, group: str) -> tuple[dict[str, Any], list[str]]:
+    def list_inventory(self, group: str) -> tuple[dict[str, Any], list[str]]:
         """Return the output of `ansible-inventory --list` for a group, and a message for each unreadable source.
 
         Jinja is not rendered and vaults stay encrypted. Hosts outside the group are ignored, because their variables
@@ -78,12 +78,12 @@ class Ansible(NamedTuple):
         unread = [f"{path}: Ansible cannot read it" for path in re.findall(_UNPARSED_SOURCE, process.stderr)]
         return json.loads(process.stdout), [*filter(None, map(_file_problem, sources)), *unread]
 
-    def groups(self) -> list[str]:
+    def list_groups(self) -> list[str]:
         """Return the names of the groups, without reading their variables; none if Ansible fails."""
         names = re.findall(r"(?m)\|--@(.+):$", self._run("ansible-inventory", "--graph").stdout)
         return sorted(set(names) - {"ungrouped"})
 
-    def values(
+    def evaluate(
         self, hosts: Sequence[str], expressions: Mapping[str, str]
     ) -> tuple[dict[str, dict[str, Any]], dict[tuple[str, str], str]]:
         """Let Ansible evaluate Jinja expressions for each host, and return the values and the errors.

@@ -85,7 +85,7 @@ def load_members(
     with tempfile.TemporaryDirectory(prefix="nornir-etcd-") as folder:  # only its owner can read it
         play = playbook.read_playbook(book, Path(folder)) if book else playbook.Play()
         group = play.group or group
-        listing, unread = Ansible(inventories, play.options).inventory(f"{group}:{GROUP}")
+        listing, unread = Ansible(inventories, play.options).list_inventory(f"{group}:{GROUP}")
         hosts = _hosts_of(listing, group)
         hosts_of_etcd = _hosts_of(listing, GROUP)
         if not hosts:
@@ -101,7 +101,7 @@ def load_members(
         defaults.write_text(json.dumps({"all": {"vars": ROLE_DEFAULTS}}), encoding="utf-8")
         without_secrets = () if secrets else ("-e", json.dumps(dict.fromkeys(sorted(SECRETS), _NOT_READ)))
         ansible = Ansible([defaults, *inventories], (*play.options, *without_secrets))
-        values, faults = ansible.values(hosts, _expressions(templates.values()))
+        values, faults = ansible.evaluate(hosts, _expressions(templates.values()))
     if not secrets:
         for host in hosts:  # Note which secrets a host sets, even if its variables have problems.
             values[host] |= {name: _NOT_READ if templates[host].get(name) else None for name in SECRETS}
@@ -132,7 +132,7 @@ def other_groups_remedy(inventories: Sequence[Path], group: str = GROUP) -> str:
 
     Groups with etcd in their name come first.
     """
-    names = [name for name in Ansible(inventories).groups() if name != group]
+    names = [name for name in Ansible(inventories).list_groups() if name != group]
     names.sort(key=lambda name: GROUP not in name.lower())
     listed = ", ".join(map(shown_name, names[:_MAX_LISTED_GROUPS])) + (
         ", ..." if len(names) > _MAX_LISTED_GROUPS else ""
@@ -163,7 +163,7 @@ def _conflicts(
     Ansible merges the inventories, so one cluster would get the values of another cluster.
     """
     for path in inventories if len(inventories) > 1 else ():
-        for host, variables in Ansible([path], options).inventory(group)[0]["_meta"]["hostvars"].items():
+        for host, variables in Ansible([path], options).list_inventory(group)[0]["_meta"]["hostvars"].items():
             for name in sorted((OURS | READ) & variables.keys()):
                 if repr(variables[name]) != repr(merged.get(host, {}).get(name)):
                     yield f"{host}: {name}: its value in {path} differs from another inventory's; correct one"

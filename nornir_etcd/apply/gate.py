@@ -178,7 +178,7 @@ def _transfer_or_plan_refusal(
 
 def _outdated_plan_refusal(restarts: Sequence[Step], state: ClusterState, desired: Desired) -> Refusal | None:
     """Return a refusal if a change since planning, such as an edited manifest or a crash, forbids these restarts."""
-    if state.live is None:
+    if state.member_list is None:
         return Refusal(
             "quorum.none", restarts[0].host, "not changed: the cluster has no quorum", remedy="check the other members"
         )

@@ -71,7 +71,7 @@ class _Running:
         """Return the argument for the function in `apply.actions` that carries out this step."""
         context = self.context
         hosts = context.nr.inventory.hosts if context.ssh else {}
-        return Work(self.step, context.desired, observation, hosts, self.tell)
+        return Work(self.step, context.desired, observation, hosts, self.report_progress)
 
     def run(self, act: Callable[[], Any]) -> Any:
         """Announce the step, carry it out, and return the result of `act`."""
@@ -88,7 +88,7 @@ class _Running:
             announce("step-finished", host=step.host, step=step.id, status=self.status.value)
         return result
 
-    def tell(self, done: int, total: int) -> None:
+    def report_progress(self, done: int, total: int) -> None:
         """Announce the bytes transferred, at most once a second. Raise StepFailed to abort an interrupted backup."""
         step = self.step
         now = time.monotonic()

@@ -208,7 +208,7 @@ def _roll_back_restore(context: Context, applied: Applied, before: ClusterObserv
     if reason := context.lost() or (f"{', '.join(unreadable_hosts)} cannot be read" if unreadable_hosts else ""):
         applied.add_details(f"the former state was not put back: {reason}; {AGAIN}")
         return
-    was_live = cluster_state(context.cluster, before).life == "live"
+    was_live = cluster_state(context.cluster, before).phase == "live"
     outcome = "the former state was put back on all hosts"
     for wave in former_state(state, lived=was_live):
         on_hosts(context, wave, observation, applied)

@@ -33,7 +33,7 @@ class Keep(NamedTuple):
     weekly: int
 
     @classmethod
-    def of(cls, settings: Settings) -> Keep:
+    def from_settings(cls, settings: Settings) -> Keep:
         """Return the retention policy that the `etcd_backup_keep_*` settings define."""
         return cls(*(getattr(settings, f"etcd_backup_keep_{name}") for name in cls._fields))
 

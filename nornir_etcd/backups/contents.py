@@ -57,8 +57,8 @@ class Contents:
             OSError: it cannot be read.
         """
         file = self._file
-        with file.errors(), closing(sqlite3.connect("")) as index:
-            with file.verified():
+        with file.converting_errors(), closing(sqlite3.connect("")) as index:
+            with file.verifying_checksum():
                 self.compact_revision = compact_revision(file.read)
                 self.lease_count = lease_count(file.read)
                 rows = revisions(file.read, self.size, self.prefixes.learn)

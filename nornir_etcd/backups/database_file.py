@@ -44,7 +44,7 @@ class DatabaseFile:
         return os.pread(self._descriptor, size, start)
 
     @contextmanager
-    def errors(self) -> Iterator[None]:
+    def converting_errors(self) -> Iterator[None]:
         """Raise a BackupError if the file is found to be damaged, or if TMPDIR has no room for the index."""
         try:
             yield
@@ -54,7 +54,7 @@ class DatabaseFile:
             raise no_room(str(error)) from error
 
     @contextmanager
-    def verified(self) -> Iterator[None]:
+    def verifying_checksum(self) -> Iterator[None]:
         """Verify the snapshot's SHA-256 in another thread while the block runs. Raise BackupDamaged on a mismatch."""
         stop = threading.Event()
         with ThreadPool(1, "checksum") as pool:

@@ -26,7 +26,7 @@ def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[E
         if size and header is not None:
             if (key_folder := key[: key.rfind(b"/") + 1]) != folder:
                 folder = key_folder
-                prefix = contents.prefixes.of(folder)
-                tally.enter(prefix, place_of(key, prefix))
+                prefix = contents.prefixes.prefix_of(folder)
+                tally.enter_folder(prefix, place_of(key, prefix))
             tally.count(key, header)
     return tally.rows()

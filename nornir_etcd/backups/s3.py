@@ -70,7 +70,7 @@ class S3Store:
             request_checksum_calculation="when_required",
             response_checksum_validation="when_required",
         )
-        with self.errors():  # Use a new session, because boto3's default session keeps the first credentials.
+        with self.converting_errors():  # Use a new session, because boto3's default session keeps the first credentials.
             self._client = boto3.Session().client("s3", endpoint_url=endpoint, config=config)
 
     @property
@@ -150,17 +150,17 @@ class S3Store:
         Raises:
             BackupError: it failed.
         """
-        with self.errors():
+        with self.converting_errors():
             return getattr(self._client, method)(Bucket=self._bucket, **arguments)
 
     def _list(self, method: str, field: str, **arguments: Any) -> Iterator[Any]:
         """Send a paginated list request, and yield the items in `field` of every page."""
-        with self.errors():
+        with self.converting_errors():
             for page in self._client.get_paginator(method).paginate(Bucket=self._bucket, **arguments):
                 yield from page.get(field, ())
 
     @contextmanager
-    def errors(self) -> Iterator[None]:
+    def converting_errors(self) -> Iterator[None]:
         """Convert an error of boto3 in the block to a BackupError, with a remedy if the cause is known."""
         place = f"{self._url} at {self._endpoint}" if self._endpoint else self._url
         try:
@@ -208,7 +208,7 @@ class _ObjectDownload:
         self._body.close()
 
     def _read_next(self, size: int) -> bytes:
-        with self._store.errors():
+        with self._store.converting_errors():
             data: bytes = self._body.read(size)
         self._offset += len(data)
         self._request["Range"] = f"bytes={self._offset}-"

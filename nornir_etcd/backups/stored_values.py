@@ -76,9 +76,9 @@ class StoredValues:
         self._bumped_revision = 0
 
     def __enter__(self) -> StoredValues:  # noqa: PYI034 - Python 3.10 has no Self
-        with ExitStack() as opened, self._file.errors():
+        with ExitStack() as opened, self._file.converting_errors():
             self._index = opened.enter_context(closing(sqlite3.connect("")))
-            with self._file.verified():
+            with self._file.verifying_checksum():
                 fill_index(self._index, _COLUMNS, self._rows())
                 self._index.execute("CREATE INDEX by_key ON revisions (key, revision, step)")
             (newest,) = self._index.execute("SELECT max(revision) FROM revisions").fetchone()
@@ -113,7 +113,7 @@ class StoredValues:
         stem = prefix.rstrip(b"\xff")
         end = stem and stem[:-1] + bytes([stem[-1] + 1])
         query = query.format(end="AND key < :end" if end else "")
-        with self._file.errors():
+        with self._file.converting_errors():
             yield from self._index.execute(query, {"start": prefix, "end": end, **values})
 
     def versions(self, key: bytes, until: int = 0) -> Iterator[tuple[int, int, bytes | None]]:
@@ -121,7 +121,7 @@ class StoredValues:
 
         A deletion has the create_revision 0 and the value None. With `until`, later revisions are skipped.
         """
-        with self._file.errors():
+        with self._file.converting_errors():
             for revision, created, page, start, size in self._index.execute(
                 _VERSIONS_QUERY, [key, until or self.revision]
             ):

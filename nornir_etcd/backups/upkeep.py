@@ -183,6 +183,6 @@ def prune_store(stored: ClusterStore, *, dry_run: bool = False) -> Iterator[str]
     """
     if not dry_run:
         stored.store.remove_abandoned(stored.cluster)
-    keep = catalogue.Keep.of(stored.settings)
+    keep = catalogue.Keep.from_settings(stored.settings)
     for path in catalogue.prune_backups(stored.store, stored.cluster, keep, dry_run=dry_run):
         yield f"{stored.store.place}/{path}"

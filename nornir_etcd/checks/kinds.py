@@ -131,7 +131,7 @@ def started_hosts(facts: ClusterFacts, member: str) -> bool:
 
 def with_programs(facts: ClusterFacts, member: str) -> bool:
     """Only members whose etcd binaries are installed on the host."""
-    return facts.state.member(member).form.has_programs
+    return facts.state.member(member).deploy_mode.uses_host_binaries
 
 
 def with_metrics(facts: ClusterFacts, member: str) -> bool:
@@ -141,12 +141,12 @@ def with_metrics(facts: ClusterFacts, member: str) -> bool:
 
 def startable(facts: ClusterFacts, member: str) -> bool:
     """Only members of an inventory that are started in a known way."""
-    return declared(facts, member) and facts.state.member(member).form.can_start
+    return declared(facts, member) and facts.state.member(member).deploy_mode.can_start
 
 
 def by_kubelet(facts: ClusterFacts, member: str) -> bool:
     """Only members that a kubelet starts."""
-    return facts.state.member(member).form.is_watched
+    return facts.state.member(member).deploy_mode.is_run_by_kubelet
 
 
 def started_by_kubelet(facts: ClusterFacts, member: str) -> bool:

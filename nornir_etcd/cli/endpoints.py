@@ -80,7 +80,7 @@ def _endpoint_problems(endpoints: Sequence[str], texts: dict[tuple[str, int], st
         try:
             address_and_port = endpoint(text.strip(), CLIENT_PORT)
         except Unwanted as unwanted:
-            yield f"endpoint: {unwanted.against(shortened(text))}"
+            yield f"endpoint: {unwanted.message_for(shortened(text))}"
             continue
         if address_and_port in texts:
             yield f"endpoint: expected each once, found {shortened(text)} after {shortened(texts[address_and_port])}"

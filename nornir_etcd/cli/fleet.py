@@ -93,7 +93,7 @@ class Lines:
             except OSError as error:  # noqa: PERF203 - each file fails alone
                 self.failures[path] = error.strerror or str(error)
 
-    def completed(self, report: Report) -> Report:
+    def with_full_reports(self, report: Report) -> Report:
         """Return the run's report, with each shortened cluster report replaced by the full one if that was kept."""
         clusters = [self._full_reports.get(part.name, part) if part.omitted_ok else part for part in report.clusters]
         return report.model_copy(update={"clusters": clusters}) if self._full_reports else report

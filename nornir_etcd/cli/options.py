@@ -65,7 +65,7 @@ class CommonOptions(NamedTuple):
         return self.quiet or self.only_changes is not None
 
     @property
-    def draws(self) -> bool:
+    def may_print_results(self) -> bool:
         """Whether task results may be printed: not in a quiet run, and not before the status line for Nagios."""
         return self.exit_style == "default" and not self.is_quiet
 

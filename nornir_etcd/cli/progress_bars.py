@@ -65,7 +65,7 @@ class Transfers(ProgressLines):
         self._doing = doing
         super().__init__(BarColumn(), DownloadColumn(), TransferSpeedColumn())
 
-    def interrupted(self) -> str:
+    def stop_and_describe(self) -> str:
         """Erase the bars after Ctrl-C, and return the unfinished transfers as text."""
         names = [task.description for task in self.tasks if not task.finished]
         self.stop()

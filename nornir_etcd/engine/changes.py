@@ -99,7 +99,7 @@ class Change:
         # A dry run has no final checks, so it needs no deep observation for them.
         deep = command.deep == "always" or (command.deep == "for checks" and not run.dry_run)
         situation = read_cluster(command, nr, cluster, run, deep=deep)
-        planned, findings = self.planned_for(situation)
+        planned, findings = self.make_plan(situation)
         # A hold of `safe-to-stop` refuses a dry run too.
         if planned.steps and command.locks and (refusal := held(situation, command.locks)):
             planned = Plan(refusals=(refusal,))
@@ -120,7 +120,7 @@ class Change:
             progress = yield from self._attempt(self.prepare(situation.nr, situation.given, run))
         return progress
 
-    def planned_for(self, situation: Situation) -> tuple[Plan, list[Finding]]:
+    def make_plan(self, situation: Situation) -> tuple[Plan, list[Finding]]:
         """Plan for an observed cluster and run the preflight checks. Return the plan and their findings."""
         desired = situation.desired
         observation = situation.observation
@@ -128,7 +128,7 @@ class Change:
             planned = Plan(refusals=situation.blocked)
         else:
             planned = plan(self.planner, desired, observation, situation.content)
-        pods = {member.name for member in situation.cluster.members if not member.form.has_programs}
+        pods = {member.name for member in situation.cluster.members if not member.deploy_mode.uses_host_binaries}
         if pulling := pods & {step.host for step in planned.steps if step.action is Action.PULL_IMAGE}:
             observation = observe_registry(situation.nr, situation.cluster, observation, pulling)
         planned, findings = preflighted(self.command.preflight or Preflight(), desired, observation, planned)
@@ -238,11 +238,11 @@ class Change:
         self, situation: Situation, history: list[tuple[Plan, StoreContent]]
     ) -> tuple[Situation, Plan, list[Finding]]:
         """Plan the next round. Refuse a plan that repeats an earlier round, unless a second reading changes it."""
-        planned, findings = self.planned_for(situation)
+        planned, findings = self.make_plan(situation)
         if is_repeated(planned, situation.content, history):
             time.sleep(SETTLES)
             situation = read_again(self.command, situation, deep=situation.deep)
-            planned, findings = self.planned_for(situation)
+            planned, findings = self.make_plan(situation)
         if is_repeated(planned, situation.content, history):
             planned = Plan(refusals=(no_progress_reason(planned, situation.cluster.name),), notes=planned.notes)
         return situation, planned, findings
@@ -257,7 +257,7 @@ def lasting_notes(plans: Iterable[Plan], last: Plan, applied: Applied) -> list[s
 
 def held(situation: Situation, locks: Locks) -> Refusal | None:
     """Return the refusal if a hold of `safe-to-stop` forbids the run, or else None."""
-    if not locks.respects_hold or situation.state.life != "live":
+    if not locks.respects_hold or situation.state.phase != "live":
         return None
     return hold_refusal(situation.nr, situation.cluster, situation.state.healthy)
 

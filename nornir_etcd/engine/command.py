@@ -27,7 +27,7 @@ def has_quorum(state: ClusterState) -> bool:
     The result is False while any host still runs a member of a previous cluster that this one has replaced, because the
     lock might be written to the wrong cluster.
     """
-    return state.life == "live" and not any(member.endpoint.replaced_cluster for member in state.members)
+    return state.phase == "live" and not any(member.endpoint.replaced_cluster for member in state.members)
 
 
 class Locks(NamedTuple):

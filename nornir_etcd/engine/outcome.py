@@ -130,7 +130,7 @@ def _selected_findings(situation: Situation, findings: list[Finding], now: datet
     # A finding that was not selected is still shown if it is the cause of another finding.
     explained_by = [finding.cause for finding in findings if finding.cause and not finding.waiver]
     causes = {(cause.code, cause.subject) for cause in explained_by}
-    is_changeable = cluster.declared and cluster.has_mutual_tls and all(host.form.can_start for host in cluster.hosts)
+    is_changeable = cluster.declared and cluster.has_mutual_tls and all(host.deploy_mode.can_start for host in cluster.hosts)
     if not is_changeable and any(finding.remedy for finding in findings):
         # Most runs of `verify` do without these planners, whose import would add 7 % to their start.
         from nornir_etcd.engine.instructions import instructing_findings  # noqa: PLC0415 - see above

@@ -174,12 +174,12 @@ def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Clus
     states = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
     newest = newest_tag(states)
     members = []
-    any_definition = next((state.present for state in states if state.present), "")
+    any_definition = next((state.active_definition for state in states if state.active_definition), "")
     for member, state in zip(cluster.members, states, strict=True):
         addresses = () if isinstance(state.host.sources, Unknown) else state.host.sources
         sources = tuple(address for address in addresses if address != member.address)
         members.append(
-            replace(member, sources=sources, settings=as_found(member, state.present or any_definition, newest))
+            replace(member, sources=sources, settings=as_found(member, state.active_definition or any_definition, newest))
         )
     return replace(cluster, members=tuple(members))
 

@@ -172,7 +172,7 @@ def _member_named(state: ClusterState, name: str) -> MemberState:
         member for member in state.members if name in _names(member) or (member.entry and member.entry.name == name)
     ]
     # Without a quorum, the members' names are unknown. The gate's answer is then the same for every host.
-    if not members and state.live is not None:
+    if not members and state.member_list is not None:
         names = ", ".join(member.entry.label if member.entry else member.name for member in state.members)
         raise InventoryError(f"host: expected one of {names}, found {shortened(name)}")
     return (members or state.members)[0]

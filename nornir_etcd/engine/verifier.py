@@ -44,7 +44,7 @@ def files_of(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
         text = "contains a private key or binary data; keep that in a separate file"
         raise InventoryError(*(f"{path}: {text}" for path in with_keys))
     for cluster in clusters_in(nr.inventory)[0]:
-        contents |= store_of(cluster).for_client()
+        contents |= store_of(cluster).export_client_files()
     inside = {relative: content for path, content in contents.items() if (relative := _relative_path(path))}
     return inside, sorted(path for path in contents if not _relative_path(path))
 

@@ -63,7 +63,7 @@ class EncryptionTally:
         self._are_secrets = False
         self._counts_by_header: dict[str, _RowCount] = {}
 
-    def enter(self, prefix: bytes, place: Place) -> None:
+    def enter_folder(self, prefix: bytes, place: Place) -> None:
         """Set the folder to which the keys of the next calls of `count` belong.
 
         Keys are sorted, so the previous resource can be forgotten if it had only plain values and is not Secrets.

@@ -151,11 +151,11 @@ def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFau
     """
     yield from later_values(flags, version)
     yield from _http_url_faults(flags)
-    if flags.get(MODE) == "" and (version.line >= (3, 6) or seconds_in(flags.get(RETENTION))):
+    if flags.get(MODE) == "" and (version.series >= (3, 6) or seconds_in(flags.get(RETENTION))):
         yield FlagFault(MODE, _SYNTAX_BY_FLAG[MODE].expected, "no value")
     rotates = flags.get("enable-log-rotation", "")
     files = set(flags.get("log-outputs", "default").split(",")) - set(_STREAMS)
-    is_capnslog = version.line == (3, 4) and flags.get("logger") != "zap"
+    is_capnslog = version.series == (3, 4) and flags.get("logger") != "zap"
     if is_capnslog and flags.get("log-outputs", "default") not in _STREAMS:
         expected = f"one of {', '.join(_STREAMS)} for etcd {version}"
         yield FlagFault("log-outputs", expected, remedy="to log anywhere else, set logger to zap")

@@ -24,7 +24,7 @@ class FlagLife(NamedTuple):
 
     since: tuple[Version, ...]  # The first release of each series that has the flag.
     until: Version | None = None  # The first release that no longer has the flag.
-    instead: str = ""  # The flag or feature gate that replaces this flag.
+    replacement: str = ""  # The flag or feature gate that replaces this flag.
 
 
 _3_4, _3_5, _3_6 = ((Version(3, minor, 0),) for minor in (4, 5, 6))
@@ -349,13 +349,13 @@ def _describe_support(support: FlagLife, version: Version) -> tuple[str, str]:
     if support.until is None or version < support.until:
         since = " and ".join(map(str, support.since))
         return f"that was added in {since}", f"remove it from etcd_extra_args while etcd is {version}"
-    if support.instead.startswith("feature-gates="):
-        gate = support.instead.partition("=")[2]
+    if support.replacement.startswith("feature-gates="):
+        gate = support.replacement.partition("=")[2]
         return (
             f"that was removed in {support.until} (it became the feature gate {gate})",
             "remove it from etcd_extra_args",
         )
-    remedy = f"write {support.instead} in its place" if support.instead else "remove it from etcd_extra_args"
+    remedy = f"write {support.replacement} in its place" if support.replacement else "remove it from etcd_extra_args"
     return f"that was removed in {support.until}", remedy
 
 
@@ -375,7 +375,7 @@ def translate_flags(flags: Mapping[str, str], version: Version) -> tuple[dict[st
     for name, value in flags.items():
         support = FLAG_LIVES.get(name, FlagLife(_3_4))
         removed_in = GONE_VALUES.get((name, value), support.until)
-        new_name, _, gate = support.instead.partition("=")
+        new_name, _, gate = support.replacement.partition("=")
         if not (removed_in and version >= removed_in) and not (new_name and knows_flag(version, new_name)):
             continue
         changes[name] = None

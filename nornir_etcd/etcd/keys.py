@@ -50,7 +50,7 @@ def place_of(key: bytes, prefix: bytes | None = None) -> Place:
         prefix: the --etcd-prefix of the API server that wrote the key; empty if no API server did. If it is None, only
             the default prefixes are recognised.
     """
-    prefix = Prefixes().of(key) if prefix is None else prefix
+    prefix = Prefixes().prefix_of(key) if prefix is None else prefix
     if prefix and (folders := key[len(prefix) :].split(b"/", 3)[:-1]) and folders[0]:
         renamed = RENAMED_IN_OPENSHIFT if prefix == OPENSHIFT else RENAMED
         resource, *subfolders = folders

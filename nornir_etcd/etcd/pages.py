@@ -33,7 +33,7 @@ class Page(NamedTuple):
     key: bytes = b"\0"
     depth: int = 0
     limit: int = 2
-    crowds: tuple[tuple[bytes, int], ...] = ()
+    large_prefixes: tuple[tuple[bytes, int], ...] = ()
 
     @property
     def range_end(self) -> bytes:
@@ -42,7 +42,7 @@ class Page(NamedTuple):
         ends = [prefix[:-1] + bytes([prefix[-1] + 1])] if prefix else []
         return min([*ends, *(boundary for boundary in _BOUNDARIES if boundary > self.key)], default=NO_END)
 
-    def following(self, keys: list[bytes], size: int, count: int) -> "Page | None":
+    def next_page(self, keys: list[bytes], size: int, count: int) -> "Page | None":
         """Return the next page to request, given the response to this page; None if this page was the last.
 
         Args:
@@ -51,7 +51,7 @@ class Page(NamedTuple):
             count: the number of keys in the range, regardless of the limit.
         """
         limit = max(1, min(MOST_KEYS, 2 * self.limit, PAGE_BYTES * len(keys) // size)) if keys else self.limit
-        prefix_counts = (*self.crowds, (self.key[: self.depth], count))
+        prefix_counts = (*self.large_prefixes, (self.key[: self.depth], count))
         large = tuple(
             (prefix, unread - len(keys)) for prefix, unread in prefix_counts if unread - len(keys) > MAX_RANGE_KEYS
         )

@@ -33,7 +33,7 @@ class Prefixes:
         self._is_certain = dict.fromkeys(DEFAULT_PREFIXES, True)
         self._root_folders: set[bytes] = set()
 
-    def of(self, key: bytes) -> bytes:
+    def prefix_of(self, key: bytes) -> bytes:
         """Return the longest known prefix with which a key begins; empty if there is none."""
         end = len(key)
         while (end := key.rfind(b"/", 0, end)) > 0:
@@ -48,7 +48,7 @@ class Prefixes:
     def learn(self, key: bytes, value: bytes) -> None:
         """Record the prefix of a key if it looks like a Kubernetes object. One key of each folder is enough."""
         folders = _folders(key)
-        known_prefix = self.of(key)
+        known_prefix = self.prefix_of(key)
         if not key.startswith(b"/") or not folders or len(self._is_certain) >= MOST:
             return
         is_binary = value.startswith(_BINARY)

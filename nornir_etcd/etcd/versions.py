@@ -21,7 +21,7 @@ class Version(NamedTuple):
         return f"{self.major}.{self.minor}.{self.patch}"
 
     @property
-    def line(self) -> tuple[int, int]:
+    def series(self) -> tuple[int, int]:
         """The release series, such as (3, 5) for 3.5.16."""
         return self.major, self.minor
 
@@ -50,12 +50,12 @@ class BadRelease(NamedTuple):
     source: str
 
     @property
-    def use(self) -> Version:
+    def fixed_in(self) -> Version:
         """The first release with the fix."""
         return Version(self.last.major, self.last.minor, self.last.patch + 1)
 
     @property
-    def refused(self) -> bool:
+    def is_refused(self) -> bool:
         """Whether to refuse this release for upgrades and new clusters."""
         return self.fault != "advised against"
 
@@ -91,7 +91,7 @@ KNOWN_BAD: Final = (
 class Floor(NamedTuple):
     """The oldest release of a series that may run in one cluster with the next series, and the reason."""
 
-    least: Version
+    minimum: Version
     why: str
     source: str
 
@@ -184,19 +184,19 @@ def has_feature(version: Version, since: tuple[Version, ...]) -> bool:
         since: the first release of each minor version that has the feature; later minor versions have it too.
     """
     for first in since:
-        if first.line == version.line:
+        if first.series == version.series:
             return version >= first
     return version > max(since)
 
 
 def security_floor(version: Version) -> Version | None:
     """Return the oldest release of the same series without known security holes; None if there is none."""
-    return next((floor for floor in SECURITY_FLOOR if floor.line == version.line), None)
+    return next((floor for floor in SECURITY_FLOOR if floor.series == version.series), None)
 
 
 def has_ended(version: Version) -> bool:
     """Return whether a release belongs to a series that no longer gets fixes."""
-    return version.line < SECURITY_FLOOR[0].line
+    return version.series < SECURITY_FLOOR[0].series
 
 
 def known_bad(version: Version) -> BadRelease | None:
@@ -206,7 +206,7 @@ def known_bad(version: Version) -> BadRelease | None:
 
 def missed_floors(version: Version) -> tuple[Floor, ...]:
     """Return the minimum releases for an upgrade to the next series that `version` is still below, lowest first."""
-    return tuple(floor for floor in STEP_FLOORS if floor.least.line == version.line and version < floor.least)
+    return tuple(floor for floor in STEP_FLOORS if floor.minimum.series == version.series and version < floor.minimum)
 
 
 def version_or_none(tag: str) -> Version | None:

@@ -67,7 +67,7 @@ class Scan:
             size = sum(key[1] for key in keys)
             done += size
             self._tell(done)
-            page = page.following([key[0] for key in keys], size, count)
+            page = page.next_page([key[0] for key in keys], size, count)
 
     def _read_again(self, page: Page) -> tuple[Page, list[StoredKey], int]:
         for _ in range(ATTEMPTS):

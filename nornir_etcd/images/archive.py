@@ -41,7 +41,7 @@ class ImageBuild(NamedTuple):
     blobs: Mapping[str, Blob]
 
     @property
-    def runs(self) -> bool:
+    def is_runnable(self) -> bool:
         """Whether the build is a runnable image. A builder's attestations have the platform `unknown/unknown`."""
         return "unknown" not in self.platform
 
@@ -51,7 +51,7 @@ class ImageBuild(NamedTuple):
         return digest_of(self.raw)
 
     @property
-    def config(self) -> str:
+    def config_digest(self) -> str:
         """The digest of the build's configuration, which is the image's ID."""
         return self.image_manifest.config.digest
 
@@ -165,7 +165,7 @@ class _ImageArchiveReader:
             names_by_digest.setdefault(entry.digest, []).extend(_names(entry))
         for digest, names in names_by_digest.items():
             builds = tuple(self._builds(digest, DEPTH).values())
-            if any(build.runs for build in builds):
+            if any(build.is_runnable for build in builds):
                 raw, document = self._read_manifest_or_index(digest)
                 manifests = document.manifests if isinstance(document, documents.Index) else []
                 is_complete = {manifest.digest for manifest in manifests} == {build.digest for build in builds}
@@ -227,7 +227,7 @@ class _ImageArchiveReader:
 
 
 def _layer_media_type(layer: Blob) -> str:
-    return f"{documents.OCI_LAYER}+gzip" if layer.gzipped else documents.OCI_LAYER
+    return f"{documents.OCI_LAYER}+gzip" if layer.is_gzipped else documents.OCI_LAYER
 
 
 def _descriptor(blob: Blob, media_type: str) -> dict[str, object]:

@@ -88,7 +88,7 @@ class Blob:
         return f"sha256:{self.sha256}"
 
     @property
-    def gzipped(self) -> bool:
+    def is_gzipped(self) -> bool:
         """Whether the blob is compressed with gzip."""
         return b"".join(self.pieces(0, min(len(GZIP), self.size))) == GZIP
 
@@ -99,7 +99,7 @@ class Blob:
         Raises:
             ImageError: it is incomplete.
         """
-        return f"sha256:{sha256(self._decompress())}" if self.gzipped else self.digest
+        return f"sha256:{sha256(self._decompress())}" if self.is_gzipped else self.digest
 
     def _decompress(self) -> Iterator[bytes]:
         unpacker = zlib.decompressobj(wbits=31)  # With wbits=31, zlib expects gzip's header and trailer.

@@ -72,7 +72,7 @@ def _size(part: bytes | Blob) -> int:
 def _documents(reference: Reference, build: ImageBuild) -> dict[str, bytes | Blob]:
     names = {documents.FULL_NAME: reference.tagged, documents.REF_NAME: reference.tag}
     saved = {
-        "Config": path_of(build.config),
+        "Config": path_of(build.config_digest),
         "RepoTags": [reference.tagged],
         "Layers": [path_of(layer.digest) for layer in build.image_manifest.layers],
     }

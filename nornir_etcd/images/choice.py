@@ -33,7 +33,7 @@ class ChosenImage:
     @property
     def platforms(self) -> str:
         """The platforms of the runnable builds, separated by commas, for messages."""
-        return ", ".join(build.platform for build in self.builds if build.runs)
+        return ", ".join(build.platform for build in self.builds if build.is_runnable)
 
     def build_for(self, host: str, platform: str) -> ImageBuild:
         """Return the build for a host.
@@ -101,14 +101,14 @@ def _merge_images(reference: Reference, images: Sequence[Image]) -> ChosenImage:
     for image in images:
         for build in image.builds:
             first = builds.setdefault(build.platform, build)
-            if build.runs and first.config != build.config:
+            if build.is_runnable and first.config_digest != build.config_digest:
                 expected = f"one image for {build.platform}"
                 actual = f"different ones in {', '.join(sorted({str(image.archive) for image in images}))}"
                 remedy = "keep only one of them in the folder"
                 raise ImageError(str(reference), expected=expected, found=actual, remedy=remedy)
     if images[0].index and {build.digest for build in images[0].builds} >= {build.digest for build in builds.values()}:
         return ChosenImage(reference, images[0].builds, images[0].index)
-    runnable = tuple(build for build in builds.values() if build.runs)
+    runnable = tuple(build for build in builds.values() if build.is_runnable)
     if len(runnable) == 1:
         return ChosenImage(reference, runnable)
     manifests = []

@@ -111,7 +111,7 @@ def _fetch_document(
     registry: Registry, reference: Reference, name: str
 ) -> tuple[bytes, documents.Index | documents.ImageManifest]:
     target = f"/v2/{reference.path}/manifests/{name}"
-    raw = _get(registry, target, {"Accept": documents.ACCEPTED}).having(200).body
+    raw = _get(registry, target, {"Accept": documents.ACCEPTED}).require_status(200).body
     if name.startswith("sha256:") and digest_of(raw) != name:
         raise ImageError(str(reference), expected=f"a manifest with the digest {name}", found=digest_of(raw))
     try:
@@ -130,7 +130,7 @@ def _download_layer(registry: Registry, reference: Reference, layer: documents.D
             target = f"/v2/{reference.path}/blobs/{layer.digest}"
             answer = _get(registry, target, {"Range": f"bytes={received_bytes}-{last}"})
             # A server without support for ranges sends the whole layer, which works if it fits into one response.
-            part = answer.having(200, 206).body
+            part = answer.require_status(200, 206).body
             if not part or (answer.status == 200 and len(part) < layer.size):  # noqa: PLR2004 - HTTP's own
                 raise ImageError(answer.url, expected="a part of a layer", found="the whole layer, or nothing")
             received_bytes += file.write(part)

@@ -82,7 +82,7 @@ def load_image(
     host_runtime = runtime(settings.container_runtime)
     purpose = f"load {reference}"
     build = chosen.build_for(host.name, platform_of(host, config))
-    is_listed = partial(_is_listed, host, config, settings, reference.tagged, {build.config, build.digest})
+    is_listed = partial(_is_listed, host, config, settings, reference.tagged, {build.config_digest, build.digest})
     if is_listed():
         return False
     bundle = Bundle(reference, build)
@@ -91,7 +91,7 @@ def load_image(
     deadline = time.monotonic() + LISTED_WITHIN
     while not is_listed():
         if time.monotonic() >= deadline:
-            cause = f"the runtime does not list the image (ID {build.config[:19]}) after importing it"
+            cause = f"the runtime does not list the image (ID {build.config_digest[:19]}) after importing it"
             remedy = "check the runtime's images and log on the host"
             raise error(found=cause, remedy=remedy)
         time.sleep(LISTED_PAUSE)

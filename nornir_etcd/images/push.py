@@ -66,13 +66,13 @@ def image_size(chosen: ChosenImage) -> int:
 def _fetch_tag_digest(registry: Registry, repository: str, tag: str) -> str:
     """Return the digest that a tag refers to; empty if the tag does not exist."""
     target = f"/v2/{repository}/manifests/{tag}"
-    answer = registry.ask("HEAD", target, headers={"Accept": documents.ACCEPTED}).having(200, 404)
+    answer = registry.ask("HEAD", target, headers={"Accept": documents.ACCEPTED}).require_status(200, 404)
     return str(answer.headers.get("Docker-Content-Digest", "")) if answer.status == 200 else ""  # noqa: PLR2004 - HTTP's own
 
 
 def _put_manifest(registry: Registry, repository: str, name: str, raw: bytes) -> None:
     headers = {"Content-Type": documents.load_document(documents.Listed, raw).root.media_type}
-    registry.ask("PUT", f"/v2/{repository}/manifests/{name}", raw, headers).having(201)
+    registry.ask("PUT", f"/v2/{repository}/manifests/{name}", raw, headers).require_status(201)
 
 
 @dataclass
@@ -94,7 +94,7 @@ class _BlobUpload:
         while True:
             try:
                 answer = self.registry.ask("HEAD", f"/v2/{self.repository}/blobs/{self.blob.digest}")
-                if not answer.is_redirect and answer.having(200, 404).status == 404:  # noqa: PLR2004 - HTTP's own
+                if not answer.is_redirect and answer.require_status(200, 404).status == 404:  # noqa: PLR2004 - HTTP's own
                     self._send()
             except Interrupted:  # noqa: PERF203 - a retry
                 self.failures += 1
@@ -123,7 +123,7 @@ class _BlobUpload:
         self.location = ""
         self._begin()
         headers = {"Content-Type": "application/octet-stream", "Content-Length": str(self.blob.size)}
-        self.registry.ask("PUT", self._completion_url, self._pieces, headers).having(201)
+        self.registry.ask("PUT", self._completion_url, self._pieces, headers).require_status(201)
 
     def _begin(self) -> None:
         """Resume an upload that the registry still knows, or start a new one.
@@ -142,17 +142,17 @@ class _BlobUpload:
                 self._save_location(answer, self.location)
                 return
         uploads = f"/v2/{self.repository}/blobs/uploads/"
-        self._save_location(self.registry.ask("POST", uploads).having(202), uploads)
+        self._save_location(self.registry.ask("POST", uploads).require_status(202), uploads)
 
     def _send_chunks(self) -> None:
         while self.sent_bytes < self.blob.size:
             stop = min(self.sent_bytes + CHUNK, self.blob.size)
             body = b"".join(self.blob.pieces(self.sent_bytes, stop))
             headers = {"Content-Type": "application/octet-stream", "Content-Range": f"{self.sent_bytes}-{stop - 1}"}
-            self._save_location(self.registry.ask("PATCH", self.location, body, headers).having(202), self.location)
+            self._save_location(self.registry.ask("PATCH", self.location, body, headers).require_status(202), self.location)
             self.sent_bytes = stop
             self._report(stop)
-        self.registry.ask("PUT", self._completion_url).having(201)
+        self.registry.ask("PUT", self._completion_url).require_status(201)
 
     @property
     def _completion_url(self) -> str:
@@ -170,7 +170,7 @@ class _BlobUpload:
     def _save_location(self, answer: RegistryAnswer, target: str) -> None:
         """Store the URL for the next chunk. The registry keeps its state in this URL."""
         location = answer.headers.get("Location")
-        self.location = self.registry.local(target, location) if location else target
+        self.location = self.registry.upload_target(target, location) if location else target
 
     def _report(self, done: int) -> None:
         """Report progress. Bytes that are sent again do not count twice."""

@@ -75,7 +75,7 @@ class RegistryAnswer(NamedTuple):
         return self.status in {301, 302, 303, 307, 308}
 
     @property
-    def beginning(self) -> str:
+    def body_excerpt(self) -> str:
         """The first characters of the body, if they are text."""
         text = " ".join(self.body[:200].decode(errors="replace").split())
         if not text:
@@ -89,10 +89,10 @@ class RegistryAnswer(NamedTuple):
             errors = json.loads(self.body)["errors"]
             lines = [f"{error.get('code', '')} {error.get('message', '')}".strip() for error in errors]
         except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
-            return self.beginning
+            return self.body_excerpt
         return "; ".join(lines)[:200] or "no reason"
 
-    def having(self, *statuses: int) -> RegistryAnswer:
+    def require_status(self, *statuses: int) -> RegistryAnswer:
         """Return the response if it has one of these statuses.
 
         Raises:
@@ -166,8 +166,8 @@ class Registry:
         try:
             json.loads(answer.body or b"{}")
         except (ValueError, RecursionError):
-            raise _unexpected_response_error(answer.url, "the API of a registry", answer.beginning) from None
-        answer.having(200)
+            raise _unexpected_response_error(answer.url, "the API of a registry", answer.body_excerpt) from None
+        answer.require_status(200)
 
     def ask(self, method: str, target: str, body: Body = b"", headers: Mapping[str, str] = {}) -> RegistryAnswer:
         """Send a request, with a login if the registry asks for one.
@@ -257,7 +257,7 @@ class Registry:
         remedy = "check its name and address; without DNS, add the name to /etc/hosts"
         return ImageError(self.base, found=f"cannot connect: {message}", remedy=remedy)
 
-    def local(self, target: str, location: str) -> str:
+    def upload_target(self, target: str, location: str) -> str:
         """Resolve the Location header of an upload against the request's target, and return its path and query.
 
         Raises:
@@ -306,7 +306,7 @@ class Registry:
             content = json.loads(answer.body)
             return str(content.get("token") or content["access_token"])
         except (ValueError, KeyError, AttributeError, RecursionError):
-            actual = f"status {answer.status}: {answer.beginning}"
+            actual = f"status {answer.status}: {answer.body_excerpt}"
             raise ImageError(realm.geturl(), expected="a token", found=actual, remedy="check its log") from None
 
     def _login_error(self, url: str, answer: RegistryAnswer) -> ImageError:

@@ -81,20 +81,20 @@ class HostDisk(NamedTuple):
     def create(self) -> None:
         """Create the disk. It hides the machine's files that the tested program changes, such as /var/lib/etcd."""
         for path in (*overlaid_directories(), *empty_directories()):
-            self.inside(path).mkdir(parents=True)
-            shutil.copystat(path, self.inside(path))
+            self.machine_path(path).mkdir(parents=True)
+            shutil.copystat(path, self.machine_path(path))
             Path(f"{self.directory}/work{path}").mkdir(parents=True)
         (self.directory / "root").mkdir()
         for path in RUNTIME_ROOTS:
             Path(f"{self.directory}/runtime{path}").mkdir(parents=True)
-            self.inside(path).mkdir()
+            self.machine_path(path).mkdir()
         # A character device 0/0 in an overlay's upper layer is a whiteout (filesystems/overlayfs).
-        os.mknod(self.inside("/var/lib/etcd"), stat.S_IFCHR, os.makedev(0, 0))
+        os.mknod(self.machine_path("/var/lib/etcd"), stat.S_IFCHR, os.makedev(0, 0))
         for path in HIDDEN:
-            self.inside(path).mkdir(mode=0o755)
-            os.setxattr(self.inside(path), "trusted.overlay.opaque", b"y")
+            self.machine_path(path).mkdir(mode=0o755)
+            os.setxattr(self.machine_path(path), "trusted.overlay.opaque", b"y")
 
-    def inside(self, path: str) -> Path:
+    def machine_path(self, path: str) -> Path:
         """Return where a path on the host is stored on the machine."""
         if not any(Path(path).is_relative_to(top) for top in (*OVERLAID, *EMPTY)):
             raise ValueError(path)
@@ -102,7 +102,7 @@ class HostDisk(NamedTuple):
 
     def write(self, path: str, content: str, mode: int = 0o644) -> None:
         """Write a file to the disk before the host boots."""
-        replace_file(self.inside(path), content, mode)
+        replace_file(self.machine_path(path), content, mode)
 
     def save(self) -> None:
         """Keep a copy of the disk for `reset`."""
@@ -121,7 +121,7 @@ class HostDisk(NamedTuple):
         """Yield the mounts of a host in order: source, target, and the options of an overlay (none for a bind)."""
         yield from ((path, path, "") for path in shared_directories())
         for path in overlaid_directories():
-            options = f"lowerdir={path},upperdir={self.inside(path)},workdir={self.directory}/work{path}"
+            options = f"lowerdir={path},upperdir={self.machine_path(path)},workdir={self.directory}/work{path}"
             yield "overlay", path, options
-        yield from ((str(self.inside(path)), path, "") for path in empty_directories())
+        yield from ((str(self.machine_path(path)), path, "") for path in empty_directories())
         yield from ((f"{self.directory}/runtime{path}", path, "") for path in RUNTIME_ROOTS)

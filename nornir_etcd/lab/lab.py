@@ -189,7 +189,7 @@ class Lab:
         self.each(lambda node: provision.create_node(node, hosts_file, self.delay, build.tools))
         with self.known_hosts.open("w", encoding="ascii") as file:
             for node in self.nodes:
-                key_type, key, _ = node.disk.inside(f"{provision.HOST_KEY}.pub").read_text(encoding="ascii").split()
+                key_type, key, _ = node.disk.machine_path(f"{provision.HOST_KEY}.pub").read_text(encoding="ascii").split()
                 file.write(f"{','.join([*node.addresses, node.name])} {key_type} {key}\n")
         self.each(Node.wait)
         registry.wait()

@@ -126,11 +126,11 @@ def create_node(node: Node, hosts: str, delay: str, tools: list[Path]) -> None:
     }
     for path, content in files.items():
         disk.write(path, content)
-    disk.inside("/etc/kubernetes/manifests").mkdir(mode=0o700)
-    write_ssh_key(disk.inside(HOST_KEY), node.name)
+    disk.machine_path("/etc/kubernetes/manifests").mkdir(mode=0o700)
+    write_ssh_key(disk.machine_path(HOST_KEY), node.name)
     _install_host_programs(disk)
     for tool in tools:
-        shutil.copy2(tool, disk.inside(f"/usr/local/bin/{tool.name}"))
+        shutil.copy2(tool, disk.machine_path(f"/usr/local/bin/{tool.name}"))
     # dockerd starts its own containerd. Its daemon.json turns off Docker's network: all Pods use the host's network,
     # and Docker must not change the firewall rules that the lab's tests set.
     runtime = {"docker": ["dockerd"]} if node.runtime == "docker" else {"containerd": ["containerd"]}
@@ -160,9 +160,9 @@ def _install_kubernetes(disk: HostDisk) -> None:
     """Replace the lab's kubelet with the real one, and add kubeadm and kubectl."""
     _write_configuration(disk, "kubernetes")
     disk.write("/etc/systemd/system/kubelet.service", read_template("kubelet.service"))
-    disk.inside(KUBERNETES).mkdir()
+    disk.machine_path(KUBERNETES).mkdir()
     for name in ON_HOSTS:
-        link = disk.inside(f"/usr/local/bin/{name}")
+        link = disk.machine_path(f"/usr/local/bin/{name}")
         link.unlink(missing_ok=True)
         link.symlink_to(f"{KUBERNETES}/{name}")
 
@@ -179,7 +179,7 @@ def create_registry(node: Node, storage: Path) -> RegistryStorage:
     _write_configuration(node.disk, "registry")
     for name in ("tls.crt", "tls.key"):
         node.disk.write(f"/etc/docker/registry/{name}", (STATE / node.lab / name).read_text(encoding="ascii"), 0o600)
-    target = node.disk.inside("/var/lib/docker-registry")
+    target = node.disk.machine_path("/var/lib/docker-registry")
     try:
         shutil.copytree(storage, target, copy_function=os.link)
     except shutil.Error:
@@ -201,7 +201,7 @@ def _write_configuration(disk: HostDisk, host_type: str) -> None:
 
 def _install_host_programs(disk: HostDisk) -> None:
     """Copy the lab's own programs to a host's disk, so that editing the source does not change a running host."""
-    library = disk.inside(LIBRARY)
+    library = disk.machine_path(LIBRARY)
     programs = library / "nornir_etcd/lab/host"
     shutil.copytree(Path(__file__).parent / "host", programs, ignore=shutil.ignore_patterns("__pycache__"))
     # The parent packages get empty __init__.py files, so that the programs start quickly.
@@ -227,8 +227,8 @@ def _write_units(node: Node, services: dict[str, list[str]]) -> None:
     disk.write("/etc/machine-id", uuid.uuid4().hex + "\n")
     disk.write("/etc/fstab", "")
     disk.write("/etc/systemd/system.conf", f"[Manager]\nDefaultEnvironment={environment}\n")
-    units = disk.inside("/etc/systemd/system")
-    generators = disk.inside("/etc/systemd/system-generators")
+    units = disk.machine_path("/etc/systemd/system")
+    generators = disk.machine_path("/etc/systemd/system-generators")
     enabled = units / "multi-user.target.wants"
     enabled.mkdir(parents=True)
     generators.mkdir()

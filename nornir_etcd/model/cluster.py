@@ -97,7 +97,7 @@ class Member:
         return self.tls("client") == self.tls("peer") == "mutual"
 
     @property
-    def form(self) -> Form:
+    def deploy_mode(self) -> Form:
         """The deploy mode that the inventory expects for the member, such as a static Pod or a service."""
         return form_of(self.settings)
 

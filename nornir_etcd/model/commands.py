@@ -46,7 +46,7 @@ def stop(member: MemberState) -> str:
     if member.lacks_definition:
         return ""
     if member.has_definition:
-        return run_on(member, member.form.stop_command)
+        return run_on(member, member.deploy_mode.stop_command)
     process = member.host.process
     kill = f" (if nothing restarts it: `kill {process.pid}`)" if process else ""
     return f"on {member.name}, stop etcd with what has started it{kill}, and wait until it has exited"
@@ -54,8 +54,8 @@ def stop(member: MemberState) -> str:
 
 def start(member: MemberState) -> str:
     """Return the instruction to start a member again after `stop_instruction`."""
-    if member.form.can_start and member.host.error is None:
-        return run_on(member, member.form.start_command)
+    if member.deploy_mode.can_start and member.host.error is None:
+        return run_on(member, member.deploy_mode.start_command)
     return f"on {member.name}, start etcd as usual"
 
 

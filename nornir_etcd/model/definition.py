@@ -94,7 +94,7 @@ def template_variables(
         "ready_path": ready_path(version),
         "live_path": live_path(version),
         "startup_path": live_path(version),
-        **require_changeable(member.form).template_values,
+        **require_changeable(member.deploy_mode).template_values,
     }
 
 
@@ -246,7 +246,7 @@ def require_safeguards(definition: str, member: Member, trusted: bytes | None) -
     Raises:
         InventoryError: a safeguard is missing, or the rendered definition does not start etcd.
     """
-    mode = require_changeable(member.form)
+    mode = require_changeable(member.deploy_mode)
     try:
         missing = mode.missing_safeguard(definition, fingerprint(trusted))
         if not missing:

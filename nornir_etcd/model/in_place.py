@@ -66,7 +66,7 @@ def kept(member: MemberState) -> str:
             _require_known_command(member, text)
         if not differing and not release:
             return text
-        return require_changeable(member.form).edited(text, differing, member.settings.etcd_image)
+        return require_changeable(member.deploy_mode).edited(text, differing, member.settings.etcd_image)
     except ValueError as error:
         fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, differing, release))
         raise Uneditable(member.name, fault) from error
@@ -106,7 +106,7 @@ def _require_known_command(member: MemberState, text: str) -> None:
     etcd ignores such flags, but it still does not start with an unknown one.
     """
     release = parse_version(member.settings.etcd_version)
-    in_command = require_changeable(member.form).strict_flags(text)
+    in_command = require_changeable(member.deploy_mode).strict_flags(text)
     if unknown := [f"--{name}" for name in sorted(in_command) if knows_flag(release, name) is False]:
         reason = f"{member.paths.definition}: etcd {release} does not start with {', '.join(unknown)}"
         raise Uneditable(
@@ -139,7 +139,7 @@ def with_urls(text: str, flags: Mapping[str, str], member: MemberState) -> str:
     present = url_flags(text)
     changes = {name: urls for name, urls in flags.items() if present.get(name) != urls}
     try:
-        return require_changeable(member.form).edited(text, changes, image_of(text)) if changes else text
+        return require_changeable(member.deploy_mode).edited(text, changes, image_of(text)) if changes else text
     except ValueError as error:
         fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, changes, ""))
         raise Uneditable(member.name, fault) from error
@@ -190,7 +190,7 @@ def as_found(member: Member, text: str | None, newest: str = "") -> Settings:
         settings.etcd_version if "etcd_version" in member.set_variables else max(tag, newest, key=_release_sort_key)
     )
     # A service's binaries are extracted from the inventory's image.
-    is_named = reader_of(text or "").has_programs or not SOURCES.isdisjoint(member.set_variables)
+    is_named = reader_of(text or "").uses_host_binaries or not SOURCES.isdisjoint(member.set_variables)
     if is_named:
         name = settings.etcd_image.rpartition(":")[0]
     else:
@@ -207,7 +207,7 @@ def newest_tag(members: Iterable[MemberState]) -> str:
 
     An interrupted upgrade may have left one member ahead. A service may also run a newer release than is on its disk.
     """
-    tags = (tag for member in members for tag in (image_tag(image_of(member.present or "")), member.other_release))
+    tags = (tag for member in members for tag in (image_tag(image_of(member.active_definition or "")), member.other_release))
     return max(tags, key=_release_sort_key, default="")
 
 
@@ -229,7 +229,7 @@ def _flag_changes(member: MemberState, present: Mapping[str, str]) -> _FlagChang
     flags = {**present, **inventory_flags}
     changes = dict[str, str | None]()
     reasons = list[str]()
-    if any(release.line != expected.line for release in current_releases):
+    if any(release.series != expected.series for release in current_releases):
         effective = _effective_flags(member, flags)
         changes, reasons = translate_flags(effective, expected)
         changes |= {name: None for name in flags if name not in effective and knows_flag(expected, name) is False}
@@ -244,7 +244,7 @@ def _flag_changes(member: MemberState, present: Mapping[str, str]) -> _FlagChang
 
 def _effective_flags(member: MemberState, flags: Mapping[str, str]) -> dict[str, str]:
     """Return the flags that have an effect. A boolean flag without a value is true, and an empty variable is unset."""
-    in_command = flags if member.hidden_by else require_changeable(member.form).strict_flags(member.definition or "")
+    in_command = flags if member.hidden_by else require_changeable(member.deploy_mode).strict_flags(member.definition or "")
     return {
         name: value or ("true" if value_form(name) is BOOLEAN else "")
         for name, value in flags.items()
@@ -257,6 +257,6 @@ def _has_release(member: MemberState, text: str) -> bool:
     image = image_of(text)
     if member.hidden_by and not image:
         return True
-    if member.form.has_programs:
+    if member.deploy_mode.uses_host_binaries:
         return version_or_none(image.rpartition(":")[2]) == parse_version(member.settings.etcd_version)
     return image == member.settings.etcd_image

@@ -89,7 +89,7 @@ class Present(NamedTuple):
 def present_of(state: ClusterState) -> Present | None:
     """Return the facts about an observed cluster that are compared with its backups; None without a quorum."""
     statuses = [member.status for member in state.on(state.healthy) if member.status]
-    if state.live is None or not statuses:
+    if state.member_list is None or not statuses:
         return None
     return Present(
         hexadecimal(state.cluster_id),

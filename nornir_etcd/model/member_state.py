@@ -61,7 +61,7 @@ class MemberState(Member):
         return self.host.texts.get(self.paths.definition)
 
     @property
-    def present(self) -> str | None:
+    def active_definition(self) -> str | None:
         """The definition that starts etcd now, even if the member has yet to be moved to its expected deploy mode.
 
         In the middle of a move, neither mode may have its file in place. Then this is the definition that was replaced.
@@ -70,7 +70,7 @@ class MemberState(Member):
         host = self.host
         replaced = next((mode_paths.former for mode_paths in (paths.other, paths) if host.has(mode_paths.moving)), "")
         return next(
-            (host.texts[path] for path in (paths.definition, paths.elsewhere, replaced) if path in host.texts), None
+            (host.texts[path] for path in (paths.definition, paths.other_mode_definition, replaced) if path in host.texts), None
         )
 
     @property
@@ -84,7 +84,7 @@ class MemberState(Member):
     @property
     def starting_file(self) -> str:
         """The path of the manifest or unit that starts etcd now. Before a move, it is that of the other deploy mode."""
-        return self.paths.definition if self.has_definition else self.paths.elsewhere
+        return self.paths.definition if self.has_definition else self.paths.other_mode_definition
 
     @property
     def is_moving(self) -> bool:
@@ -92,12 +92,12 @@ class MemberState(Member):
         paths = self.paths
         host = self.host
         has_begun = host.has(paths.moving) or host.has(paths.other.moving)
-        return has_begun or (self.has_data and self.lacks_definition and self.present is not None)
+        return has_begun or (self.has_data and self.lacks_definition and self.active_definition is not None)
 
     @property
     def starts_twice(self) -> bool:
         """Whether both a manifest and a unit start etcd on the member's data, although no move is in progress."""
-        other = self.host.texts.get(self.paths.elsewhere, "")
+        other = self.host.texts.get(self.paths.other_mode_definition, "")
         return self.has_definition and not self.is_moving and _data_directory(other) == self.paths.data
 
     def has_other_data(self, former: str) -> bool:
@@ -121,28 +121,28 @@ class MemberState(Member):
     @cached_property
     def mounts(self) -> tuple[Mount, ...]:
         """The mounts through which etcd sees the host's files; empty if they are unknown."""
-        return known_mounts(self.present or "", self.host.process.mounts if self.host.process else ())
+        return known_mounts(self.active_definition or "", self.host.process.mounts if self.host.process else ())
 
     @cached_property
     def written_flags(self) -> Maybe[dict[str, str]]:
         """The flags in the member's files, which etcd gets at its next start. They have the format of `flags`."""
         if self.host.error is not None:
             return self.host.error
-        if not self.form.can_start:
+        if not self.deploy_mode.can_start:
             return Unknown(f"no etcd on its ports has {self.paths.database} open")
-        if self.present is None:
+        if self.active_definition is None:
             return Unknown(f"{self.paths.definition}: not there, or not readable")
         try:
-            return host_flags(self.present)
+            return host_flags(self.active_definition)
         except ValueError as error:
             return Unknown(f"{self.starting_file if self.is_moving else self.paths.definition}: {error}")
 
     @cached_property
     def hidden_by(self) -> str:
         """The reason why the member's files do not show its flags, such as a wrapper script; empty if they do."""
-        if not self.form.can_start:
-            return f"etcd is started by {self.form.starter}"
-        return hidden_by(self.present or "")
+        if not self.deploy_mode.can_start:
+            return f"etcd is started by {self.deploy_mode.starter}"
+        return hidden_by(self.active_definition or "")
 
     def flag(self, name: str) -> str:
         """Return the effective value of an etcd flag; empty if it is not set, or the flags are unknown."""
@@ -157,7 +157,7 @@ class MemberState(Member):
         return self.flag(name) if isinstance(self.written_flags, Unknown) else self.written_flags.get(name, "")
 
     @property
-    def former_definition(self) -> str | None:
+    def previous_definition(self) -> str | None:
         """The member's previous definition, as saved on its host; None if there is none, or it could not be read."""
         return self.host.texts.get(self.paths.former)
 
@@ -177,11 +177,11 @@ class MemberState(Member):
 
         This is false if a restore or a move explains the missing manifest.
         """
-        is_stopped = self.host.has(self.paths.stopped) or self.is_moving or not self.form.is_watched
+        is_stopped = self.host.has(self.paths.stopped) or self.is_moving or not self.deploy_mode.is_run_by_kubelet
         return self.lacks_definition and self.has_data and self.host.has(self.paths.taken_out) and not is_stopped
 
     @property
-    def written(self) -> float:
+    def definition_mtime(self) -> float:
         """The modification time of the manifest or unit, in seconds since the epoch; 0 if there is none."""
         return self.host.files[self.paths.definition].mtime if self.has_definition else 0.0
 
@@ -219,7 +219,7 @@ class MemberState(Member):
 
         None if there is no data, so the first start is still to come, or if the manifest is not for this member.
         """
-        return first_start_of(self.present, self) if self.present is not None and self.has_data else None
+        return first_start_of(self.active_definition, self) if self.active_definition is not None and self.has_data else None
 
     @property
     def is_surely_down(self) -> bool:
@@ -250,7 +250,7 @@ class MemberState(Member):
     def is_older_than_definition(self) -> bool:
         """Whether the running container is older than the definition. It may be the same Pod: see `is_overdue`."""
         container = self.host.container
-        return container is not None and container.running and 0 < container.created_ns / 1e9 < self.written
+        return container is not None and container.running and 0 < container.created_ns / 1e9 < self.definition_mtime
 
     @property
     def is_restarting(self) -> bool:
@@ -259,8 +259,8 @@ class MemberState(Member):
         If a run was interrupted right after it wrote the manifest, this is the only sign of it. systemd does not act on
         a changed unit: see `awaits_start`.
         """
-        is_recent = self.host.clock - self.written < KUBELET_DELAY
-        return self.form.is_watched and self.is_older_than_definition and is_recent
+        is_recent = self.host.clock - self.definition_mtime < KUBELET_DELAY
+        return self.deploy_mode.is_run_by_kubelet and self.is_older_than_definition and is_recent
 
     @property
     def was_replaced(self) -> bool:
@@ -272,7 +272,7 @@ class MemberState(Member):
         former = self.paths.former
         if not self.host.has(former) or not self.has_definition:
             return False
-        return abs(self.written - self.host.files[former].mtime) <= KEPT_WITHIN
+        return abs(self.definition_mtime - self.host.files[former].mtime) <= KEPT_WITHIN
 
     @property
     def is_overdue(self) -> bool:
@@ -284,8 +284,8 @@ class MemberState(Member):
         former = self.host.files.get(self.paths.former)
         if container is None or not container.running or former is None or not self.has_definition:
             return False
-        replaced = self.written if self.was_replaced else former.mtime
-        is_other = not starts_alike(self.former_definition or "", self.definition or "")
+        replaced = self.definition_mtime if self.was_replaced else former.mtime
+        is_other = not starts_alike(self.previous_definition or "", self.definition or "")
         return is_other and 0 < container.created_ns / 1e9 < replaced
 
     @property
@@ -293,7 +293,7 @@ class MemberState(Member):
         """The release that the member's service still runs, if its binary was replaced on disk; otherwise empty."""
         container = self.host.container
         on_disk = release_of(self.definition or "")
-        is_running = container is not None and container.running and self.form.has_programs
+        is_running = container is not None and container.running and self.deploy_mode.uses_host_binaries
         running = container.image.rpartition(":")[2] if container is not None and is_running else ""
         return running if on_disk and on_disk != running else ""
 
@@ -303,7 +303,7 @@ class MemberState(Member):
 
         This is always false for a static Pod, which the kubelet starts by itself.
         """
-        if self.form.is_watched or not self.has_definition or isinstance(self.host.containers, Unknown):
+        if self.deploy_mode.is_run_by_kubelet or not self.has_definition or isinstance(self.host.containers, Unknown):
             return False
         container = self.host.container
         has_ended = container is None or container.state == "CONTAINER_EXITED"
@@ -322,7 +322,7 @@ _M = TypeVar("_M", bound=Member)
 
 def in_other_form(member: _M) -> _M:
     """Return a copy of a member with the other deploy mode: a service instead of a static Pod, or the reverse."""
-    return replace(member, settings=member.settings.model_copy(update={"etcd_deploy_mode": member.form.other_mode}))
+    return replace(member, settings=member.settings.model_copy(update={"etcd_deploy_mode": member.deploy_mode.other_mode}))
 
 
 def _data_directory(definition: str) -> str | None:

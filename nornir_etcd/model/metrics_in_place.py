@@ -35,7 +35,7 @@ def metrics_flag(member: MemberState, text: str, flags: Mapping[str, str]) -> di
     if metrics_urls(address, present) == present:
         return {}
     probed = [
-        _REACHED_ADDRESSES.get(host, host) for host in map(normal_host, member.form.probed_hosts(text, METRICS_PORT))
+        _REACHED_ADDRESSES.get(host, host) for host in map(normal_host, member.deploy_mode.probed_hosts(text, METRICS_PORT))
     ]
     if fault := next(_faults(member, text, flags, probed), None):
         raise Uneditable(member.name, fault.within(member.paths.definition))
@@ -44,7 +44,7 @@ def metrics_flag(member: MemberState, text: str, flags: Mapping[str, str]) -> di
 
 def _faults(member: MemberState, text: str, flags: Mapping[str, str], probed: list[str]) -> Iterator[Fault]:
     address = metrics_address(member.settings)
-    if not member.form.has_host_network(text):
+    if not member.deploy_mode.has_host_network(text):
         yield Fault("etcd does not use the host's network, so it cannot listen at the host's addresses", _REMOVE_REMEDY)
     for name in URLS:
         if name != FLAG and any(map(has_metrics_port, urls_in(flags.get(name, "")))):

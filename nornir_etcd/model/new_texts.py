@@ -66,7 +66,7 @@ def joining(member: MemberState, members: Iterable[MemberState], start: FirstSta
         Uneditable: the definition cannot be edited.
     """
     sibling = next((other for other in members if other.definition and other.name != member.name), None)
-    text = member.former_definition
+    text = member.previous_definition
     image = image_of(text or "")
     if (
         text is None
@@ -98,7 +98,7 @@ def started_text(text: str, member: MemberState, start: FirstStart) -> str:
     flags = {"name": member.etcd_name, "initial-cluster": start.initial_cluster, "initial-cluster-state": state}
     try:
         image = as_found(member, text, member.settings.etcd_version).etcd_image
-        return require_changeable(member.form).edited(text, flags, image)
+        return require_changeable(member.deploy_mode).edited(text, flags, image)
     except ValueError as error:
         raise Uneditable(member.name, Fault(f"{member.paths.definition}: {error}", JOIN)) from error
 
@@ -114,24 +114,24 @@ def in_expected_form(member: MemberState, text: str) -> MemberState:
     Raises:
         Uneditable: the definition cannot be edited.
     """
-    previous = member.former_definition
-    present = member.present or ""
+    previous = member.previous_definition
+    present = member.active_definition or ""
     if isinstance(member.written_flags, Unknown):
         raise Uneditable(member.name, Fault(member.written_flags.reason, _CANNOT_MOVE))
     text = f"{without_ca_fingerprint(text)}\n"  # Only clusters that nornir-etcd has built note their CAs.
-    if previous is not None and isinstance(member.form, reader_of(previous)) and not docker_options(previous):
+    if previous is not None and isinstance(member.deploy_mode, reader_of(previous)) and not docker_options(previous):
         text = text if member.has_other_data(previous) else previous
     if previous != present:
         flags = host_flags(text)
         expected = _known_flags(present, member)
-        if member.form.is_watched:
+        if member.deploy_mode.is_run_by_kubelet:
             expected[_METRICS] = _with_probe_url(expected.get(_METRICS, ""))
         elif text == previous and _METRICS not in flags and expected.get(_METRICS) == METRICS_URL:
             del expected[_METRICS]  # The flag only served the probes of the static Pod.
         changes: dict[str, str | None] = {name: None for name in flags if name not in expected}
         changes |= {name: value for name, value in expected.items() if flags.get(name) != value}
         try:
-            text = require_changeable(member.form).edited(text, changes, member.settings.etcd_image)
+            text = require_changeable(member.deploy_mode).edited(text, changes, member.settings.etcd_image)
         except ValueError as error:
             raise Uneditable(member.name, Fault(f"{member.starting_file}: {error}", _CANNOT_MOVE)) from error
         flags = host_flags(text)
@@ -182,7 +182,7 @@ def text_without_template(
     Raises:
         Uneditable: the definition cannot be edited.
     """
-    if not member.form.can_start:
+    if not member.deploy_mode.can_start:
         return ""
     if not member.paths.foreign:
         return None
@@ -201,4 +201,4 @@ def adapted_to_host(rendered: str, member: MemberState) -> str:
         return kept(in_expected_form(member, rendered))
     if not member.definition:
         return rendered
-    return require_changeable(member.form).with_additions(rendered, member.definition)
+    return require_changeable(member.deploy_mode).with_additions(rendered, member.definition)

@@ -45,7 +45,7 @@ class ObjectId(NamedTuple):
         return self.resource.partition(".")[2] not in {"", *_GROUPS_IN_KEYS}
 
     @property
-    def containers(self) -> tuple["ObjectId", ...]:
+    def prerequisites(self) -> tuple["ObjectId", ...]:
         """The objects that must exist before this one: its CustomResourceDefinition and its Namespace, if any."""
         definition = [ObjectId(DEFINITIONS, "", self.resource)] if self.is_custom else []
         namespace = [ObjectId(NAMESPACES, "", self.namespace)] if self.namespace else []
@@ -160,11 +160,11 @@ class Catalogue(NamedTuple):
 
     resources: tuple[Resource, ...] = ()
 
-    def called(self, word: str) -> Resource | None:
+    def by_kubectl_name(self, word: str) -> Resource | None:
         """Return the resource that kubectl would choose for a name such as `deploy`; None if there is none."""
         return next((resource for resource in self.resources if resource.is_called(word)), None)
 
-    def named(self, name: str) -> Resource | None:
+    def by_name(self, name: str) -> Resource | None:
         """Return the resource with this exact name, as in `ObjectId.resource`; None if there is none."""
         return next((resource for resource in self.resources if resource.name == name), None)
 

@@ -62,7 +62,7 @@ def own_flags(member: MemberState) -> dict[str, str]:
 
     While a repair or a restore has removed the files, the previous definition is used: see `apply.members.keep_urls`.
     """
-    flags = url_flags(member.present or member.former_definition)
+    flags = url_flags(member.active_definition or member.previous_definition)
     if PEER_URLS not in flags:
         flags = {name: member.written_flag(name) for name in URLS if member.written_flag(name)}
     lost = lost_addresses(member)

@@ -66,34 +66,34 @@ class Layout(NamedTuple):
     apiserver_certificate: str  # the API server's client certificate for etcd, whichever tool made it
     apiserver_key: str
     apiserver_manifest: str  # the manifest of the API server's static Pod
-    form: Form  # how etcd is started
+    deploy_mode: Form  # how etcd is started
     client_certificates: tuple[str, ...] = ()  # more certificates of etcd's CA, if another tool built the cluster
     foreign: bool = False  # whether the cluster is adopted: another tool built it, and its files keep their paths
 
     @property
     def user(self) -> str:
         """The user who runs etcd, and owns its keys and data."""
-        return self.form.user
+        return self.deploy_mode.user
 
     @property
     def definition(self) -> str:
         """The file that starts etcd: the manifest of its static Pod, or the unit of its service."""
-        return self.form.file
+        return self.deploy_mode.file
 
     @property
     def definition_mode(self) -> int:
         """The expected permissions of the manifest or unit."""
-        return self.form.file_mode
+        return self.deploy_mode.file_mode
 
     @property
-    def elsewhere(self) -> str:
+    def other_mode_definition(self) -> str:
         """The file that would start etcd in the other deploy mode: the unit for a static Pod, and the reverse."""
         return self.other.definition
 
     @property
     def other(self) -> Layout:
         """The layout that the host would have in the other deploy mode, to or from which a member can be moved."""
-        return self._replace(form=other_form(self.form))
+        return self._replace(deploy_mode=other_form(self.deploy_mode))
 
     @property
     def keys(self) -> tuple[str, ...]:
@@ -142,22 +142,22 @@ class Layout(NamedTuple):
     @property
     def staging(self) -> str:
         """A folder on the manifest's file system, but outside the folder that the kubelet watches."""
-        return self.form.staging
+        return self.deploy_mode.staging
 
     @property
     def former(self) -> str:
         """The path at which the previous definition is saved for a rollback, outside the kubelet's folder."""
-        return self.form.kept("former")
+        return self.deploy_mode.kept("former")
 
     @property
     def stopped(self) -> str:
         """The path for the manifest while a restore has stopped the member."""
-        return self.form.kept("stopped")
+        return self.deploy_mode.kept("stopped")
 
     @property
     def cleared(self) -> str:
         """The path that keeps an adopted member's original manifest or unit, with its owner, after its removal."""
-        return self.form.kept("cleared")
+        return self.deploy_mode.kept("cleared")
 
     @property
     def taken_out(self) -> str:
@@ -167,7 +167,7 @@ class Layout(NamedTuple):
     @property
     def moving(self) -> str:
         """The path that keeps this mode's manifest or unit while the member is moved to the other deploy mode."""
-        return self.form.kept("moving")
+        return self.deploy_mode.kept("moving")
 
     @property
     def condition(self) -> str:
@@ -205,7 +205,7 @@ class Layout(NamedTuple):
     @property
     def find_member(self) -> str:
         """The command that prints the member's process ID, or fails. It needs deployment/runtimes/identity.sh."""
-        return shlex.join(["member_etcd", self.database, *self.form.find_process])
+        return shlex.join(["member_etcd", self.database, *self.deploy_mode.find_process])
 
     @property
     def defragmenting(self) -> str:
@@ -215,7 +215,7 @@ class Layout(NamedTuple):
     @property
     def volumes(self) -> tuple[str, ...]:
         """The folders that a change writes to. Each may be on its own file system."""
-        starts = (self.staging, posixpath.dirname(self.definition)) if self.form.can_start else ()
+        starts = (self.staging, posixpath.dirname(self.definition)) if self.deploy_mode.can_start else ()
         return (self.data, self.ca_dir, *starts)
 
     @property
@@ -227,7 +227,7 @@ class Layout(NamedTuple):
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())
         # This order ensures that a manifest which is put back during the observation is seen at one of its paths.
-        starts = (self.taken_out, self.pod, self.unit, *self.form.masks)
+        starts = (self.taken_out, self.pod, self.unit, *self.deploy_mode.masks)
         paths = (self.ca, *etcd, self.manifests, *starts, self.data, self.guard, *apiserver, *replaced)
         return tuple(dict.fromkeys(paths))
 
@@ -286,5 +286,5 @@ def layout(settings: Settings) -> Layout:
         apiserver_manifest=settings.etcd_apiserver_manifest,
         client_certificates=settings.etcd_client_certificates,
         foreign=settings.etcd_preset != "cfssl",
-        form=form_of(settings),
+        deploy_mode=form_of(settings),
     )

@@ -59,7 +59,7 @@ class ClusterState:
     observation: ClusterObservation
     members: tuple[MemberState, ...]
     leaving: tuple[MemberState, ...]  # the observed hosts that must no longer be members
-    live: MemberList | None  # the member list, if a quorum answers
+    member_list: MemberList | None  # the member list, if a quorum answers
     healthy: frozenset[str]  # the hosts that answered a linearizable read with the IDs in the member list
     restarting: frozenset[str]  # hosts whose kubelet may be about to replace a running container
 
@@ -71,12 +71,12 @@ class ClusterState:
     @property
     def cluster_id(self) -> int:
         """The cluster ID that its members agree on; 0 without a quorum."""
-        return self.live.cluster_id if self.live is not None else 0
+        return self.member_list.cluster_id if self.member_list is not None else 0
 
     @property
     def listed(self) -> tuple[MemberInfo, ...]:
         """The entries of etcd's member list; empty without a quorum."""
-        return self.live.members if self.live is not None else ()
+        return self.member_list.members if self.member_list is not None else ()
 
     @property
     def voters(self) -> list[MemberInfo]:
@@ -102,9 +102,9 @@ class ClusterState:
         return next((info for info in self.listed if info.id == data.node_id), None)
 
     @cached_property
-    def life(self) -> Life:
+    def phase(self) -> Life:
         """The cluster's phase: new, starting, live or down."""
-        if self.live is not None:
+        if self.member_list is not None:
             return "live"
         if all(member.has_data for member in self.members):
             return "down"
@@ -157,7 +157,7 @@ def cluster_state(cluster: Cluster, observation: ClusterObservation) -> ClusterS
         observation,
         members,
         leaving=tuple(member_state(member) for member in cluster.leaving if member.name in observation.hosts),
-        live=member_list,
+        member_list=member_list,
         healthy=frozenset(member.name for member in healthy),
         restarting=frozenset(member.name for member in members if member.is_restarting),
     )
@@ -263,7 +263,7 @@ def is_blind(endpoint: EndpointObservation) -> bool:
 
 def outsiders(state: ClusterState) -> list[MemberState]:
     """Return the members whose hosts run a different cluster, if the healthy majority's is known to be right."""
-    has_majority = state.cluster.declared and state.live is not None and len(state.healthy) >= state.cluster.quorum
+    has_majority = state.cluster.declared and state.member_list is not None and len(state.healthy) >= state.cluster.quorum
     return beside_majority(state.members, state.cluster_id) if has_majority else []
 
 
@@ -317,7 +317,7 @@ def hiding_refusal(state: ClusterState) -> Denial | None:
     """
     endpoints = [member.endpoint for member in state.members]
     refusals = [endpoint.refusal for endpoint in endpoints if endpoint.refusal and endpoint.blind]
-    if state.live is not None or not refusals:
+    if state.member_list is not None or not refusals:
         return None
     if quorum_answers(state):
         return min(refusals, key=lambda refusal: refusal.cause == "tls")

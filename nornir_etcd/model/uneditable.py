@@ -38,7 +38,7 @@ def by_hand(member: MemberState, flags: Mapping[str, str | None], release: str =
 def in_turn(member: MemberState) -> str:
     """Return the advice on how to restart a member after a manual change without risk to the quorum."""
     allowed = f"`nornir-etcd safe-to-stop {member.name}` allows it, one member at a time"
-    if command := member.form.restart_command:
+    if command := member.deploy_mode.restart_command:
         return f"when {allowed}, run `{command}` there"
     return f"that needs a restart of etcd, so only do it when {allowed}"
 
@@ -89,7 +89,7 @@ def _find_line(member: MemberState, pattern: str) -> str:
     """Return "PATH line N" for the last match in a member's definition outside comments; empty if there is none."""
     places = [
         f"{path} line {number}"
-        for path, content in member.form.parts(member.definition or "", member.paths.definition).items()
+        for path, content in member.deploy_mode.parts(member.definition or "", member.paths.definition).items()
         for number, line in enumerate(content.split("\n"), 1)
         if re.search(pattern, line) and not line.lstrip().startswith(("#", ";"))
     ]

@@ -99,7 +99,7 @@ def read_container_log(
         return None
     if observation.is_down_since_boot:
         return None
-    return run_log_script(host, config, member, member.form.runtime.last_lines(container.id, lines))
+    return run_log_script(host, config, member, member.deploy_mode.runtime.last_lines(container.id, lines))
 
 
 def run_log_script(host: Host, config: Config, member: Member, script: str) -> Completed:

@@ -179,10 +179,10 @@ def observe_v2store(nr: Nornir, cluster: Cluster, observation: ClusterObservatio
     Returns:
         Whether the store is free of custom data, by host name. Empty if no member will be upgraded to 3.6.
     """
-    if parse_version(cluster.members[0].settings.etcd_version).line < WITHOUT_V2:
+    if parse_version(cluster.members[0].settings.etcd_version).series < WITHOUT_V2:
         return {}
     versions = running_releases(cluster_state(cluster, observation)).items()
-    hosts = [name for name, version in versions if not isinstance(version, Unknown) and version.line == V2_CHECK.line]
+    hosts = [name for name, version in versions if not isinstance(version, Unknown) and version.series == V2_CHECK.series]
     return run_on_hosts(nr, check_v2store, hosts=hosts, cluster=cluster)
 
 

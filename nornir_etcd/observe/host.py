@@ -66,7 +66,7 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
     """
     member = cluster.member(task.host.name)
     peers = [peer.address for peer in cluster.members if peer != member] + list(further)
-    runtime = member.form.runtime
+    runtime = member.deploy_mode.runtime
     token = secrets.token_hex(8)
     survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details, sockets)
     read = partial(_read_host, task, survey)
@@ -84,7 +84,7 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
 
 
 def _read_host(task: Task, survey: Survey) -> HostObservation:
-    timeout = survey.paths.form.settings.etcd_host_timeout
+    timeout = survey.paths.deploy_mode.settings.etcd_host_timeout
     done = run_compressed(
         partial(_run_reading_script, task, purpose="inspect the host", timeout=timeout), searching_script(survey)
     )
@@ -103,10 +103,10 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
     """
     paths = layout(member.settings)
     container = host.container
-    if not (paths.foreign and paths.form.has_programs) or isinstance(host.images, Unknown):
+    if not (paths.foreign and paths.deploy_mode.uses_host_binaries) or isinstance(host.images, Unknown):
         return host
     state = MemberState.of(member, host)
-    settings = as_found(member, state.present, newest_tag([state]))
+    settings = as_found(member, state.active_definition, newest_tag([state]))
     images = dict(host.images)
     if container and container.image_id and not state.other_release:  # Only a running binary has a digest.
         images[image_of(host.texts.get(paths.definition, "")) or settings.etcd_image] = container.image_id

@@ -32,7 +32,7 @@ def observe_milestones(
 
 
 def _read_milestones(task: Task, cluster: Cluster, containers: dict[str, str]) -> tuple[LogEntry, ...]:
-    log = cluster.member(task.host.name).form.runtime.last_lines(containers[task.host.name], SEARCHED)
+    log = cluster.member(task.host.name).deploy_mode.runtime.last_lines(containers[task.host.name], SEARCHED)
     search = load_scripts("observe/milestones.sh", lost=LOST, reached=REACHED, probed=PROBED, raised=RAISED)
     lines = _read_log_lines(task, cluster, f"{search}\n{log} | milestones")
     return () if isinstance(lines, Unknown) else tuple(entries(lines))
@@ -49,10 +49,10 @@ def read_last_lines(task: Task, cluster: Cluster) -> Maybe[list[str]]:
     if isinstance(unread := host.error or host.containers, Unknown):
         return unread
     member = cluster.member(task.host.name)
-    runtime = member.form.runtime
+    runtime = member.deploy_mode.runtime
     if host.container is None:
         problem = "there is no log, because the host has no etcd that runs or has run"
-        remedy = f"read `{member.form.start_log}` there"
+        remedy = f"read `{member.deploy_mode.start_log}` there"
         return Unknown(str(CommandFailed(problem, host=member.name, remedy=remedy)))
     return _read_log_lines(task, cluster, runtime.last_lines(host.container.id, LINES))
 

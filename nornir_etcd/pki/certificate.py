@@ -58,7 +58,7 @@ class CertificateInfo(NamedTuple):
         """
         return not self.usages or usage in self.usages or ANY_USAGE in self.usages
 
-    def names(self, name: str) -> bool:
+    def is_valid_for(self, name: str) -> bool:
         """Return whether the certificate is valid for a DNS name or an IP address."""
         return covers(self.dns_names, self.ip_addresses, name)
 

@@ -42,7 +42,7 @@ def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = 
         is_planned_for = refusal.is_about_tls if state.cluster.managed else refusal.cause == "tls"
         return refusal.fault.refusal("etcd.denied", state.name) if not is_planned_for or begins_to_replace else None
     refusal = state.user_refusal
-    if refusal and state.live is not None and any(_needs_root(step.action) for step in planned.steps):
+    if refusal and state.member_list is not None and any(_needs_root(step.action) for step in planned.steps):
         return refusal.fault.refusal("etcd.denied", state.name)
     return None
 

@@ -107,7 +107,7 @@ def _why_alarms_may_mislead(state: ClusterState, named: Collection[int]) -> str:
     """Return why alarms may name the wrong members; empty if they cannot."""
     statuses = (member.status for member in state.on(state.healthy))
     # The storage version is the cluster version, which is the lowest release series among the members.
-    storage = [version.line for status in statuses if status and (version := version_or_none(status.storage_version))]
+    storage = [version.series for status in statuses if status and (version := version_or_none(status.storage_version))]
     if not storage or min(storage) < NAMING:
         return "releases before 3.6 compare only with the leader"
     if 2 * sum(info.id in named for info in state.voters) >= len(state.voters):
@@ -133,9 +133,9 @@ def _signs_from_hashes(state: ClusterState) -> Iterator[CorruptionSign]:
     if differing is None:
         return
     agreeing = ", ".join(sorted(differing.majority))
-    for name in differing.few:
+    for name in differing.minority:
         text = f"its hash ({differing.hashes[name]:08x}) differs at the same revision from that of {agreeing}"
-        if is_itself(state.member(name), state.live):
+        if is_itself(state.member(name), state.member_list):
             yield CorruptionSign(name, f"{text}, a majority of all voters", certain=True)
         else:
             yield CorruptionSign(name, f"{text}; another member answers at its address")

@@ -29,7 +29,7 @@ from nornir_etcd.plan.upgrade.policy import release_refusals
 def plan_deploy(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to bring the existing members in line with the inventory. Once they are, plan for hosts that join."""
     lost = frozenset(member.name for member in state.members if member.replaced_cluster)
-    if lost and state.live is None:  # First start the new cluster that has replaced the cluster of these hosts.
+    if lost and state.member_list is None:  # First start the new cluster that has replaced the cluster of these hosts.
         return _plan_existing_members(desired, state, store, lost)
     # If another tool built the cluster, that tool may have removed a host that is still in the inventory.
     new = joins(state) if state.cluster.managed else joins(state) & lost
@@ -80,10 +80,10 @@ def _plan_existing_members(desired: Desired, state: ClusterState, store: StoreCo
     notes = (*ansible_role.role_notes(state, desired.definitions), *certificates.notes, *moves.move_notes(state, diffs))
     if not desired.accept_downtime and (doubts := list(rolling_restart.in_doubt(state, diffs))):
         return _certificates_first(certificates, doubts, notes)
-    waves = [images.pulls(state, scope), *certificates.placing(state), together + awaits, *alone]
+    waves = [images.pulls(state, scope), *certificates.copy_waves(state), together + awaits, *alone]
     clients = before_restarts(desired, state) if desired.find(Rotation) is None else ()
     # API servers only get the endpoints of members that are known to run.
-    again = state.live is None and any(waves) and bool(followers(desired, state))
+    again = state.member_list is None and any(waves) and bool(followers(desired, state))
     return Plan(ordered_waves(certificates.issue, [*waves, *clients, *rolling]), notes=notes, again=again)
 
 

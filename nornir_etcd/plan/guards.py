@@ -56,7 +56,7 @@ def unfinished_restore(desired: Desired, state: ClusterState) -> list[Refusal]:
 
 def newer_data(_desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse to start a cluster that is down with an older release than that of its data."""
-    refusal = releases.downgrade_refusal(state) if state.live is None else None
+    refusal = releases.downgrade_refusal(state) if state.member_list is None else None
     return [refusal] if refusal else []
 
 

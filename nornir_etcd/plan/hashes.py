@@ -21,7 +21,7 @@ class Disagreement(NamedTuple):
     majority: frozenset[str]  # hosts with the hash that more than half of all voters have; empty if there is none
 
     @property
-    def few(self) -> tuple[str, ...]:
+    def minority(self) -> tuple[str, ...]:
         """The hosts that differ from the majority; none if there is no majority."""
         return tuple(name for name in self.hashes if self.majority and name not in self.majority)
 
@@ -62,4 +62,4 @@ def hash_disagreement(state: ClusterState) -> Disagreement | None:
 
 
 def _is_voter(member: MemberState, state: ClusterState) -> bool:
-    return state.live is None or (is_itself(member, state.live) and member.entry in state.voters)
+    return state.member_list is None or (is_itself(member, state.member_list) and member.entry in state.voters)

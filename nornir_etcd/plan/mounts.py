@@ -56,7 +56,7 @@ def _needed_paths(member: MemberState, boot: Boot) -> dict[str, str]:
         "its data": [paths.data, paths.guard, paths.database],
         "its WAL": [disks.wal, member.flag("wal-dir"), _wal_of_container(member), f"{paths.guard}/wal"],
         "its program": [disks.program],
-        f"its {member.form.noun}": [paths.definition] if member.has_definition else [],
+        f"its {member.deploy_mode.noun}": [paths.definition] if member.has_definition else [],
         **{f"its --{flag}": [member.flag(flag)] for flag in FILE_FLAGS},
         "the kubelet's configuration": [boot.kubelet.config] if boot.kubelet else [],
         "its image": [boot.runtime.root] if boot.runtime else [],

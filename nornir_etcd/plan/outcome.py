@@ -45,12 +45,12 @@ def no_progress_reason(planned: Plan, cluster: str) -> Refusal:
 
 def harm(before: ClusterState, after: ClusterState) -> str:
     """Return how a cluster is worse off than before: a lost quorum, unhealthy members or new alarms; otherwise ""."""
-    if before.live is not None and after.live is None:
+    if before.member_list is not None and after.member_list is None:
         return "no quorum answers"
     expected = {member.name for member in after.members}
     if lost := sorted(before.healthy & expected - after.healthy):
         return f"{', '.join(lost)} {'are' if lost[1:] else 'is'} no longer healthy"
-    if before.live is not None and (raised := sorted(_alarms(after) - _alarms(before))):
+    if before.member_list is not None and (raised := sorted(_alarms(after) - _alarms(before))):
         return f"etcd has raised the alarm {' and '.join(raised)}"
     return ""
 

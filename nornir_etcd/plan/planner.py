@@ -68,7 +68,7 @@ def plan(planner: Planner, desired: Desired, observation: ClusterObservation, st
 
 def _unreadable_refusals(desired: Desired, state: ClusterState) -> list[Refusal]:
     """Return refusals for the selected hosts that could not be read. Without a quorum, all hosts must be readable."""
-    members = state.on(desired.scope) if state.life == "live" else state.members
+    members = state.on(desired.scope) if state.phase == "live" else state.members
     errors = [member.host.unreadable for member in members if member.host.error is not None]
     return [*errors, *filter(None, map(login_refusal, state.members))]
 

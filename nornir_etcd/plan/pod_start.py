@@ -20,7 +20,7 @@ def pod_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None]]
     yield _kubelet_fault(member, boot)
     yield _swap_fault(boot)
     if boot.kubelet and boot.kubelet.has_failed:  # The containers keep running after the kubelet has failed.
-        yield Fault("the kubelet has failed", f"read `{member.form.start_log}` on the host, and correct what it shows")
+        yield Fault("the kubelet has failed", f"read `{member.deploy_mode.start_log}` on the host, and correct what it shows")
     if boot.runtime and boot.runtime.sandbox_image:
         yield _image_fault(member, boot.runtime, [boot.runtime.sandbox_image])
 
@@ -73,7 +73,7 @@ def _swap_at_boot(boot: Boot) -> Iterator[Fault]:
 
 def sandbox_fault(member: MemberState) -> Maybe[Fault | None]:
     """Return a fault if the running containerd lacks the sandbox image for new Pods; None for other runtimes."""
-    if not member.form.is_watched:
+    if not member.deploy_mode.is_run_by_kubelet:
         return None
     boot = member.host.error or member.host.boot
     if isinstance(boot, Unknown):
@@ -120,7 +120,7 @@ def stopped_runtime(member: MemberState) -> Fault | None:
         return None
     if boot.runtime.is_running or not isinstance(member.host.containers, Unknown):
         return None
-    name = member.form.runtime.name
+    name = member.deploy_mode.runtime.name
     remedy = f"run `systemctl start {name}` on the host; `journalctl --unit={name}` shows why it ended"
     if boot.runtime.problem:
         remedy = f"{CORRECT_IT}; then run `systemctl start {name}` there"
@@ -134,9 +134,9 @@ def unstarted_pod(member: MemberState) -> Fault | None:
     if isinstance(boot, Unknown) or boot.kubelet is None or not host.is_idle or not member.has_definition:
         return None
     error = kubelet_error(member)
-    read_log = f"read `{member.form.start_log}` on the host, and correct what it shows"
+    read_log = f"read `{member.deploy_mode.start_log}` on the host, and correct what it shows"
     if member.host_details.kubelets == ():
-        fault = Fault(error, f"run `systemctl start kubelet` on the host; `{member.form.start_log}` shows why it ended")
+        fault = Fault(error, f"run `systemctl start kubelet` on the host; `{member.deploy_mode.start_log}` shows why it ended")
         if boot.kubelet.problem:
             fault = Fault(boot.kubelet.problem, f"{CORRECT_IT}; then run `systemctl start kubelet` there")
         elif "swap on" in error:
@@ -148,6 +148,6 @@ def unstarted_pod(member: MemberState) -> Fault | None:
     subject = "its Pod has not started since the host booted" if host.is_down_since_boot else "its Pod does not start"
     cause = _kubelet_fault(member, boot) or sandbox_fault(member)
     if isinstance(cause, Fault):
-        remedy = f"{cause.remedy}; `{member.form.start_log}` shows more"
+        remedy = f"{cause.remedy}; `{member.deploy_mode.start_log}` shows more"
         return Fault(error or cause.problem, remedy).within(subject)
     return Fault(error, read_log).within(subject)

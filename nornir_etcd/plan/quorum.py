@@ -49,7 +49,7 @@ def runtime_fault(member: MemberState) -> Fault | None:
 
     A restart could then not be verified, because the new container could not be distinguished from the old one.
     """
-    remedy = f"make sure that {member.form.runtime.client} works there"
+    remedy = f"make sure that {member.deploy_mode.runtime.client} works there"
     for answer in (member.host.containers, member.host.images):
         if isinstance(answer, Unknown):
             return Fault(f"the runtime does not answer: {answer.reason}", remedy)

@@ -23,7 +23,7 @@ def plan_renewal(desired: Desired, state: ClusterState, store: StoreContent) -> 
     if refusals := (*planned.refusals, *ansible_role.role_refusals(state), *unclaimed):
         return Plan(refusals=refusals)
     notes = ansible_role.role_notes(state, {}) if planned.place else ()
-    return Plan(ordered_waves(planned.issue, planned.placing(state)), notes=notes + planned.notes)
+    return Plan(ordered_waves(planned.issue, planned.copy_waves(state)), notes=notes + planned.notes)
 
 
 def plan_rotation(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:

@@ -27,7 +27,7 @@ def judge_stop(question: Question, *, accept_unknown: bool) -> Judgement:
         accept_unknown: whether a danger that could not be checked is merely mentioned, and does not prevent the stop.
     """
     concerns = objections(question)
-    is_live = any(part.state.live for part in (question, *question.neighbours))
+    is_live = any(part.state.member_list for part in (question, *question.neighbours))
     # Without a quorum, no hold can be stored, and this machine may have the last copy of the data.
     if not is_live and (lost := without_quorum(question)):
         concerns = [lost]
@@ -40,10 +40,10 @@ def judge_stop(question: Question, *, accept_unknown: bool) -> Judgement:
 
 def _assurances(question: Question, unchecked: Sequence[str]) -> Iterator[str]:
     """Yield the explanation of a positive answer: what keeps serving, and what was not checked."""
-    if question.state.live is not None:
+    if question.state.member_list is not None:
         yield str(margin(question))
     for neighbour in question.neighbours:
-        if neighbour.state.live is not None:
+        if neighbour.state.member_list is not None:
             yield f"in cluster {neighbour.state.name}, {margin(neighbour)}"
     member = question.state.member(question.host)
     for etcd in () if isinstance(member.host.other_etcds, Unknown) else member.host.other_etcds:

@@ -23,7 +23,7 @@ def keeps_its_lock(state: ClusterState) -> bool:
     """Whether the cluster keeps its quorum, and thus a lock stored in etcd, while one member is down."""
     is_replaced = any(member.endpoint.replaced_cluster for member in state.members)
     without_one = Margin(staying=len(state.voters) - 1, voters=len(state.voters))
-    return state.life == "live" and without_one.spare >= 0 and not is_replaced
+    return state.phase == "live" and without_one.spare >= 0 and not is_replaced
 
 
 def machine_refusal(

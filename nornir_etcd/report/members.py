@@ -107,7 +107,7 @@ def _is_deployed(member: MemberState, state: ClusterState) -> bool | None:
     data = _known_or_none(member.host.data)
     is_empty = member.lacks_definition and data is not None and data.state in {"absent", "empty", "guard"}
     is_silent = member.host.container is None and member.endpoint.client_port is not True
-    is_new = state.life == "live" or all(other.lacks_definition and not other.has_data for other in state.members)
+    is_new = state.phase == "live" or all(other.lacks_definition and not other.has_data for other in state.members)
     return False if is_empty and is_silent and is_new else None
 
 

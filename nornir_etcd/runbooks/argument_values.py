@@ -99,7 +99,7 @@ def read_arguments(arguments: Mapping[str, Any], switches: Iterable[str] = ()) -
             except Unwanted as error:
                 # The values of overrides may be secret.
                 shown = type(value).__name__ if name == "overrides" else shortened(value)
-                problems.append(f"{argument(name)}: {error.against(shown)}")
+                problems.append(f"{argument(name)}: {error.message_for(shown)}")
     if problems:
         raise InventoryError(*problems)
     return values

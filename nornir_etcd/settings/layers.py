@@ -108,7 +108,7 @@ class Variables:
         """Return the name of the layer that sets a variable; empty if no layer does."""
         return self._sources.get(key, "")
 
-    def resolved(self, keys: Iterable[str]) -> dict[str, Any]:
+    def resolve(self, keys: Iterable[str]) -> dict[str, Any]:
         """Return the rendered values of these variables, skipping any that are unset or cannot be rendered."""
         values = {}
         for key in filter(self.__contains__, keys):

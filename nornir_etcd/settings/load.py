@@ -116,10 +116,10 @@ def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettin
         if name in data
     ]
     variables = Variables([*layers, *alias_layers, (DEFAULTS, ROLE_DEFAULTS)], facts)
-    resolved = variables.resolved(NAMES)
+    resolved = variables.resolve(NAMES)
     settings, errors = _validate(resolved)
     faults = dict(variables.problems)
-    faults |= {name: error.against(_describe_value(name, resolved[name], variables)) for name, error in errors.items()}
+    faults |= {name: error.message_for(_describe_value(name, resolved[name], variables)) for name, error in errors.items()}
     causes = {name: text for name, text in faults.items() if not _depends_on(errors.keys() - {name}, name, variables)}
     faulty = frozenset(name for name in NAMES if name in variables and name not in resolved) | errors.keys()
 
@@ -150,7 +150,7 @@ def _host_problems(host: HostVariables) -> Iterable[VariableProblem]:
     try:
         values.member_name(host.name)
     except Unwanted as error:
-        yield VariableProblem(host.name, "name", error.against(shortened(host.name)))
+        yield VariableProblem(host.name, "name", error.message_for(shortened(host.name)))
     for source, data in host.layers:
         if not isinstance(data, Mapping):
             yield VariableProblem(
@@ -178,7 +178,7 @@ def _validate(resolved: Mapping[str, Any]) -> tuple[Settings, dict[str, Unwanted
 def _placeholders() -> dict[str, Any]:
     """Return a valid value for every variable: the default, or an address for documentation (RFC 5737)."""
     unset = {name: None for name, field in Settings.model_fields.items() if field.default is None}
-    return Variables([(DEFAULTS, ROLE_DEFAULTS)], {"etcd_address": "192.0.2.1", **unset}).resolved(NAMES)
+    return Variables([(DEFAULTS, ROLE_DEFAULTS)], {"etcd_address": "192.0.2.1", **unset}).resolve(NAMES)
 
 
 def _depends_on(invalid_names: AbstractSet[str], name: str, variables: Variables) -> bool:

@@ -41,7 +41,7 @@ class Unwanted(ValueError):
         self.remedy = remedy
         super().__init__(expected, remedy)
 
-    def against(self, value: str) -> str:
+    def message_for(self, value: str) -> str:
         """Return the message "expected X, found VALUE; REMEDY" for the invalid value."""
         if value == "None":
             return f"expected {self.expected}, found no value; set one, or remove the variable"

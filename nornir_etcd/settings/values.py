@@ -131,7 +131,7 @@ def etcd_version(value: object) -> str:
     release = versions.version_or_none(text)
     if release is None:
         raise Unwanted(expected)
-    if release.line not in versions.SUPPORTED:
+    if release.series not in versions.SUPPORTED:
         raise Unwanted(f"a version of etcd {', '.join(f'{major}.{minor}' for major, minor in versions.SUPPORTED)}")
     return text
 

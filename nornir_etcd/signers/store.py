@@ -134,7 +134,7 @@ class CertificateStore:
             raise PkiError(str(self.directory), found=cause, remedy=remedy)
         return dict(zip(("cacert", "cert", "key"), map(str, paths), strict=True))
 
-    def for_client(self) -> dict[Path, bytes]:
+    def export_client_files(self) -> dict[Path, bytes]:
         """Return the files, by path, that a user needs to connect to etcd and to verify the members.
 
         The client's key is the only private key among them.
@@ -225,7 +225,7 @@ class CertificateStore:
             content._replace(ca=new).authority(now=now, passphrase=self._passphrase())
         self._change_phase("trust-both", Trust.switched)
 
-    def retire_former(self) -> None:
+    def retire_previous_ca(self) -> None:
         """Stop trusting the old CA of a rotation. Its files are kept.
 
         Raises:

@@ -83,7 +83,7 @@ def newest_release(wanted: str, fits: Callable[[Version], bool]) -> str:
 
 
 def older_minor() -> str:
-    return newest_release(f"etcd of a minor version before {DEFAULT}", lambda version: version.line < DEFAULT.line)
+    return newest_release(f"etcd of a minor version before {DEFAULT}", lambda version: version.series < DEFAULT.series)
 
 
 def newer_release() -> str:
@@ -93,7 +93,7 @@ def newer_release() -> str:
 def newer_patch() -> str:
     """Return a release that can follow the default in an upgrade."""
     wanted = f"patch release after {DEFAULT}"
-    return newest_release(wanted, lambda version: version > DEFAULT and version.line == DEFAULT.line)
+    return newest_release(wanted, lambda version: version > DEFAULT and version.series == DEFAULT.series)
 
 
 def release_that_defragments() -> str:

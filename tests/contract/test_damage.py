@@ -303,13 +303,13 @@ def test_a_corrupt_alarm_refuses_writes_and_neither_reads_nor_the_list(release: 
                     plugin.connection.kvstub.Put(etcdrpc.PutRequest(key=b"a", value=b"b"), timeout=5)
                 found, observation = seen(cluster)
                 state = cluster_state(found, observation)
-                assert (state.life, state.healthy) == ("live", frozenset(node.name for node in cluster.nodes))
+                assert (state.phase, state.healthy) == ("live", frozenset(node.name for node in cluster.nodes))
                 assert {one.alarms for one in observation.endpoints.values()} == {(Alarm(number, "CORRUPT"),)}
                 assert not any(isinstance(one.hash, Unknown) for one in observation.endpoints.values())
                 # Releases before 3.6 name whomever the leader contradicts. Later ones do so in their periodic check,
                 # and without SSH it is not known whether that is on.
                 assert damages(state) == {}
-                doubt = "releases before 3.6" if version_of(release).line < (3, 6) else "are not known"
+                doubt = "releases before 3.6" if version_of(release).series < (3, 6) else "are not known"
                 assert doubt in "".join(doubts(state))
                 if not restarted:
                     for node in cluster.nodes:

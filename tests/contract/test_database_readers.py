@@ -58,7 +58,7 @@ def _without_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
 def tools(tmp_path_factory: pytest.TempPathFactory) -> Path:
     release = newest_release(
         "etcd 3.5 that raises the revision",
-        lambda version: version.line == (3, 5) and has_feature(version, BUMP_REVISION),
+        lambda version: version.series == (3, 5) and has_feature(version, BUMP_REVISION),
     )
     return programs(release, tmp_path_factory.mktemp("tools"))
 

@@ -136,7 +136,7 @@ def test_a_holder_that_has_lost_all_its_hosts_is_succeeded_at_once_and_no_other(
     assert "now root@second (pid 123, deploy) since " in is_lost(first)
     first.free()
     assert second.lost() == ""
-    second._sign()
+    second._renew()
     assert second.lost() == "", "the end of the first one's lease takes nothing from the second"
     second.free()
 
@@ -194,7 +194,7 @@ def test_a_write_whose_answer_was_lost_is_known_again(
     members = {name: partial(opened, shared, node) for name in ("m1", "m1-by-another-road")}
     lock = had(take_etcd_lock(members, holder("me"), cluster="example", seconds=SECONDS, timeout=TIMEOUT))
     assert lost
-    assert lock._sign()
+    assert lock._renew()
     assert lock.lost() == ""
     lock.free()
     assert lease.read_key(client, KEY, timeout=TIMEOUT) is None

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 def release_refusal(tag: str) -> str:
     """Return why the program does not install a release; empty if it does."""
     bad = known_bad(parse_version(tag))
-    return f"the program refuses {tag} ({bad.source}); add an archive of {bad.use}" if bad and bad.refused else ""
+    return f"the program refuses {tag} ({bad.source}); add an archive of {bad.fixed_in}" if bad and bad.is_refused else ""
 
 
 def step_refusal(former: str, later: str) -> str:
@@ -31,8 +31,8 @@ def step_refusal(former: str, later: str) -> str:
     new = parse_version(later)
     if new.minor > old.minor + 1:
         return f"{later} cannot follow {former}; add an archive of {old.major}.{old.minor + 1}"
-    if new.line != old.line and (floors := missed_floors(old)):
-        return f"{later} cannot follow {former}; add an archive of {floors[-1].least} or a later patch release"
+    if new.series != old.series and (floors := missed_floors(old)):
+        return f"{later} cannot follow {former}; add an archive of {floors[-1].minimum} or a later patch release"
     return release_refusal(former) or release_refusal(later)
 
 
@@ -94,7 +94,7 @@ def each_downgrade() -> pytest.MarkDecorator:
     steps = [
         _further((former, later), step_refusal(former, later))
         for former, later in _ARCHIVE_STEPS
-        if parse_version(former).line != parse_version(later).line in DOWNGRADES
+        if parse_version(former).series != parse_version(later).series in DOWNGRADES
     ]
     none = _no_step("only 3.6 and later can downgrade; name a folder with their archives in LAB_ETCD_ARCHIVES")
     return pytest.mark.parametrize(("former", "later"), steps or [none])

@@ -25,7 +25,7 @@ def after(lab: Lab, command: str, **settings: str) -> MemberState:
     """Return the state of node-1 after a command."""
     lab.run("node-1", command)
     member = make_cluster(**settings).members[0]
-    survey = Survey(layout(member.settings), member.form.runtime, "token", host_details=True)
+    survey = Survey(layout(member.settings), member.deploy_mode.runtime, "token", host_details=True)
     output = lab.run("node-1", f"sh <<'SURVEY' | base64\n{survey.script()}\nSURVEY").stdout
     return MemberState.of(member, survey.parse(member.name, base64.b64decode(output)))
 

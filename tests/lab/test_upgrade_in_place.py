@@ -52,7 +52,7 @@ def test_kubeadms_cluster_is_upgraded_and_keeps_all_but_its_image(
     after = texts(workspace, MANIFEST)
     (changed,) = changes(before, after)
     flags = [line for line in changed if later not in line.replace(former, later)]
-    into_3_6 = parse_version(former).line < (3, 6) <= parse_version(later).line
+    into_3_6 = parse_version(former).series < (3, 6) <= parse_version(later).series
     assert sorted(flags) == (RENAMED_IN_3_6 if into_3_6 else [])
     assert all("kubeadm.kubernetes.io/etcd.advertise-client-urls" in text for text in after.values())
     found = json.loads(config.read_text())["data"]["ClusterConfiguration"]
@@ -96,7 +96,7 @@ def test_kubesprays_service_gets_another_release_and_flags_in_its_own_files(syst
     for node in systemd_lab.nodes:
         systemd_lab.run(node.name, restart, timeout=60)
     play(systemd_lab, later, events=True, extra={"ETCD_SNAPSHOT_COUNT": "50000"})
-    etcdctl = kubespray.CLIENT.on("node-1").etcdctl
+    etcdctl = kubespray.CLIENT.for_host("node-1").etcdctl
     for port in (2379, 2383):
         asked = f"{etcdctl.replace('2379', str(port))} endpoint status --cluster -w json"
         found = json.loads(systemd_lab.run("node-1", asked).stdout)

@@ -78,7 +78,7 @@ def _kubeadms(lab: Lab, directory: Path) -> None:
 
 def _kubesprays(lab: Lab, directory: Path) -> None:
     build(lab, "kubespray")
-    files = kubespray.CLIENT.on("node-1")
+    files = kubespray.CLIENT.for_host("node-1")
     _copy(lab, directory, (files.ca, f"{kubespray.PKI}/ca-key.pem", files.certificate, files.key))
 
 

@@ -50,9 +50,9 @@ ON_CONTROLLER = (
 def listed(node: Node) -> set[str]:
     """Return the files of a host where commands write, and a line for each other thing that may be left."""
     temporary = {
-        f"{top}/{path.relative_to(node.disk.inside(top))}"
+        f"{top}/{path.relative_to(node.disk.machine_path(top))}"
         for top in TEMPORARY
-        for path in node.disk.inside(top).rglob("*")
+        for path in node.disk.machine_path(top).rglob("*")
         if not path.is_dir()
     }
     return temporary | set(node.run(LIST, check=False).stdout.splitlines())

@@ -111,7 +111,7 @@ def manifests(size: int = 3, **data: Any) -> dict[str, str]:
 
 def template_of(member: Member) -> str:
     """Return the shipped template of a member's form."""
-    return (TEMPLATES / require_changeable(member.form).template).read_text(encoding="utf-8")
+    return (TEMPLATES / require_changeable(member.deploy_mode).template).read_text(encoding="utf-8")
 
 
 @cache
@@ -344,7 +344,7 @@ class World:
     @property
     def least(self) -> tuple[int, int]:
         """The least minor that a member runs, or ran when it last did."""
-        return min(version.line for node in self.nodes.values() if (version := version_or_none(node.version)))
+        return min(version.series for node in self.nodes.values() if (version := version_or_none(node.version)))
 
     def want(self, **data: Any) -> None:
         """Change the inventory: what is expected of the same hosts from now on."""
@@ -513,15 +513,15 @@ class World:
         assert expected is not None
         assert self.speaks == (expected.major, expected.minor + 1)
         assert self.least in DOWNGRADES
-        self.downgrade = Version(*expected.line, 0)
-        self.speaks = expected.line
+        self.downgrade = Version(*expected.series, 0)
+        self.speaks = expected.series
 
     def _agree(self) -> None:
         """Let the leader raise the cluster's version, or end a downgrade, when all members are there."""
         if len(self.running) < len(self.nodes):
             return
-        lines = {version.line for node in self.nodes.values() if (version := version_or_none(node.version))}
-        if self.downgrade is not None and lines == {self.downgrade.line}:
+        lines = {version.series for node in self.nodes.values() if (version := version_or_none(node.version))}
+        if self.downgrade is not None and lines == {self.downgrade.series}:
             self.downgrade = None
         if self.downgrade is None:
             self.speaks = max(self.speaks, min(lines))
@@ -597,10 +597,10 @@ class World:
         """Let a member run the release of its image, beside the others."""
         version = version_or_none(node.image.rpartition(":")[2])
         assert version is not None
-        assert version.line >= self.speaks, f"{node.name}: {version} does not start on what the cluster speaks"
-        assert version.line >= (node.storage or self.speaks), f"{node.name}: Failed to validate schema"
+        assert version.series >= self.speaks, f"{node.name}: {version} does not start on what the cluster speaks"
+        assert version.series >= (node.storage or self.speaks), f"{node.name}: Failed to validate schema"
         node.version = str(version)
-        lines = {found.line for name in self.running if (found := version_or_none(self.nodes[name].version))}
+        lines = {found.series for name in self.running if (found := version_or_none(self.nodes[name].version))}
         assert max(lines) <= (min(lines)[0], min(lines)[1] + 1), f"{lines} side by side"
         self._agree()
 
@@ -641,7 +641,7 @@ class World:
         leader = self.entry(self.nodes[self.leader]).id if self.leader else 0
         status = MemberStatus(cluster_id, node_id, node.version, 20480, 16384, leader, 2, 9, 9, False, (), revision=7)
         version = version_or_none(node.version)
-        if version is not None and version.line >= DOWNGRADES[0]:
+        if version is not None and version.series >= DOWNGRADES[0]:
             spoken = "{}.{}.0".format(*(node.storage or self.speaks))
             status = status._replace(storage_version=spoken, downgrade=str(self.downgrade or ""))
         served = (node.placed[0].certificate if node.placed else None) or SILENT

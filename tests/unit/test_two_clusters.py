@@ -166,7 +166,7 @@ def test_a_cluster_that_a_host_has_left_was_not_replaced() -> None:
 
 def test_a_recovered_cluster_that_does_not_run_is_started_and_never_the_lost_one() -> None:
     world = returned(stopped=True)
-    assert state(world).live is None
+    assert state(world).member_list is None
     assert headline(report(world))[1] == Mentions("former cluster 105", "master-2, master-3", "runs again")
     assert [step.id for step in world.plan().steps] == ["master-1/start-member"]
 

@@ -56,7 +56,7 @@ def _switch_signer(work: Work) -> None:
 )
 def _retire_ca(work: Work) -> None:
     """End a CA rotation: the old CA is no longer trusted. Its files stay."""
-    store_of(work.cluster).retire_former()
+    store_of(work.cluster).retire_previous_ca()
 
 
 @carries_out(

@@ -27,7 +27,7 @@ from nornir_etcd.plan.data.backup import BackupOptions
 def _save_backup(task: Task, work: Work) -> Result:
     """Save a backup of the cluster."""
     accept = work.desired.get(BackupOptions, default=BackupOptions()).accept_new_line
-    return save_backup(task, work.cluster, work.observation, hosts=work.hosts, tell=work.tell, accept_new_line=accept)
+    return save_backup(task, work.cluster, work.observation, hosts=work.hosts, tell=work.report_progress, accept_new_line=accept)
 
 
 @carries_out(
@@ -38,7 +38,7 @@ def _save_backup(task: Task, work: Work) -> Result:
 )
 def _fetch_backup(work: Work) -> None:
     """Fetch a backup from the store."""
-    fetch_backup(work.cluster, work.restoration, work.tell)
+    fetch_backup(work.cluster, work.restoration, work.report_progress)
 
 
 @carries_out(
@@ -61,7 +61,7 @@ def _restore_cas(work: Work) -> None:
 def _restore_data(task: Task, work: Work) -> Result:
     """Restore the snapshot in a new folder, beside the present data."""
     members = initial_cluster(cluster_state(work.cluster, work.observation).members)
-    return restore_snapshot(task, work.cluster, work.restoration, work.tell, members)
+    return restore_snapshot(task, work.cluster, work.restoration, work.report_progress, members)
 
 
 @carries_out(

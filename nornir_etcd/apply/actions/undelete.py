@@ -19,7 +19,7 @@ from nornir_etcd.plan.undelete.request import Request
 )
 def _create_objects(task: Task, work: Work) -> Result:
     """Create deleted objects through the API server, and reserve released volumes for their claims."""
-    create_objects(_undeletion(work), work.tell)
+    create_objects(_undeletion(work), work.report_progress)
     return Result(task.host, changed=True)
 
 

@@ -29,7 +29,7 @@ class Work(NamedTuple):
     desired: Desired
     observation: ClusterObservation  # This is the latest observation before the step.
     hosts: Mapping[str, Host]  # These are the cluster's hosts, or none if the run may not use SSH.
-    tell: Callable[[int, int], None]  # A step calls this with the transferred bytes and their total.
+    report_progress: Callable[[int, int], None]  # A step calls this with the transferred bytes and their total.
 
     @property
     def cluster(self) -> Cluster:

@@ -45,7 +45,7 @@ class ApiServerPod(NamedTuple):
     text: str
     containers: tuple[Container, ...]
 
-    def manifest(self, text: str) -> WriteFile:
+    def manifest_item(self, text: str) -> WriteFile:
         """Return the item for `write_to_host` that atomically replaces the API server's manifest with this text."""
         paths = self.member.paths
         return WriteFile(paths.apiserver_manifest, text.encode(), self.state.mode, staging=paths.staging)
@@ -129,7 +129,7 @@ def _write_manifest(pod: ApiServerPod, expected: str) -> str:
     stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     paths = pod.member.paths
     backup_path = f"{paths.staging}/{posixpath.basename(paths.apiserver_manifest)}.nornir-etcd-{stamp}"
-    write_to_host(pod.task, [WriteFile(backup_path, pod.text.encode(), MANIFEST_MODE), pod.manifest(expected)])
+    write_to_host(pod.task, [WriteFile(backup_path, pod.text.encode(), MANIFEST_MODE), pod.manifest_item(expected)])
     return backup_path
 
 
@@ -137,7 +137,7 @@ def _roll_back_manifest(pod: ApiServerPod, change: str, backup_path: str, error:
     """Restore the old manifest and wait for its container. Return `error` with the outcome of this rollback added."""
     try:
         old_containers = _apiserver_containers(member_state(pod.task, pod.cluster))
-        write_to_host(pod.task, [pod.manifest(pod.text)])
+        write_to_host(pod.task, [pod.manifest_item(pod.text)])
         note = await_ready(pod, apiserver.parse_apiserver(pod.text), old_containers, change)
         outcome = f"the previous manifest was restored and its container runs{note and f', but {note}'}"
     except NornirEtcdError as second_error:

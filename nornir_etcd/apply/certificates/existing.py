@@ -52,11 +52,11 @@ def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation
     for certificate in existing_certificates(state, store.read()):
         if certificate.owner != task.host.name or host_not_in_inventory(certificate, state):
             continue
-        if reason := certificate.due(now, renewal):
+        if reason := certificate.renewal_reason(now, renewal):
             diff += f"{certificate.name}.pem: {reason}\n"
             if not task.is_dry_run():
-                model = certificate.like.pem
-                exchange = certificate.exchange
+                model = certificate.template.pem
+                exchange = certificate.replace_name
                 leaf = reissue(store.authority(now=now), model, certificate.request, now=now, exchange=exchange)
                 store.write_leaf(certificate.name, leaf)
     return Result(task.host, changed=bool(diff), diff=diff)
@@ -90,7 +90,7 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
         for copy in certificate.copies
         if copy.member.name == member.name
         and not host_not_in_inventory(certificate, state)
-        and (reason := certificate.stale(copy))
+        and (reason := certificate.stale_reason(copy))
     ]
     cas = missing_cas(member, state)
     ca_keys = missing_ca_keys(member, state, content)
@@ -113,7 +113,7 @@ def _renewed_files(certificate: ExistingCertificate, copy: Copy) -> Iterator[Wri
 
     A new host has no such files, so the files of an existing member serve as the model.
     """
-    model = copy if copy.info is not None else certificate.like
+    model = copy if copy.info is not None else certificate.template
     pair = certificate.pair or Pair()
     member = copy.member
     for path, model_path, pem, mode in (

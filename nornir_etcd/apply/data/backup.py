@@ -169,7 +169,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         if (tunnel := opened_tunnel(task.host)) and (trouble := tunnel.trouble()):
             raise trouble from error
         raise
-    removed, problems = _prune(store, manifest.backup, Keep.of(settings))
+    removed, problems = _prune(store, manifest.backup, Keep.from_settings(settings))
     if isinstance(history, Unknown):
         notes.append(f"{cluster.name}: it is unknown whether this backup continues the ones before: {history.reason}")
     elif breaks:

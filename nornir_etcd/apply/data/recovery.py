@@ -127,7 +127,7 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
 def _replay_call(member: Member, copy: str, seconds: int) -> str:
     """Return the shell command that runs an isolated etcd on the copy, and kills it `seconds` after it has started."""
     name = f"replay-{secrets.token_hex(4)}"
-    runtime = member.form.runtime
+    runtime = member.deploy_mode.runtime
     client_url = "http://127.0.0.1:2379"
     peer_url = "http://127.0.0.1:2380"
     flags = [f"--name={member.etcd_name}", f"--data-dir={copy}", "--logger=zap", f"--listen-client-urls={client_url}"]

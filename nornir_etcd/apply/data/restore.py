@@ -39,7 +39,7 @@ def stop_apiserver(task: Task, cluster: Cluster) -> Result:
 def stop_member(task: Task, cluster: Cluster) -> Result:
     """Stop the host's member, and move its manifest or unit aside so that it cannot start."""
     member, paths = _member_and_paths(task, cluster)
-    stop = _subshell(require_changeable(member.form).stop())
+    stop = _subshell(require_changeable(member.deploy_mode).stop())
     result = _run_functions(task, member, stop, shell_call("take_out_etcd", paths.definition, paths.stopped))
     _require_stop(task, member, "etcd")
     return result
@@ -48,7 +48,7 @@ def stop_member(task: Task, cluster: Cluster) -> Result:
 def replace_data(task: Task, cluster: Cluster, token: str) -> Result:
     """Swap in the restored data, and keep the current data under another name. Fail if etcd runs on the host."""
     member, paths = _member_and_paths(task, cluster)
-    stopped = member.form.runtime.await_stop(0)
+    stopped = member.deploy_mode.runtime.await_stop(0)
     refuse = shell_call("fail", paths.guard, "an etcd may be using it: nothing was changed")
     return _run_functions(task, member, f"(\n{stopped}\n) >/dev/null 2>&1 || {refuse}", shell_call("exchange", token))
 
@@ -60,7 +60,7 @@ def put_back(task: Task, cluster: Cluster) -> Result:
         task,
         member,
         shell_call("put_back", paths.definition, paths.stopped),
-        f"[ ! -e {paths.definition} ] || {_subshell(require_changeable(member.form).restart(''))}",
+        f"[ ! -e {paths.definition} ] || {_subshell(require_changeable(member.deploy_mode).restart(''))}",
         shell_call("put_in", paths.apiserver_stopped, paths.apiserver_manifest),
     )
 
@@ -68,7 +68,7 @@ def put_back(task: Task, cluster: Cluster) -> Result:
 def start_as_before(task: Task, cluster: Cluster) -> Result:
     """Start the member with the manifest or unit that `stop_member` has kept, if another tool built the cluster."""
     member, paths = _member_and_paths(task, cluster)
-    restart = _subshell(require_changeable(member.form).restart(""))
+    restart = _subshell(require_changeable(member.deploy_mode).restart(""))
     return _run_functions(task, member, shell_call("copy_in", paths.stopped, paths.definition), restart)
 
 

@@ -104,11 +104,11 @@ def pull_image(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> 
     host = task.host
     config = task.nornir.config
     try:
-        if deploy_mode.has_programs:
+        if deploy_mode.uses_host_binaries:
             provide(host, config, image, settings.etcd_programs)
         pulled = run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE, purpose=f"pull {image}")
     except (CommandFailed, ImageError) as error:
-        if not deploy_mode.has_programs:
+        if not deploy_mode.uses_host_binaries:
             error.remedy = "check that the registry has the image and that the host can reach it"
         error.remedy = "; ".join(filter(None, (error.remedy, public_registry_advice(image, error.found))))
         raise
@@ -191,7 +191,7 @@ def _require_own_port(task: Task, member: Member, earlier_containers: Sequence[s
                 "another etcd answers in place of the member",
                 host=member.name,
                 found=f"port {CLIENT_PORT} is held by {listening_process(listener)}",
-                remedy=f"find out what starts it; the previous version of {member.form.file} is kept",
+                remedy=f"find out what starts it; the previous version of {member.deploy_mode.file} is kept",
             )
 
 
@@ -254,7 +254,7 @@ def _await_answers(
                 earlier_attempts = container.attempt if earlier_attempts is None else earlier_attempts
                 if not container.running and container.attempt - earlier_attempts >= CRASHES:
                     cause = f"{container.state} after {container.attempt} restarts"
-                    raise _crash_loop_error(member.form.run_noun, member, cause)
+                    raise _crash_loop_error(member.deploy_mode.run_noun, member, cause)
             next_check = next_look_after(check_began, time.monotonic())
         time.sleep(HEALTH_PAUSE)
     return earlier_ids
@@ -300,8 +300,8 @@ def await_container(task: Task, member: Member, earlier: Sequence[str], name: st
         RemoteError: the host could not be read or changed.
     """
     seconds = member.settings.etcd_start_timeout
-    runtime = member.form.runtime
-    if_none = "exit 1" if not member.form.is_watched and name == ETCD else _REQUIRE_KUBELET
+    runtime = member.deploy_mode.runtime
+    if_none = "exit 1" if not member.deploy_mode.is_run_by_kubelet and name == ETCD else _REQUIRE_KUBELET
     script = f"{load_scripts(*IDENTITY)}\n(\n{runtime.await_container(earlier, seconds, name)}\n) || {if_none}"
     deadline = seconds + LOG_DEADLINE
     purpose = f"start {name}"
@@ -317,24 +317,24 @@ def await_stop(task: Task, member: Member, name: str = "etcd") -> Completed:
     kubeadm waits for the same time.
     """
     seconds = member.settings.etcd_start_timeout
-    script = member.form.runtime.await_stop(seconds, name)
+    script = member.deploy_mode.runtime.await_stop(seconds, name)
     deadline = seconds + LOG_DEADLINE + PUSH_DEADLINE
     return run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose=f"stop {name}")
 
 
 def stop_remedy(member: Member, name: str = "etcd") -> str:
     """Return the advice for the operator if a container or service has not stopped."""
-    if name == ETCD and not member.form.is_watched:
-        return f"find out why with `systemctl status {member.form.unit}`; then run again"
+    if name == ETCD and not member.deploy_mode.is_run_by_kubelet:
+        return f"find out why with `systemctl status {member.deploy_mode.unit}`; then run again"
     return "check that the kubelet runs and that no other manifest starts it; then run again"
 
 
 def not_started(member: Member, cause: str, name: str = "etcd") -> StepFailed:
     """Return the error for a container or service that was not started."""
-    remedy = member.form.start_remedy if name == ETCD else StaticPod.start_remedy
+    remedy = member.deploy_mode.start_remedy if name == ETCD else StaticPod.start_remedy
     if cause.endswith(NO_KUBELET):
         remedy = "find out why it stopped (systemctl status kubelet), and start it"
-    kind = member.form.run_noun if name == ETCD else "container"
+    kind = member.deploy_mode.run_noun if name == ETCD else "container"
     problem = f"the {kind} {name} did not start within {member.settings.etcd_start_timeout} s"
     return StepFailed(problem, host=member.name, found=cause, remedy=remedy)
 

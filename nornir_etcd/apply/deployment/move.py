@@ -58,7 +58,7 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
     """
     member = member_state(task, cluster, observation)
     paths = member.paths
-    deploy_mode = require_changeable(member.form)
+    deploy_mode = require_changeable(member.deploy_mode)
     previous = in_other_form(member)
     definition = completed(planned, member, cluster)
     differs = restart_diff(member.definition, definition, paths.definition) or member.awaits_start
@@ -70,7 +70,7 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
         items: list[Item] = [MakeDirectory(folder, DIRECTORY_MODE) for folder in deploy_mode.folders]
         if old_definition is not None:
             items.append(WriteFile(previous.paths.former, old_definition.encode(), MANIFEST_MODE))
-            items.append(RunScript(require_changeable(previous.form).keep(old_definition)))
+            items.append(RunScript(require_changeable(previous.deploy_mode).keep(old_definition)))
         items += [RunScript(deploy_mode.install(definition)), *_condition_drop_in(paths)]
         items.append(_move_function("keep", previous.paths.definition, previous.paths.moving))
         _switch_deploy_mode(task, member, items, rewritten_files(member, definition))
@@ -121,12 +121,12 @@ def _switch_deploy_mode(task: Task, member: MemberState, items: Sequence[Item], 
     paths = member.paths
     seconds = member.settings.etcd_start_timeout
     unit = posixpath.basename(paths.unit)
-    if member.form.is_watched:  # A static Pod starts as soon as its manifest exists.
+    if member.deploy_mode.is_run_by_kubelet:  # A static Pod starts as soon as its manifest exists.
         steps = [_move_function("leave_service", unit), *files]
     else:
-        steps = [*files, _move_function("leave_pod", paths.pod, unit, paths.other.form.runtime.await_stop(seconds))]
+        steps = [*files, _move_function("leave_pod", paths.pod, unit, paths.other.deploy_mode.runtime.await_stop(seconds))]
     chown_keys = [] if paths.foreign else [shell_call("chown", "-hR", f"{paths.user}:", paths.etcd)]
-    start = RunScript("\n".join([*chown_keys, require_changeable(member.form).restart("")]))
+    start = RunScript("\n".join([*chown_keys, require_changeable(member.deploy_mode).restart("")]))
     push_items(task.host, task.nornir.config, [*items, *steps, start], deadline=PUSH_DEADLINE + seconds)
     ask_again(task.host, member.address)
 
@@ -145,10 +145,10 @@ def _finish_move(task: Task, member: MemberState) -> None:
     A copy of the previous definition is kept.
     """
     paths = member.paths
-    previous_mode = require_changeable(paths.other.form)
+    previous_mode = require_changeable(paths.other.deploy_mode)
     stop = f"(\n{previous_mode.stop()}\n) || exit" if previous_mode.stop() else ""
     unit = (
-        [] if previous_mode.is_watched else [previous_mode.file]
+        [] if previous_mode.is_run_by_kubelet else [previous_mode.file]
     )  # A static Pod's manifest was already removed to stop the Pod.
     finish = _move_function("finish", paths.condition, paths.moving, paths.other.moving, *unit).script
     run_script(

@@ -86,7 +86,7 @@ def expected_text(  # noqa: PLR0913 - the member, and all that its definition de
         return definition
     from nornir_etcd.apply.deployment.template import render  # noqa: PLC0415 - Jinja2 is slow to import
 
-    template = templates[require_changeable(member.form).template]
+    template = templates[require_changeable(member.deploy_mode).template]
     start = member.kept_first_start or first_start
     rendered = render(nr, member, cluster, template=template, trusted=trusted, first_start=start)
     return adapted_to_host(rendered, member)

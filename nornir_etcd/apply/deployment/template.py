@@ -41,7 +41,7 @@ def render(  # noqa: PLR0913 - the member, and all that its definition depends o
     Raises:
         InventoryError: the template is invalid, or lacks something that `require_safeguards` requires.
     """
-    deploy_mode = require_changeable(member.form)
+    deploy_mode = require_changeable(member.deploy_mode)
     variables = template_variables(member, cluster, trusted=trusted, first_start=first_start)
     # `nr.run` would start threads, show the text to processors, and log a mistake in a template with a traceback.
     task = Task(template_string, nr, global_dry_run=False, processors=Processors())
@@ -81,5 +81,5 @@ def _convert_template_errors(member: Member) -> Iterator[None]:
         is_too_deep = isinstance(error, (RecursionError, SyntaxError))
         cause = "its blocks, brackets or macros are nested too deeply" if is_too_deep else one_line(error)
         raise InventoryError(
-            f"{member.name}: template {require_changeable(member.form).template}{line}: {cause}"
+            f"{member.name}: template {require_changeable(member.deploy_mode).template}{line}: {cause}"
         ) from error

@@ -41,7 +41,7 @@ def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, definitions: 
         planned: the plan.
         definitions: the planned definition of each member, by host name.
     """
-    if state.life == "new":  # A new cluster has no member that a failed write could leave stopped.
+    if state.phase == "new":  # A new cluster has no member that a failed write could leave stopped.
         return []
     try:
         scripts = {
@@ -74,7 +74,7 @@ def _writes_late(step: Step, state: ClusterState, definitions: Mapping[str, str]
     if step.action is not Action.UPGRADE_MEMBER:
         return step.action in TOO_LATE
     member = state.member(step.host)
-    return bool(require_changeable(member.form).can_install(definitions[step.host]))
+    return bool(require_changeable(member.deploy_mode).can_install(definitions[step.host]))
 
 
 def _check_commands(member: MemberState, action: Action, text: str) -> Iterator[str]:
@@ -88,7 +88,7 @@ def _check_commands(member: MemberState, action: Action, text: str) -> Iterator[
     if action is Action.START_RESTORED_MEMBER and paths.foreign:
         files = files[-1:]
     else:
-        yield f"(\n:\n{require_changeable(member.form).can_install(text)}\n)"
+        yield f"(\n:\n{require_changeable(member.deploy_mode).can_install(text)}\n)"
     yield from (file.question for file in files)
     yield shell_call("can_write", paths.former, str(len(text)))
     # The member gets new certificates after its address has changed.

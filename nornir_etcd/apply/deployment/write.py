@@ -80,7 +80,7 @@ def write_manifest(  # noqa: PLR0913 - the arguments of earlier releases, and `p
     changed = bool(diff) or member.awaits_start
     if changed and not task.is_dry_run(dry_run):
         if diff:
-            folder = [MakeDirectory(path, DIRECTORY_MODE) for path in member.form.folders]
+            folder = [MakeDirectory(path, DIRECTORY_MODE) for path in member.deploy_mode.folders]
             kept = [*_role_takeover_items(member), *_definition_copies(member, observation)]
             files = [_next_manifest_item(member, text)] if take_out else [*rewritten_files(member, text)]
             write_to_host(task, [*folder, *kept, *files])
@@ -107,7 +107,7 @@ def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
     owners, except for the manifest or unit of a cluster that this program built.
     """
     paths = member.paths
-    deploy_mode = member.form
+    deploy_mode = member.deploy_mode
     *parts, last = deploy_mode.files(text)
     current_files = deploy_mode.files(member.definition) if member.definition else ()
     starting_file = RewriteFile(
@@ -126,7 +126,7 @@ def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
 
 def _restart(task: Task, member: MemberState, text: str) -> None:
     """Restart a service with its new files. This does nothing for a static Pod, which the kubelet restarts."""
-    if isinstance(member.form, ChangeableMode) and (script := member.form.restart(text)):
+    if isinstance(member.deploy_mode, ChangeableMode) and (script := member.deploy_mode.restart(text)):
         run_script(task.host, task.nornir.config, script, deadline=RESTART_DEADLINE, purpose="start etcd")
 
 
@@ -169,7 +169,7 @@ def _definition_copies(member: MemberState, observation: ClusterObservation | No
     """
     paths = member.paths
     current = member.definition
-    previous = member.former_definition
+    previous = member.previous_definition
     if current is None:
         return []
     has_run_current = (observation is None or is_healthy(observation.endpoints[member.name])) and not member.is_overdue
@@ -218,7 +218,7 @@ def roll_back_member(
     """
     member = member_state(task, cluster, observation)
     paths = member.paths
-    previous = member.former_definition
+    previous = member.previous_definition
     if previous is None or not definitions.image_of(previous):
         raise StepFailed(
             "nothing to roll back to",
@@ -251,7 +251,7 @@ def _find_wrong_container(task: Task, cluster: Cluster, image: str) -> str:
     host = member.host
     newest = member.host.container
     if member.has_definition and not isinstance(host.containers, Unknown) and not isinstance(host.images, Unknown):
-        new = (container for container in host.containers if container.created_ns / 1e9 >= member.written)
+        new = (container for container in host.containers if container.created_ns / 1e9 >= member.definition_mtime)
         if any(container.image_id == host.images.get(image) for container in new):
             return ""
     return "nothing runs" if newest is None else f"its last start was with {newest.image or newest.image_id}"

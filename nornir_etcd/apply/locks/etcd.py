@@ -74,7 +74,7 @@ class EtcdLock:
         If the last keep-alive signal is too old, it sends another one: etcd may be available again.
         """
         if not self._hold.ended and self._hold.lost():
-            self._sign()
+            self._renew()
         return self._hold.lost()
 
     def free(self) -> None:
@@ -87,9 +87,9 @@ class EtcdLock:
     def _keep_alive(self) -> None:
         pause = self._hold.seconds / _KEEP_ALIVES_PER_TTL
         while not self._stop.wait(pause) and not self._hold.ended:
-            pause = self._hold.seconds / (_KEEP_ALIVES_PER_TTL if self._sign() else _RETRIES_PER_TTL)
+            pause = self._hold.seconds / (_KEEP_ALIVES_PER_TTL if self._renew() else _RETRIES_PER_TTL)
 
-    def _sign(self) -> bool:
+    def _renew(self) -> bool:
         """Renew the lease and check who owns the key, through the first member that answers.
 
         Returns:

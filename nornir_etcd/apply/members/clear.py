@@ -95,7 +95,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     member = member_state(task, cluster, observation)
     is_dry_run = task.is_dry_run(dry_run)
     paths = member.paths
-    deploy_mode = member.form
+    deploy_mode = member.deploy_mode
     clearance = Clearance(
         certificates=_removable_files(member) if certificates and not paths.foreign else (),
         purge=purge,
@@ -113,7 +113,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE)
     if not is_dry_run:
         _require_stop(task, member)
-    stopped = member.form.runtime.await_stop(0)
+    stopped = member.deploy_mode.runtime.await_stop(0)
     diff += _run_removal(task, clear_script(paths, clearance, stopped=stopped, dry_run=is_dry_run), PURGE_DEADLINE)
     return Result(task.host, changed=bool(diff), diff=diff)
 
@@ -169,7 +169,7 @@ def _require_stop(task: Task, member: Member) -> None:
             remedy=stop_remedy(member),
         )
     if error := script_error(waited, member.name, "stop etcd"):
-        runtime = member.settings.container_runtime if member.form.is_watched else "systemd"
+        runtime = member.settings.container_runtime if member.deploy_mode.is_run_by_kubelet else "systemd"
         raise StepFailed(
             "it is unknown whether etcd runs, so its data was not touched",
             host=member.name,

@@ -20,7 +20,7 @@ from nornir_etcd.ssh.push import WriteFile
 def keep_urls(task: Task, member: MemberState) -> None:
     """Save a member's current definition as its previous definition, unless both have the same peer URLs."""
     text = member.definition
-    if text is not None and peer_urls_in(text, member) != peer_urls_in(member.former_definition, member):
+    if text is not None and peer_urls_in(text, member) != peer_urls_in(member.previous_definition, member):
         _save_previous_definition(task, member, text)
 
 
@@ -34,5 +34,5 @@ def keep_listed_urls(task: Task, state: ClusterState) -> None:
 def _save_previous_definition(task: Task, member: MemberState, text: str) -> None:
     if task.is_dry_run():
         return
-    texts = {path_aside(member.paths): member.former_definition, member.paths.former: text}
+    texts = {path_aside(member.paths): member.previous_definition, member.paths.former: text}
     write_to_host(task, [WriteFile(path, kept.encode(), MANIFEST_MODE) for path, kept in texts.items() if kept])

@@ -101,7 +101,7 @@ def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
         BackupNotTested: the image has another minor release, or the host has too little space or memory.
         NornirEtcdError: the host cannot be reached, or cannot run the image.
     """
-    if parse_version(settings.etcd_version).line != job.release.line:
+    if parse_version(settings.etcd_version).series != job.release.series:
         problem = f"it is of etcd {job.release}, but etcd_version is {settings.etcd_version}"
         raise BackupNotTested(problem, remedy="set etcd_version to that minor release for this run")
     runtime = _host_runtime(host, settings.container_runtime)
@@ -154,7 +154,7 @@ def _parse_port(line: bytes, host: str) -> int:
 
 def _host_runtime(host: Host, default: str) -> Runtime:
     """Return the runtime that runs etcd on a host, from the host's variables. The host need not belong to a cluster."""
-    if FORMS.get(host.get("etcd_deploy_mode"), StaticPod).has_programs:
+    if FORMS.get(host.get("etcd_deploy_mode"), StaticPod).uses_host_binaries:
         return Systemd("etcd.service", runtime(default))
     name = str(host.get("container_runtime", default))
     return runtime(name if name in {"containerd", "docker"} else default)

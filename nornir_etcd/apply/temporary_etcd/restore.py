@@ -112,7 +112,7 @@ def _has_release_series(command: list[str], version: Version) -> bool:
             command, capture_output=True, timeout=_VERSION_SECONDS, check=False, env=environment
         )
         release = re.search(_VERSION_LINE, completed.stdout.decode(errors="replace"))
-        return release is not None and parse_version(release[1]).line == version.line
+        return release is not None and parse_version(release[1]).series == version.series
     return False
 
 

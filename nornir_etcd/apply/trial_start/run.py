@@ -61,13 +61,13 @@ def _try_start(task: Task, start: NextStart) -> Maybe[Trial]:
 
 def _trial_script(start: NextStart) -> str:
     """Return the script of a trial start. Raise ValueError with a one-line reason if no trial is possible."""
-    deploy_mode = start.member.form
+    deploy_mode = start.member.deploy_mode
     if not deploy_mode.can_start:
         raise ValueError(start.member.hidden_by)
-    if isinstance(start.invocation, Unknown) or not (deploy_mode.is_watched or start.program):
-        raise ValueError(str(start.written) if isinstance(start.written, ValueError) else "etcd runs in a container")
+    if isinstance(start.invocation, Unknown) or not (deploy_mode.is_run_by_kubelet or start.binary):
+        raise ValueError(str(start.parsed_invocation) if isinstance(start.parsed_invocation, ValueError) else "etcd runs in a container")
     scratch, build_script = (
-        (pod.SCRATCH, pod.pod_script) if deploy_mode.is_watched else (service.SCRATCH, service.service_script)
+        (pod.SCRATCH, pod.pod_script) if deploy_mode.is_run_by_kubelet else (service.SCRATCH, service.service_script)
     )
     trial = alone(start.invocation, scratch, partial(can_listen_at, start))
     name = f"{TRIAL_PREFIX}{secrets.token_hex(4)}"
@@ -102,7 +102,7 @@ def _parse_result(start: NextStart, completed: Completed) -> Maybe[Trial]:
 
 def _diagnose_exit(start: NextStart, lines: Sequence[str]) -> Maybe[Trial]:
     """Return a failed trial with the reason from etcd's log; Unknown if the trial's own setup may be the cause."""
-    is_service = not start.member.form.is_watched
+    is_service = not start.member.deploy_mode.is_run_by_kubelet
     output = [line for line in lines if not line.startswith(("trial: began", "trial: exit status"))]
     if is_service and "trial: began" not in lines:
         return Unknown(quoted_message(output[0]) if output else "systemd did not start its unit")

@@ -59,7 +59,7 @@ def service_script(start: NextStart, trial: Invocation, name: str, folder: str) 
         REQUIRED_UNITS,
         "apply/trial_start/service.sh",
         work="trial",
-        unit=member.form.unit,
+        unit=member.deploy_mode.unit,
         releases=PROGRAMS,
         folder=folder,
         name=name,
@@ -86,7 +86,7 @@ def memory_limit(start: NextStart) -> int:
 
 def _settings(start: NextStart) -> Iterator[str]:
     yield from map(str, settings(start, CONFINING))
-    if isinstance(start.written, ValueError):  # A wrapper script may change the user and the directory.
+    if isinstance(start.parsed_invocation, ValueError):  # A wrapper script may change the user and the directory.
         user, _, group = start.last.rows.first("ids").partition(":")
         yield from (f"User={user}", f"Group={group}", f"WorkingDirectory={start.last.invocation.directory}")
 

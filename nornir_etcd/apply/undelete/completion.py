@@ -59,7 +59,7 @@ def _renumber(work: Undeletion, revision: ObjectId, number: int) -> None:
 def complete(work: Undeletion, item: Item, body: Body) -> Item:
     """Give an object its owners and its previous field managers. `body` is its last known state."""
     if lacking := [owner for owner in item.owners if owner not in work.uids]:
-        return item.refused(f"it exists, but its owner {lacking[0]} did not come back")
+        return item.as_refused(f"it exists, but its owner {lacking[0]} did not come back")
     url = item.id.url(body["apiVersion"])
 
     def patch(present: Body, **fields: object) -> Answer:
@@ -80,14 +80,14 @@ def complete(work: Undeletion, item: Item, body: Body) -> Item:
         )
     if answer.status == HTTPStatus.NOT_FOUND:
         if item.id.resource in {*REVISIONS, "pods", "jobs"}:
-            return item.noting("its controller has removed it since")
-        return item.refused("it was created, and deleted again at once", f"stop what deletes it, and {AGAIN}")
+            return item.with_note("its controller has removed it since")
+        return item.as_refused("it was created, and deleted again at once", f"stop what deletes it, and {AGAIN}")
     if not answer.is_ok:
         return _incomplete_item(work, item, lacks, answer)
     if has_own_manager(answer.body):
         # The server ignores managedFields if it cannot convert the object to the version of each entry.
         remedy = remedy_for_conversion(work.api, item) if item.id.is_custom else AGAIN
-        return item.noting("the API server has ignored its former field managers", remedy)
+        return item.with_note("the API server has ignored its former field managers", remedy)
     return item
 
 

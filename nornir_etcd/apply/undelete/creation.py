@@ -33,7 +33,7 @@ def create(work: Undeletion, item: Item) -> tuple[Item, Body]:
     if _is_address_taken(answer):
         answer = work.api.create(collection, without_cluster_ip(body))
         if answer.is_ok:
-            item = item.noting("it has another cluster IP: the former one is taken", "update what uses that address")
+            item = item.with_note("it has another cluster IP: the former one is taken", "update what uses that address")
             item = replace(item, differences=("spec.clusterIP",))
     if answer.is_ok:
         return _record_creation(work, _with_server_changes(item, answer.body), answer.body)
@@ -45,12 +45,12 @@ def create(work: Undeletion, item: Item) -> tuple[Item, Body]:
 
 def _prepare_or_refuse(work: Undeletion, item: Item) -> Item | None:
     if not item.is_early and (lacking := [owner for owner in item.owners if owner not in work.uids]):
-        return item.refused(f"its owner {lacking[0]} did not come back")
+        return item.as_refused(f"its owner {lacking[0]} did not come back")
     if lacking := [name for name in item.needs if name not in work.uids]:
         needed = work.items[lacking[0]]
-        return item.refused(f"it waits for {needed.id}: {needed.reason}", needed.remedy)
+        return item.as_refused(f"it waits for {needed.id}: {needed.reason}", needed.remedy)
     if item.volume and (reason := _free_volume(work, item)):
-        return item.refused(reason, AGAIN)
+        return item.as_refused(reason, AGAIN)
     return None
 
 
@@ -64,7 +64,7 @@ def _record_creation(work: Undeletion, item: Item, body: Body) -> tuple[Item, Bo
 def _with_server_changes(item: Item, body: Body) -> Item:
     if paths := differences(item.id, item.body, body):
         reason = "the API server has changed it: by admission, a default or its schema"
-        item = item.noting(reason, f"check these fields; to see the former ones, {TO_FOLDER}")
+        item = item.with_note(reason, f"check these fields; to see the former ones, {TO_FOLDER}")
     return replace(item, differences=(*item.differences, *paths))
 
 
@@ -73,7 +73,7 @@ def _resolve_conflict(work: Undeletion, item: Item, body: Body, existing: Body) 
     bodies = {name: volume for name in volumes if (volume := work.api.find(name.url("v1")))}
     present = Present(Catalogue(), objects={item.id: existing, **bodies})
     if metadata(existing).get("deletionTimestamp"):
-        return item.refused(*still_deleted(item.id, present)), {}
+        return item.as_refused(*still_deleted(item.id, present)), {}
     if is_incomplete(existing):  # The request has arrived twice.
         return _record_creation(work, _with_server_changes(item, existing), existing)
     paths = differences(item.id, body, existing)

@@ -42,7 +42,7 @@ def write_objects(work: Undeletion, folder: Path) -> None:
         if any(entry.get("operation") == "Apply" and not entry.get("subresource") for entry in item.managers):
             patch = {"metadata": {"managedFields": work.managers(item, {})}}
             files[folder / f"{file_name(item.id)}.managers"] = json.dumps(patch).encode()
-            written[item.id] = written[item.id].noting("kubectl takes over its fields", _managers_remedy(folder))
+            written[item.id] = written[item.id].with_note("kubectl takes over its fields", _managers_remedy(folder))
     write_private_files(*files.items())
     work.items.update(written)
     check_complete(work)

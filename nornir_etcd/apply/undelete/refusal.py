@@ -16,11 +16,11 @@ def refused(api: Api, item: Item, answer: Answer) -> Item:
         for webhook in read_webhooks(api):
             if f'failed calling webhook "{webhook.fields["name"]}"' in answer.message:
                 cause = reason.rpartition('": ')[2]
-                return item.refused(f"the webhook {webhook.fields['name']} fails: {cause}", webhook.way_out())
+                return item.as_refused(f"the webhook {webhook.fields['name']} fails: {cause}", webhook.remedy())
     if item.id.is_custom and "conversion webhook for" in answer.message:
         cause = reason.rpartition('": ')[2]
-        return item.refused(f"its conversion webhook fails: {cause}", remedy_for_conversion(api, item))
-    item = item.refused(reason, f"solve that and {AGAIN}; or {TO_FOLDER}, and edit its file")
+        return item.as_refused(f"its conversion webhook fails: {cause}", remedy_for_conversion(api, item))
+    item = item.as_refused(reason, f"solve that and {AGAIN}; or {TO_FOLDER}, and edit its file")
     if item.id.resource == "services" and node_ports(item.body):
         return with_free_ports(item, read_services(api))
     return item

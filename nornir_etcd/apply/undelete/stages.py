@@ -60,7 +60,7 @@ def create_objects(work: Undeletion, report_progress: Callable[[int, int], None]
         creation.run(list(phase))
     for item in work.with_state("left-out"):
         if lacking := [owner for owner in item.owners if owner not in work.uids]:
-            work.items[item.id] = item.left_out(f"its owner {lacking[0]} did not come back")
+            work.items[item.id] = item.as_skipped(f"its owner {lacking[0]} did not come back")
     check_complete(work, work.api.host)
 
 
@@ -132,10 +132,10 @@ class _Creation:
         for missing in work.with_state("refused", "unreadable"):
             if would_block(item, missing, bodies):
                 remedy = f"bring that back first; to get this one now, run {undelete_command([item.id])}"
-                work.items[item.id] = item.refused(f"it would block {missing.id}, which did not come back", remedy)
+                work.items[item.id] = item.as_refused(f"it would block {missing.id}, which did not come back", remedy)
                 return False
         for webhook in required_webhooks({item.id: item.body}):
-            if webhook.service and webhook.checks_pods_of(bodies):
+            if webhook.service and webhook.blocks_own_pods(bodies):
                 labels = ",".join(map("=".join, bodies[webhook.service]["spec"]["selector"].items()))
                 pods = ObjectId("pods", webhook.service.namespace, "").url("v1")
                 work.wait(f"{pods}?labelSelector={quote(labels)}", lambda listed: listed.get("items"))

@@ -168,7 +168,7 @@ def enable_downgrade(task: Task, cluster: Cluster, *, dry_run: bool | None = Non
         if isinstance(status, Unknown):
             return status.reason
         storage = version_or_none(status.storage_version)
-        return "" if storage and storage.line <= expected.line else status.storage_version or "none"
+        return "" if storage and storage.series <= expected.series else status.storage_version or "none"
 
     if actual := remaining_problem(check_storage_version, seconds, STORAGE_PAUSE):
         raise StepFailed(

@@ -100,7 +100,7 @@ def _diagnose_failure(task: Task, member: MemberState, tried: Completed) -> str:
 
     The new release is only at fault if the current release does start.
     """
-    definition = member.present or ""
+    definition = member.active_definition or ""
     image = image_of(definition)
     is_other_image = image != member.settings.etcd_image
     if is_other_image and version_or_none(image.rpartition(":")[2]):

@@ -298,7 +298,7 @@ def _check_sans(check: Check, member: MemberState) -> Finding:
     # `certs` also puts these names into a certificate. With `--endpoints`, only the address is known.
     if check.state.cluster.declared and check.state.cluster.has_mutual_tls:
         expected += [member.name, "localhost", "127.0.0.1", *member.settings.etcd_extra_sans]
-    names = {leaf.place: dict.fromkeys(name for name in expected if not leaf.info.names(name)) for leaf in leaves}
+    names = {leaf.place: dict.fromkeys(name for name in expected if not leaf.info.is_valid_for(name)) for leaf in leaves}
     message = "; ".join(f"{place} does not name {', '.join(missing)}" for place, missing in names.items() if missing)
     check = check.showing(**{leaf.place: ", ".join((*leaf.info.dns_names, *leaf.info.ip_addresses)) for leaf in leaves})
     if any(member.address in missing for missing in names.values()):

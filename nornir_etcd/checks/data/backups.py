@@ -94,7 +94,7 @@ def has_no_data(state: ClusterState) -> bool:
     """Return whether it is certain that no host of a cluster has data, and no restore is under way."""
     directories = [member.data for member in state.members]
     is_empty = all(not isinstance(data, Unknown) and data.state in {"absent", "empty", "guard"} for data in directories)
-    return is_empty and state.live is None and not interrupted_hosts(state)
+    return is_empty and state.member_list is None and not interrupted_hosts(state)
 
 
 def advising_restore(findings: Iterable[Finding], facts: ClusterFacts) -> list[Finding]:

@@ -195,7 +195,7 @@ def _check_storage_version(check: Check) -> Finding:
 
 def _release_series(text: str) -> tuple[int, int] | None:
     version = version_or_none(text)
-    return version.line if version else None
+    return version.series if version else None
 
 
 @check.cluster("cluster.alarm", ENDPOINT, "critical", rule=QUOTA_RULE)
@@ -219,7 +219,7 @@ def _check_alarms(check: Check) -> Iterator[Finding]:
     listed = {info.id for info in check.state.listed} | {0}
     for alarm in sorted(alarms, key=lambda alarm: (alarm.kind, alarm.member_id)):
         remedy = alarm_remedy(alarm.kind, check.state, is_maintained=check.facts.is_maintained)
-        if check.state.live is not None and alarm.member_id not in listed:
+        if check.state.member_list is not None and alarm.member_id not in listed:
             remedy = "run `nornir-etcd members apply`: it disarms the alarms of removed members"
         evidence = {"member": hexadecimal(alarm.member_id), "alarm": alarm.kind}
         if member := check.state.by_id.get(alarm.member_id):

@@ -104,7 +104,7 @@ def _check_manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0
             return check.warning("the service was not restarted since its unit was changed", DEPLOY)
         return check.ok("deploy would not change the manifest")
     if member.is_moving and member.has_definition:
-        return check.warning(f"its move to {member.form.title} is not finished", DEPLOY, diff=diff)
+        return check.warning(f"its move to {member.deploy_mode.title} is not finished", DEPLOY, diff=diff)
     origin = "is"
     remedy = remedy_for(member, check.state)
     if remedy == DEPLOY:  # Otherwise the release differs, and the remedy already says what to put into the inventory.
@@ -126,9 +126,9 @@ def _explain_missing_definition(member: MemberState, state: ClusterState) -> tup
     if interrupted := interruption(state):
         return interrupted.reason, interrupted.remedy
     remedy = DEPLOY
-    if state.live is not None and member.entry is None:
+    if state.member_list is not None and member.entry is None:
         remedy = MEMBERS
-    elif state.live is None and (fault := next(data_refusals(member, state), None)):
+    elif state.member_list is None and (fault := next(data_refusals(member, state), None)):
         remedy = fault.remedy
     return "there is no manifest on the host", remedy
 
@@ -228,7 +228,7 @@ def _check_modes(check: Check, member: MemberState) -> Finding:
     modes = {
         **paths.modes,
         paths.ca: CERTIFICATE_MODE,
-        **dict.fromkeys(paths.form.folders, DIRECTORY_MODE),
+        **dict.fromkeys(paths.deploy_mode.folders, DIRECTORY_MODE),
         **({paths.definition: paths.definition_mode} if paths.definition else {}),
         paths.data: DIRECTORY_MODE,
         paths.guard: DIRECTORY_MODE,

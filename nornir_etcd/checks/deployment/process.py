@@ -44,7 +44,7 @@ def _require_container(check: Check, member: MemberState) -> Container | None:
 def _runtime_remedy(member: MemberState) -> str:
     if fault := stopped_runtime(member):
         return str(fault)
-    return f"check that {member.form.runtime.client} works on the host"
+    return f"check that {member.deploy_mode.runtime.client} works on the host"
 
 
 @check.member("container.down", HOST, "critical")
@@ -66,7 +66,7 @@ def _check_running(check: Check, member: MemberState) -> Finding:
 
 
 def _evaluate_container(check: Check, member: MemberState, container: Container | None) -> Finding:
-    runtime = member.form.runtime
+    runtime = member.deploy_mode.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
         return check.warning(f"etcd is started by {member.starting_file}, not by {member.paths.definition}", remedy)
@@ -77,7 +77,7 @@ def _evaluate_container(check: Check, member: MemberState, container: Container 
     if not runs and (fault := _why_nothing_starts(member, check.state)):
         return check.critical(fault.reason, fault.remedy)
     if container is None:
-        log = member.form.start_log
+        log = member.deploy_mode.start_log
         message = ": ".join(filter(None, ("nothing has started etcd yet", kubelet_error(member))))
         return check.critical(message, f"{DEPLOY}; if it does not start, read `{log}` there")
     check = check.showing(container=container.id[:13], state=container.state, restarts=container.attempt)
@@ -90,7 +90,7 @@ def _evaluate_container(check: Check, member: MemberState, container: Container 
 
 def _why_nothing_starts(member: MemberState, state: ClusterState) -> Fault | None:
     """Return why nothing will start a stopped member, or None if the kubelet or systemd should start it."""
-    if not member.form.can_start:
+    if not member.deploy_mode.can_start:
         return Fault("no etcd listens on its ports", "start it in the way in which it was started before")
     if masked := masking(member):
         return masked
@@ -107,7 +107,7 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
     if lines is None or isinstance(lines, Unknown):
         return "", ""
     if damaged := damage(lines) or damages(state).get(member.name):
-        return f"its data is damaged: {damaged}", returning(member.name) if state.live else quorum_remedy(state)
+        return f"its data is damaged: {damaged}", returning(member.name) if state.member_list else quorum_remedy(state)
     if not (reason := exit_reason(lines)):
         return "", ""
     for error, remedy in DISK_REMEDIES.items():
@@ -132,8 +132,8 @@ def _check_second_definition(check: Check, member: MemberState) -> Finding:
         return check.unknown(member.host.error.reason)
     if not member.starts_twice:
         return check.ok("no second etcd starts on this data")
-    remedy = member.paths.other.form.disable_remedy
-    fault = f"{member.paths.definition} and {member.paths.elsewhere} start etcd on the same data"
+    remedy = member.paths.other.deploy_mode.disable_remedy
+    fault = f"{member.paths.definition} and {member.paths.other_mode_definition} start etcd on the same data"
     return check.critical(f"{fault}: after a reboot, either one may start first", remedy)
 
 
@@ -178,7 +178,7 @@ def _check_restarts(check: Check, member: MemberState) -> Finding:
     container = _require_container(check, member)
     if container is None:
         return check.unknown("there is no container to look at")
-    log = member.form.crash_log(container.id)
+    log = member.deploy_mode.crash_log(container.id)
     limit = member.settings.etcd_restarts_warning
     is_recent = member.host.clock - container.created_ns / 1e9 < DAY
     check = check.showing(restarts=container.attempt, accepted=limit)
@@ -251,7 +251,7 @@ def _no_http_finding(check: Check, member: MemberState, cause: NoHttp) -> Findin
 
 def _has_images(facts: ClusterFacts, _cluster: str) -> bool:
     """Only clusters with a member whose image or binary is listed."""
-    return any(member.form.can_start for member in facts.state.members)
+    return any(member.deploy_mode.can_start for member in facts.state.members)
 
 
 @check.cluster("image.digest", HOST, "warning", only=_has_images, settings=("etcd_image",))

@@ -67,7 +67,7 @@ def _check_security_fixes(check: Check, member: MemberState) -> Finding:
     if version < floor:
         fault = f"runs {version}, in which a client can cause a denial of service during the TLS handshake"
         bad = versions.known_bad(floor)
-        target = bad.use if bad else floor  # `upgrade` would refuse a release with a known bug.
+        target = bad.fixed_in if bad else floor  # `upgrade` would refuse a release with a known bug.
         return check.advice(
             f"{fault}; {floor} fixes this", f"upgrade to {target} or later, which closes a security hole"
         )
@@ -88,9 +88,9 @@ def _check_known_bugs(check: Check, member: MemberState) -> Finding:
     bad = versions.known_bad(version)
     if bad is None:
         return check.ok(f"runs {version}, which has no known serious bug")
-    report = check.critical if bad.refused else check.warning
+    report = check.critical if bad.is_refused else check.warning
     fault = f"runs {version}, a bad release: {bad.why} ({bad.source})"
-    return report(fault, f"upgrade to {bad.use} or later", source=bad.source)
+    return report(fault, f"upgrade to {bad.fixed_in} or later", source=bad.source)
 
 
 @check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=with_programs)
@@ -141,7 +141,7 @@ def _check_skew(check: Check) -> Finding:
         return check.unknown("no member reports its version")
     lowest = min(running.values())
     highest = max(running.values())
-    if highest.line > (lowest.major, lowest.minor + 1):
+    if highest.series > (lowest.major, lowest.minor + 1):
         remedy = "before any other upgrade, bring the members within one minor version of each other"
         return check.critical(f"members are more than one minor version apart: {lowest} and {highest}", remedy)
     if lowest != highest:

@@ -91,7 +91,7 @@ def _check_leftovers(check: Check, member: MemberState) -> Finding:
     message = f"{posixpath.dirname(min(sizes))} has {size(total)} in {copies} from earlier upgrades by kubeadm"
     delete = f"on {member.name}, run `rm -r {shlex.join(sorted(sizes))}`"
     remedy = f"run `nornir-etcd backup create`, which saves the data; then {delete}"
-    if check.state.life != "live" or member.name not in check.state.healthy:
+    if check.state.phase != "live" or member.name not in check.state.healthy:
         remedy = "keep them until the cluster is healthy: they contain its data"
     check = check.measuring(f"size of {copies}")
     return check.warning(message, remedy, **{path: size(count) for path, count in sizes.items()})

@@ -157,11 +157,11 @@ def _check_runtime(check: Check, member: MemberState) -> Finding:
     Remedy: Install and start the runtime, or set `container_runtime` to the one that the host runs.
     """
     details = member.host_details
-    expected = member.form.runtime.name
-    command = f"`{member.form.runtime.version_command}`"
+    expected = member.deploy_mode.runtime.name
+    command = f"`{member.deploy_mode.runtime.version_command}`"
     sockets = "" if isinstance(details.sockets, Unknown) else ", ".join(details.sockets)
     check = check.showing(sockets=sockets or "none", expected=expected)
-    for kubelet in () if not member.form.is_watched or isinstance(details.kubelets, Unknown) else details.kubelets:
+    for kubelet in () if not member.deploy_mode.is_run_by_kubelet or isinstance(details.kubelets, Unknown) else details.kubelets:
         used = _runtime_for_socket(kubelet.runtime)
         if kubelet.verdict == "same" and used not in {"", expected}:
             fault = f"the kubelet runs its Pods with {used} ({kubelet.runtime}), but container_runtime is {expected}"

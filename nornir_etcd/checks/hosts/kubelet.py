@@ -72,7 +72,7 @@ def judge_folder(check: Check, member: MemberState, suspect: str) -> Finding:
     path = member.paths.manifests
     manifests = check.require(member.host_details.manifests, f"{path} could not be read", "look at it on the host")
     check = check.showing(folder=path, others=", ".join(manifests.files) or "none")
-    moving = posixpath.basename(member.paths.elsewhere) if member.lacks_definition or member.is_moving else ""
+    moving = posixpath.basename(member.paths.other_mode_definition) if member.lacks_definition or member.is_moving else ""
     if duplicates := [name for name in manifests.etcd if name != moving]:
         fault = f"{path} holds another Pod or container named etcd: {', '.join(duplicates)}"
         remedy = f"find out which file the running etcd comes from, and move the others out of {path}"

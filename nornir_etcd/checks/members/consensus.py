@@ -213,7 +213,7 @@ def _evaluate_round_trips(check: Check, trips: Mapping[str, Median], member: Mem
 def _peer_names(check: Check, member: MemberState) -> dict[str, str]:
     """Return the names of the other started members, by their IDs in /metrics."""
     member_id = check.status(member).member_id
-    live = check.require(check.state.live or Unknown("no member answers with a quorum, so its peers are not known"))
+    live = check.require(check.state.member_list or Unknown("no member answers with a quorum, so its peers are not known"))
     return {hexadecimal(info.id): info.name for info in live.members if info.started and info.id != member_id}
 
 
@@ -233,14 +233,14 @@ def _check_split(check: Check) -> Finding:
     if not replaced:
         if unclear := list_disagreement(state):
             return check.critical(unclear.reason, unclear.remedy)
-        check.require(state.live or Unknown("no member answers with a quorum"))
+        check.require(state.member_list or Unknown("no member answers with a quorum"))
         return check.ok("one cluster runs")
     names = [host.name for host in replaced]
     previous = f"{', '.join(sorted({hexadecimal(host.replaced_cluster) for host in replaced}))} on {', '.join(names)}"
     clients = ", ".join(host.name for host in replaced if isinstance(host.host.apiserver, ApiServerState))
     writes = f"; API servers on {clients} may write to it" if clients else ""
     current = ", ".join(member.name for member in state.members if not member.replaced_cluster and member.has_data)
-    if state.live is None:
+    if state.member_list is None:
         fault = f"the former cluster {previous} runs again, and the recovered one on {current} does not answer{writes}"
         return check.critical(fault, "run `nornir-etcd deploy` to start it, or read its log there")
     recovered = f"{hexadecimal(state.cluster_id)} on {current} is the recovered one"

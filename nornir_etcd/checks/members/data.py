@@ -33,7 +33,7 @@ def _check_data(check: Check, member: MemberState) -> Finding:
         return check.critical(f"there is no data: {message}", "run `nornir-etcd deploy`")
     check = check.showing(member=hexadecimal(data.node_id), cluster=hexadecimal(data.cluster_id))
     cluster_id, members = bootstrap_ids(check.state.cluster)
-    if check.state.live is None and (data.cluster_id, data.node_id) != (cluster_id, members[member.name]):
+    if check.state.member_list is None and (data.cluster_id, data.node_id) != (cluster_id, members[member.name]):
         return check.unknown("it has etcd data, but no quorum answers to confirm that it is this member's")
     return check.ok("the data directory is this member's")
 
@@ -75,13 +75,13 @@ def _hash_mismatch_finding(check: Check, differing: Disagreement) -> Finding:
     """Return the finding for hashes that differ. If a majority agrees, it names the members that do not."""
     state = check.state
     if differing.majority:
-        remedy = returning(*differing.few)
+        remedy = returning(*differing.minority)
         if non_members := [
-            host.name for host in state.on(differing.few) if state.live and not is_itself(host, state.live)
+            host.name for host in state.on(differing.minority) if state.member_list and not is_itself(host, state.member_list)
         ]:
             remedy = f"what answers at {', '.join(non_members)} is not a member of this cluster: check its address"
-        verb = "has" if len(differing.few) == 1 else "have"
-        return check.critical(f"{', '.join(differing.few)} {verb} other data than the majority", remedy)
+        verb = "has" if len(differing.minority) == 1 else "have"
+        return check.critical(f"{', '.join(differing.minority)} {verb} other data than the majority", remedy)
     return check.critical(
         f"{', '.join(differing.hashes)} have different data, and no majority shows which is right",
         "write no important data; take a snapshot of each member, find out which one has the right data, and replace "

@@ -47,7 +47,7 @@ def _check_missing(check: Check, member: MemberState) -> Finding:
     if entry is None and (addresses := lost_addresses(member)):
         fault = f"etcd is configured to listen at {', '.join(addresses)}, which its host no longer has"
         return check.critical(fault, MOVED)
-    if check.state.live is None:
+    if check.state.member_list is None:
         return check.unknown(_missing_list_reason(check))
     if entry is None and (owner := check.state.owner_of_data(member)):
         fault = f"is a member at {', '.join(owner.peer_urls)}, not at its address in the inventory"
@@ -60,7 +60,7 @@ def _check_missing(check: Check, member: MemberState) -> Finding:
 def _unmatched_endpoint_finding(check: Check, member: MemberState) -> Finding:
     """Return the finding for an endpoint that is not in the member list: it may be another cluster's, or not etcd."""
     endpoint = member.endpoint
-    live = check.state.live
+    live = check.state.member_list
     if isinstance(endpoint.status, Unknown):
         why = endpoint.status.reason
         lacks_tls = isinstance(endpoint.served_client, Unknown) and member.tls("client") != "none"
@@ -85,7 +85,7 @@ def _require_entry(check: Check, member: MemberState) -> MemberInfo:
 
     If the member started only after that list was read, the entry is taken from the member's own list.
     """
-    reason = _missing_list_reason(check) if check.state.live is None else "it is not in the live member list"
+    reason = _missing_list_reason(check) if check.state.member_list is None else "it is not in the live member list"
     entry = check.require(member.entry or Unknown(reason))
     member_list = member.endpoint.members
     if never_started(entry) and member.name in check.state.healthy and not isinstance(member_list, Unknown):
@@ -221,7 +221,7 @@ def _check_odd_size(check: Check) -> Finding:
     """
     count = len(check.state.members)
     if not check.state.cluster.declared:
-        count = len(check.require(check.state.live or Unknown(_missing_list_reason(check))).members)
+        count = len(check.require(check.state.member_list or Unknown(_missing_list_reason(check))).members)
     check = check.showing(quorum=quorum(count))
     if count % 2:
         return check.ok(f"{count} members, an odd number")
@@ -243,7 +243,7 @@ def _quorum(check: Check) -> Finding:
     Remedy: Start or repair the members that are down. Only if a majority has lost its data for good, run
     `nornir-etcd recover`; if all have, run `nornir-etcd restore`. Both can lose writes.
     """
-    if check.state.live is None:
+    if check.state.member_list is None:
         return _quorum_finding_without_list(check)
     voters = {info.id for info in check.state.voters}
     # Several endpoints may lead to the same member ID.
@@ -275,7 +275,7 @@ def _quorum_finding_without_list(check: Check) -> Finding:
     is_leaderless = any(status.leader == 0 for status in check.facts.statuses.values())
     check = check.showing(not_asked=unchecked)
     unread = [member.name for member in members if member.host.error]
-    if check.state.life == "new" and not unchecked and not unread:
+    if check.state.phase == "new" and not unchecked and not unread:
         return check.critical("no member has data or a manifest: nothing is deployed", "run `nornir-etcd deploy`")
     if quorum_answers(check.state):
         return check.unknown("a quorum answers, but it is not known how many members may fail")

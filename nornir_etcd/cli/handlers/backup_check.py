@@ -45,7 +45,7 @@ def check_backups(backup_id: str, config: Path, settings: list[str] | None, *, e
         remedy = "`nornir-etcd backup list` shows all"
         reporter.code = max(reporter.code, prompts.refuse(USAGE, f"no cluster has the backup {backup_id}; {remedy}"))
     with Transfers("reading") as transfers:
-        on_interrupt(UNCHANGED, transfers.interrupted)
+        on_interrupt(UNCHANGED, transfers.stop_and_describe)
         for stored, backup in selection:
             with reporter.continue_on_error():
                 name = f"{backup.cluster} {backup.id}"
@@ -80,7 +80,7 @@ def _check_file(path: Path, config: Path, settings: list[str] | None, *, with_re
     name = f"file {path}"
     try:
         with Transfers("reading") as transfers:
-            on_interrupt(UNCHANGED, transfers.interrupted)
+            on_interrupt(UNCHANGED, transfers.stop_and_describe)
             snapshot = verify_snapshot(path, name, identities, partial(transfers.begin, name))
     except NornirEtcdError as error:
         return prompts.refuse(DAMAGED if isinstance(error, BackupDamaged) else USAGE, str(error))

@@ -128,7 +128,7 @@ def _push_to_registries(chosen: Sequence[ChosenImage], registry_at: Callable[[st
     """Push each image to its registry, and return the exit code. A failed registry does not stop the others."""
     code = 0
     with Transfers() as transfers:
-        on_interrupt(_RERUN_ADVICE, transfers.interrupted)
+        on_interrupt(_RERUN_ADVICE, transfers.stop_and_describe)
         for address in dict.fromkeys(image.reference.registry for image in chosen):
             with closing(registry_at(address)) as registry:
                 try:
@@ -150,7 +150,7 @@ def _load_on_hosts(nr: Nornir, members: Mapping[str, Member], chosen: Mapping[st
         image = chosen[member.settings.etcd_image]
         host = nr.inventory.hosts[member.name]
         begin = partial(transfers.begin, member.name)
-        if member.form.has_programs:
+        if member.deploy_mode.uses_host_binaries:
             loaded = load_programs(host, nr.config, member.settings, image, begin)
         else:
             loaded = load_image(host, nr.config, member.settings, image, begin)
@@ -158,7 +158,7 @@ def _load_on_hosts(nr: Nornir, members: Mapping[str, Member], chosen: Mapping[st
 
     code = 0
     with Transfers() as transfers:
-        on_interrupt(_RERUN_ADVICE, transfers.interrupted)
+        on_interrupt(_RERUN_ADVICE, transfers.stop_and_describe)
         for _, outcome in run_in_parallel(work, members):
             if isinstance(outcome, NornirEtcdError):
                 worst = UNREACHED if isinstance(outcome, RemoteError) else REFUSED

@@ -61,7 +61,7 @@ def run_and_report(
             report = error.report
             interrupted = True
     on_interrupt("the run was complete, but its report is not")
-    report = stream.completed(report)
+    report = stream.with_full_reports(report)
     if stream.has_begun:
         session = session._replace(output=[path for path in session.output or [] if path not in stream.paths])
     if session.config != CommonOptions().config:
@@ -80,7 +80,7 @@ def show_progress(session: CommonOptions, nr: Nornir, then: str = UNCHANGED) -> 
         nr: Nornir from `load_nornir`.
         then: the text to print on Ctrl-C, after the tasks in progress.
     """
-    results = [ResultProcessor()] if session.verbose and session.draws else []
+    results = [ResultProcessor()] if session.verbose and session.may_print_results else []
     with ProgressProcessor(drawn=not results) as progress:
         on_interrupt(then, progress.interrupted, finish=lambda: not prompts.ASKING.locked() and progress.finish())
         yield nr.with_processors([*nr.processors, *results, progress])

@@ -44,7 +44,7 @@ def _version_problems(version: str | None, values: Mapping[str, Any]) -> Iterato
     try:
         settings.etcd_version(version)
     except Unwanted as error:
-        yield f"--to: {error.against(shortened(version))}"
+        yield f"--to: {error.message_for(shortened(version))}"
     if any(setting.partition("=")[0].strip() == "etcd_version" for setting in values.get("overrides") or ()):
         yield "--to: cannot be used with --set etcd_version"
 

@@ -32,10 +32,10 @@ _DEFAULT_FIELDS = (
 class Flag(NamedTuple):
     """A flag in a container's command."""
 
-    at: int  # index of the argument that has the value
+    value_index: int  # index of the argument that has the value
     value: str
     head: str  # the text before the value in that argument: `--name=`, or empty if the value is a separate argument
-    first: int  # index of the argument that has the name
+    name_index: int  # index of the argument that has the name
 
 
 class Mount(NamedTuple):

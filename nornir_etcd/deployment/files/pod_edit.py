@@ -61,7 +61,7 @@ def _argument_changes(words: Sequence[str], program: str, flags: Flags) -> _Argu
     for name, present in flags_of(words, flags, program).items():
         value = flags[name]
         if value is None:
-            changes.removed.update(index for flag in present for index in range(flag.first, flag.at + 1))
+            changes.removed.update(index for flag in present for index in range(flag.name_index, flag.value_index + 1))
             continue
         escaped = value.replace("$", "$$")
         if len(present) > 1:
@@ -69,7 +69,7 @@ def _argument_changes(words: Sequence[str], program: str, flags: Flags) -> _Argu
         if not present:
             changes.added.append(f"--{name}={escaped}")
         elif present[0].value != value:
-            changes.changed[present[0].at] = f"{present[0].head}{escaped}"
+            changes.changed[present[0].value_index] = f"{present[0].head}{escaped}"
     return changes
 
 

@@ -43,9 +43,9 @@ class Form(ABC):
     """Whether nornir-etcd can stop and start the member. This is true exactly for a `ChangeableMode`."""
     takes_new_members: ClassVar[bool] = False
     """Whether a member can be moved to this mode. Otherwise, the mode is only for members that already have it."""
-    is_watched: ClassVar[bool] = False
+    is_run_by_kubelet: ClassVar[bool] = False
     """Whether the kubelet watches `file`, and starts, restarts or stops etcd some seconds after the file changes."""
-    has_programs: ClassVar[bool] = False
+    uses_host_binaries: ClassVar[bool] = False
     """Whether a release of etcd is installed as binaries on the host, instead of as a container image."""
     is_in_container: ClassVar[bool] = False
     """Whether etcd may run in a container that `runtime` does not list."""

@@ -38,7 +38,7 @@ class StaticPod(ChangeableMode):
     template = "etcd.yaml.j2"
     noun = "manifest"
     run_noun = "container"
-    is_watched = True
+    is_run_by_kubelet = True
 
     title = "a static Pod"
     starter = "the kubelet"

@@ -40,7 +40,7 @@ class Service(ChangeableMode):
     template_values = {"program": PROGRAM}  # noqa: RUF012 - as in the base class
     noun = "service configuration"  # the unit, its drop-ins and its environment files
     file_mode = 0o644
-    has_programs = True
+    uses_host_binaries = True
 
     @property
     def file(self) -> str:

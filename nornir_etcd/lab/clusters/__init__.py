@@ -44,7 +44,7 @@ class ClusterKind(NamedTuple):
 
     def client(self, host: str) -> ClientFiles:
         """Return the paths of a client's CA, certificate and key on a host."""
-        return self.files.on(host)
+        return self.files.for_host(host)
 
 
 KINDS = {

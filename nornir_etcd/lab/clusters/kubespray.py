@@ -80,11 +80,11 @@ def run_playbook(site: Site, inventory: Inventory = DEFAULTS) -> None:
                 node.write(path, environment, 0o640)
                 changed.add((node.name, service))
         site.run_on_all(f"systemctl daemon-reload && systemctl enable --now {' '.join(services)}")
-        site.await_health(CLIENT.on(first.name).etcdctl)
+        site.await_health(CLIENT.for_host(first.name).etcdctl)
     # Restart the members one by one: if all restart at once, the election takes up to 10 s.
     for node, service in product(site.nodes, services):
         if (node.name, service) in changed:
-            save = f"{CLIENT.on(node.name).etcdctl} snapshot save $folder/snapshot.db"
+            save = f"{CLIENT.for_host(node.name).etcdctl} snapshot save $folder/snapshot.db"
             node.run(f"folder=/var/backups/etcd-$(date +%F_%T) && mkdir -p -m 600 $folder && {save}")
             node.run(f"systemctl restart {service}", timeout=HEALTH_TIMEOUT)
 
@@ -101,7 +101,7 @@ def _install_binaries(site: Site, inventory: Inventory) -> set[str]:
     else:
         site.install_programs()
     for node in site.nodes:
-        node.write("/usr/local/bin/etcdctl.sh", f'#!/bin/bash\n{CLIENT.on(node.name).etcdctl} "$@"\n', 0o755)
+        node.write("/usr/local/bin/etcdctl.sh", f'#!/bin/bash\n{CLIENT.for_host(node.name).etcdctl} "$@"\n', 0o755)
     return outdated
 
 

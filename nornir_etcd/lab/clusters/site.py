@@ -25,7 +25,7 @@ class ClientFiles(NamedTuple):
     certificate: str
     key: str
 
-    def on(self, host: str) -> ClientFiles:
+    def for_host(self, host: str) -> ClientFiles:
         """Return the paths with the host's name filled in."""
         return ClientFiles(*(path.format(host=host) for path in self))
 
@@ -76,7 +76,7 @@ class Site(NamedTuple):
 
     def install_programs(self) -> None:
         """Copy etcd and its tools from the image to /usr/local/bin of each host."""
-        storage = RegistryStorage(self.lab.node("registry").disk.inside("/var/lib/docker-registry"))
+        storage = RegistryStorage(self.lab.node("registry").disk.machine_path("/var/lib/docker-registry"))
         for name in ("etcd", "etcdctl", "etcdutl"):
             if program := storage.read_file(REPOSITORY, self.version, f"{PROGRAM_DIRECTORY}/{name}"):
                 for node in self.nodes:

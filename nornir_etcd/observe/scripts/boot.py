@@ -17,7 +17,7 @@ _TICKS_PER_SECOND = 100
 
 def boot_script(paths: Layout) -> str:
     """Return the shell function `read_boot`, which prints what the host would mount and start at its next boot."""
-    units = paths.form.boot_units
+    units = paths.deploy_mode.boot_units
     files = [FUNCTIONS, "observe/scripts/boot.sh"]
     calls = [shell_call("part boot boot", *units), "part disks disks"]
     if daemon := units[1:]:

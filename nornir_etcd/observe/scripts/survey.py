@@ -96,8 +96,8 @@ class Survey(NamedTuple):
             replaced=REPLACED,
             wal_head=HEAD_BYTES,
             # Our own manifests list all flags, and the kubelet applies them, so the process need not be read.
-            processes="yes" if paths.foreign or not paths.form.is_watched else "",
-            is_unlisted="yes" if paths.form.is_in_container else "",
+            processes="yes" if paths.foreign or not paths.deploy_mode.is_run_by_kubelet else "",
+            is_unlisted="yes" if paths.deploy_mode.is_in_container else "",
             fifths=5 * min(len(self.peers) + 1, 10),
             peers=" ".join(self.peers),
             address=self.address if ip(self.address) else "",
@@ -140,7 +140,7 @@ class Survey(NamedTuple):
             process = processes.process_at(self.address, running, sockets)
         containers = output.read("containers", runtime.parse_containers, "containers of the runtime")
         if not isinstance(containers, Unknown):
-            containers = paths.form.runs(containers, self._process_as_container(process, sockets))
+            containers = paths.deploy_mode.runs(containers, self._process_as_container(process, sockets))
         return HostObservation(
             host=host,
             uid=int(uid) if re.fullmatch("[0-9]{1,10}", uid) else -1,

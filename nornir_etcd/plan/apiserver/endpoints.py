@@ -90,7 +90,7 @@ class StaleClient(NamedTuple):
 def asks(member: Member, apiserver: ApiServer, state: ClusterState) -> bool:
     """Whether the API server on a member's host uses this etcd, and not another one."""
     ownership = endpoint_owners(state.cluster, (), state.observation.hosts)
-    return not apiserver.etcd_servers or bool(by_owner(member, apiserver.etcd_servers, ownership).named)
+    return not apiserver.etcd_servers or bool(by_owner(member, apiserver.etcd_servers, ownership).hosts_by_url)
 
 
 def gets_all(member: Member, *, requested: bool = False) -> bool:
@@ -111,13 +111,13 @@ def stale_client(
         all_members: whether the operator has asked for all members for this run.
     """
     endpoints = by_owner(member, servers, ownership)
-    used_members = set(endpoints.named.values())
+    used_members = set(endpoints.hosts_by_url.values())
     client_urls = {expected.name: expected.client_url for expected in ownership.cluster.members}
     missing = tuple(url for name, url in client_urls.items() if name not in used_members)
     needs_all_members = len(used_members) > 1 or (bool(used_members) and gets_all(member, requested=all_members))
     if not endpoints.gone and not endpoints.leaving and not (needs_all_members and missing):
         return None
-    loopback_urls = (url for url in endpoints.named if (place := place_of(url)) and is_loopback(place.host))
+    loopback_urls = (url for url in endpoints.hosts_by_url if (place := place_of(url)) and is_loopback(place.host))
     own_url = next(loopback_urls, member.client_url)
     expected = (own_url, *(url for name, url in client_urls.items() if name != member.name), *endpoints.unknown)
     return StaleClient(member.name, endpoints.gone, endpoints.leaving, missing, expected)
@@ -137,9 +137,9 @@ def stale_clients(state: ClusterState, *, all_members: bool = False) -> tuple[St
 
     The result is empty without a quorum, because the member list may then be outdated.
     """
-    if state.live is None:
+    if state.member_list is None:
         return ()
-    ownership = endpoint_owners(state.cluster, (state.live,), state.observation.hosts)
+    ownership = endpoint_owners(state.cluster, (state.member_list,), state.observation.hosts)
     apiservers = [(member, apiserver_on(member)) for member in state.members]
     stale = (
         stale_client(member, apiserver.etcd_servers, ownership, all_members=all_members)
@@ -187,7 +187,7 @@ def before_restarts(desired: Desired, state: ClusterState) -> Waves:
 
 def apiserver_lines(state: ClusterState) -> Iterator[str]:
     """Yield a line for every API server on the hosts: its endpoints, their owners and the expected endpoints."""
-    ownership = endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
+    ownership = endpoint_owners(state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts)
     for member in state.members:
         apiserver = apiserver_on(member)
         client = f"client: {member.name}: kube-apiserver"
@@ -197,7 +197,7 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
             continue
         endpoints = by_owner(member, apiserver.etcd_servers, ownership)
         prefix = f"{client} uses {', '.join(apiserver.etcd_servers) or f'(no --{FLAG})'}"
-        if state.live is None:
+        if state.member_list is None:
             yield f"{prefix}: without a quorum, these cannot be compared with the member list"
             continue
         if stale := stale_client(member, apiserver.etcd_servers, ownership):
@@ -210,7 +210,7 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
             yield f"{prefix}: {stale.reason}; {expected}; {remedy}{'' if gets_all(member) else f', and {KUBEADM}'}"
         else:
             yield f"{prefix}: {_unchanged_reason(member, endpoints, state)}"
-        if endpoints.unknown and endpoints.named:
+        if endpoints.unknown and endpoints.hosts_by_url:
             yield f"{client}: {', '.join(endpoints.unknown)}: not a known member; left unchanged"
         for resource, servers in apiserver.etcd_servers_overrides:
             overrides = by_owner(member, servers, ownership)
@@ -221,7 +221,7 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
 
 def _unchanged_reason(member: MemberState, endpoints: EndpointsByOwner, state: ClusterState) -> str:
     """Return why an API server's endpoints stay unchanged."""
-    present = set(endpoints.named.values())
+    present = set(endpoints.hosts_by_url.values())
     if not present:
         return "no member of this cluster; another etcd or a load balancer, left unchanged"
     if len(present) > 1 or len(state.members) == 1:

@@ -39,9 +39,9 @@ class Owners(NamedTuple):
     cluster: Cluster
     expected: Mapping[Place, str]
     leaving: frozenset[Place]
-    former: frozenset[str]
+    previous_addresses: frozenset[str]
 
-    def is_etcd(self, endpoint: Place) -> bool:
+    def looks_like_member(self, endpoint: Place) -> bool:
         """Whether an endpoint uses HTTPS and the cluster's client port, as the members' endpoints do."""
         return (endpoint.scheme, endpoint.port) == ("https", self.cluster.members[0].client_port)
 
@@ -56,7 +56,7 @@ class EndpointsByOwner(NamedTuple):
         unknown: all other URLs, such as a load balancer's.
     """
 
-    named: Mapping[str, str]
+    hosts_by_url: Mapping[str, str]
     leaving: tuple[str, ...]
     gone: tuple[str, ...]
     unknown: tuple[str, ...]
@@ -134,9 +134,9 @@ def by_owner(member: Member, servers: Iterable[str], ownership: Owners) -> Endpo
     possible_members = {
         url: endpoint
         for url, endpoint in unowned.items()
-        if endpoint and endpoint not in ownership.expected and ownership.is_etcd(endpoint)
+        if endpoint and endpoint not in ownership.expected and ownership.looks_like_member(endpoint)
     }
-    previous_urls = [url for url, endpoint in possible_members.items() if endpoint.host in ownership.former]
+    previous_urls = [url for url, endpoint in possible_members.items() if endpoint.host in ownership.previous_addresses]
     # In a list with members, an IP address with etcd's port counts as a previous member's.
     if hosts_by_url or leaving or previous_urls:
         previous_urls += [url for url, endpoint in possible_members.items() if ip(endpoint.host)]
@@ -148,7 +148,7 @@ def _owner_name(member: Member, endpoint: Place, ownership: Owners) -> str:
     """Return the host in the inventory that an endpoint belongs to; empty if there is none."""
     return (
         member.name
-        if is_loopback(endpoint.host) and ownership.is_etcd(endpoint)
+        if is_loopback(endpoint.host) and ownership.looks_like_member(endpoint)
         else ownership.expected.get(endpoint, "")
     )
 

@@ -39,7 +39,7 @@ class KubeadmConfig(NamedTuple):
 
 def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
     """Plan to give each API server all members, one API server at a time."""
-    if state.live is None:
+    if state.member_list is None:
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     hosts = endpoints.followers(desired, state)
     stale_servers = [stale for stale in endpoints.stale_clients(state, all_members=True) if stale.host in hosts]
@@ -72,7 +72,7 @@ def _unchanged_notes(desired: Desired, state: ClusterState) -> Iterator[str]:
             yield f"{subject}: {reliance.unknown_for_note(member, apiserver)}"
         elif present and not endpoints.gets_all(member, requested=True):
             yield f"{subject}: etcd_apiserver_endpoints is keep"
-        elif present and not (present.named or present.gone or present.leaving):
+        elif present and not (present.hosts_by_url or present.gone or present.leaving):
             yield f"{subject}: it uses another etcd or a load balancer ({', '.join(present.unknown)})"
     if all(reliance.apiserver_on(member) is None for member in state.members):
         yield f"{state.name}: no API server runs as a static Pod on the members' hosts"
@@ -135,6 +135,6 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
 
 def _lists_members(config: str, state: ClusterState) -> bool:
     """Whether kubeadm's configuration lists several etcd endpoints, all of current or previous members."""
-    ownership = owners.endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
+    ownership = owners.endpoint_owners(state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts)
     servers = etcd_servers(config)
     return len(servers) > 1 and not owners.by_owner(state.members[0], servers, ownership).unknown

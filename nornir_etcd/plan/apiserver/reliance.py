@@ -44,7 +44,7 @@ def apiserver_on(member: MemberState) -> Maybe[ApiServer | None]:
 
 def endpoints_by_host(state: ClusterState) -> dict[str, EndpointsByOwner]:
     """Return the endpoints of each API server whose manifest is known, by its host."""
-    ownership = endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
+    ownership = endpoint_owners(state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts)
     return {
         member.name: by_owner(member, apiserver.etcd_servers, ownership)
         for member in state.members
@@ -58,7 +58,7 @@ def endpoint_lists(state: ClusterState) -> dict[str, list[EndpointsByOwner]]:
     API servers whose manifest is unknown are skipped. An API server needs every list: with the etcd of an override
     paused, kube-apiserver 1.34 fails /livez.
     """
-    ownership = endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
+    ownership = endpoint_owners(state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts)
     return {
         member.name: [
             _disown_foreign_loopback(member, by_owner(member, servers, ownership)) for servers in apiserver.etcd_lists
@@ -73,14 +73,14 @@ def _disown_foreign_loopback(member: MemberState, endpoints: EndpointsByOwner) -
     listening = [endpoint.host for endpoint in map(place_of, member.flag("listen-client-urls").split(",")) if endpoint]
     if not listening or any(is_loopback(host) or host in EVERYWHERE for host in listening):
         return endpoints
-    loopback_urls = [url for url in endpoints.named if (endpoint := place_of(url)) and is_loopback(endpoint.host)]
-    named = {url: name for url, name in endpoints.named.items() if url not in loopback_urls}
-    return endpoints._replace(named=named, unknown=(*endpoints.unknown, *loopback_urls))
+    loopback_urls = [url for url in endpoints.hosts_by_url if (endpoint := place_of(url)) and is_loopback(endpoint.host)]
+    named = {url: name for url, name in endpoints.hosts_by_url.items() if url not in loopback_urls}
+    return endpoints._replace(hosts_by_url=named, unknown=(*endpoints.unknown, *loopback_urls))
 
 
 def is_used(state: ClusterState, host: str) -> bool:
     """Whether an API server on any member's host has this host's member among its endpoints."""
-    return any(host in endpoints.named.values() for lists in endpoint_lists(state).values() for endpoints in lists)
+    return any(host in endpoints.hosts_by_url.values() for lists in endpoint_lists(state).values() for endpoints in lists)
 
 
 def failing_without(state: ClusterState, hosts: Collection[str]) -> frozenset[str]:
@@ -92,14 +92,14 @@ def failing_without(state: ClusterState, hosts: Collection[str]) -> frozenset[st
     failing = set()
     for host, lists in endpoint_lists(state).items():
         for endpoints in lists:
-            usable = set(endpoints.named.values()) & (state.healthy | stopping)
+            usable = set(endpoints.hosts_by_url.values()) & (state.healthy | stopping)
             if usable and usable <= stopping and not endpoints.unknown:
                 failing.add(host)
     return frozenset(failing)
 
 
 def _only_member(endpoints: EndpointsByOwner) -> str:
-    names = set(endpoints.named.values())
+    names = set(endpoints.hosts_by_url.values())
     return names.pop() if len(names) == 1 and not endpoints.unknown else ""
 
 
@@ -164,7 +164,7 @@ def stopping(state: ClusterState, sole_members: Mapping[str, str]) -> str:
 
 def pause(state: ClusterState, sole_members: Mapping[str, str]) -> str:
     """Return a clause that says how long API servers stop with their only member; empty if no kubelet waits."""
-    kubelet_waits = any(host == name and state.member(name).form.is_watched for host, name in sole_members.items())
+    kubelet_waits = any(host == name and state.member(name).deploy_mode.is_run_by_kubelet for host, name in sole_members.items())
     return (
         f", for about {ENDED_FIRST} s in each restart ({LEFT_RUNNING} s with `kubeadm upgrade`)"
         if kubelet_waits

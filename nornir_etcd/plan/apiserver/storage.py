@@ -13,7 +13,7 @@ def storing_servers(state: ClusterState) -> tuple[ServerKeys, ...]:
     servers = []
     for host, lists in endpoint_lists(state).items():
         apiserver = apiserver_on(state.member(host))
-        uses_cluster = [bool(endpoints.named) for endpoints in lists]
+        uses_cluster = [bool(endpoints.hosts_by_url) for endpoints in lists]
         if not isinstance(apiserver, ApiServer) or not any(uses_cluster):
             continue
         resources = ["", *(_resource_name(resource) for resource, _ in apiserver.etcd_servers_overrides)]

@@ -69,7 +69,7 @@ def rotation_refusals(desired: Desired, state: ClusterState, content: StoreConte
     if settings.etcd_ca == "cluster":
         why = "etcd shares its CA with Kubernetes (etcd_ca is 'cluster'), and that CA is not replaced"
         yield Refusal("rotation.shared_ca", state.name, why, remedy="set etcd_ca to dedicated to give etcd its own CA")
-    if content.ca.certificate is None or state.life != "live":
+    if content.ca.certificate is None or state.phase != "live":
         yield no_quorum(state, HEALTHY_FIRST)
         return
     for member in state.members:
@@ -90,8 +90,8 @@ def unproven(state: ClusterState) -> list[Refusal]:
         if refusal := runtime_refusal(member):
             refusals.append(refusal)
         elif member.is_overdue:
-            fault = f"etcd has not restarted since its {member.form.noun} changed, and trusts other CAs"
-            refusals.append(Refusal("member.overdue", member.name, fault, remedy=f"see `{member.form.start_log}`"))
+            fault = f"etcd has not restarted since its {member.deploy_mode.noun} changed, and trusts other CAs"
+            refusals.append(Refusal("member.overdue", member.name, fault, remedy=f"see `{member.deploy_mode.start_log}`"))
     unhealthy = [member.name for member in state.members if member.name not in state.healthy]
     return refusals or [
         Refusal(

@@ -63,7 +63,7 @@ class Copy(NamedTuple):
         return self.member.paths.pairs.get(self.path) or key_beside(self.path)
 
     @property
-    def serves(self) -> bool:
+    def is_served(self) -> bool:
         """Whether etcd serves this certificate on its client or peer port."""
         return self.path in {self.member.paths.certificate, self.member.paths.peer_certificate}
 
@@ -83,10 +83,10 @@ class ExistingCertificate(NamedTuple):
 
     name: str
     copies: tuple[Copy, ...]
-    like: Copy
+    template: Copy
     ca: bytes
     pair: Pair | None = None
-    exchanged: Mapping[str, str] = {}
+    replacements: Mapping[str, str] = {}
 
     @property
     def hosts(self) -> list[str]:
@@ -99,30 +99,30 @@ class ExistingCertificate(NamedTuple):
         return next((host for host in self.hosts if self.name.endswith(host)), self.hosts[0])
 
     @property
-    def of_owner(self) -> Copy:
+    def owner_copy(self) -> Copy:
         """The copy on the host whose step renews the certificate."""
         return self.copies[self.hosts.index(self.owner)]
 
-    def exchange(self, name: str) -> str:
+    def replace_name(self, name: str) -> str:
         """Return the name or address that a new certificate gets in place of the template's `name`."""
-        return exchange(name, self.exchanged)
+        return exchange(name, self.replacements)
 
     @property
     def request(self) -> LeafRequest:
         """The request for a new certificate: its lifetime, and the names that it needs besides the template's."""
-        copy = self.of_owner
-        info = describe(self.like.pem)
+        copy = self.owner_copy
+        info = describe(self.template.pem)
         member = copy.member
         settings = copy.member.settings
         days = valid_days(info, describe(self.ca), by_kubeadm=settings.etcd_preset == "kubeadm")
         if "etcd_cert_days" in member.set_variables:
             days = settings.etcd_cert_days
-        sans = settings.etcd_extra_sans if copy.serves else ()
-        if copy.serves and self.exchanged:
+        sans = settings.etcd_extra_sans if copy.is_served else ()
+        if copy.is_served and self.replacements:
             sans = (member.address, *addresses_in(own_flags(member) or listed_flags(member)), *member.sources, *sans)
         return LeafRequest(info.subject, "member", *split_alternative_names(sans), days=days)
 
-    def stale(self, copy: Copy) -> str:
+    def stale_reason(self, copy: Copy) -> str:
         """Return why the controller's renewed certificate must replace a copy; empty if the copy can stay.
 
         The newest certificate wins, so a later renewal by another tool is kept.
@@ -141,9 +141,9 @@ class ExistingCertificate(NamedTuple):
         is_newer = is_newer and bool(trust_anchors(self.pair.certificate, self.ca))
         return f"{copy.path} is older than the renewed one" if is_newer else ""
 
-    def due(self, now: datetime, renewal: Renewal = AS_DUE) -> str:
+    def renewal_reason(self, now: datetime, renewal: Renewal = AS_DUE) -> str:
         """Return why the certificate must be renewed; empty if it can stay."""
-        staying = [copy for copy in self.copies if not self.stale(copy)]
+        staying = [copy for copy in self.copies if not self.stale_reason(copy)]
         if absent := [copy.member.name for copy in staying if copy.info is None]:
             return f"missing on {', '.join(absent)}"
         infos = [copy.info for copy in staying if copy.info is not None]
@@ -152,7 +152,7 @@ class ExistingCertificate(NamedTuple):
         first_to_expire = min(infos, key=lambda info: info.not_after)
         ca = describe(self.ca)
         request = self.request
-        if lacking := [name for name in (*request.dns_names, *request.ip_addresses) if not first_to_expire.names(name)]:
+        if lacking := [name for name in (*request.dns_names, *request.ip_addresses) if not first_to_expire.is_valid_for(name)]:
             return f"lacks the name{'s' if len(lacking) > 1 else ''} {', '.join(lacking)}"
         until = expiry(ca.not_after, request, now=now)
         days = renewal.days(self.copies[0].member.settings)
@@ -188,7 +188,7 @@ def existing_certificates(state: ClusterState, store: StoreContent) -> list[Exis
 def _certificate_from_copies(name: str, copies: Sequence[Copy], store: StoreContent) -> ExistingCertificate:
     newest = max((copy for copy in copies if copy.info), key=lambda copy: describe(copy.pem).not_before)
     certificate = ExistingCertificate(name, tuple(copies), newest, _signing_ca(newest), store.leaves.get(name))
-    return certificate._replace(exchanged=lost_addresses(certificate.of_owner.member))
+    return certificate._replace(replacements=lost_addresses(certificate.owner_copy.member))
 
 
 def _add_new_hosts(
@@ -200,7 +200,7 @@ def _add_new_hosts(
             name = _name_in_store(path, member, state)
             copy = Copy(member, path, b"")
             if name in copies:
-                is_needed = copy.serves or name.endswith(member.name) or name in store.leaves
+                is_needed = copy.is_served or name.endswith(member.name) or name in store.leaves
                 if is_needed and all(present.member != member for present in copies[name]):
                     copies[name].append(copy)
             elif template is not None:

@@ -36,9 +36,9 @@ class CertificatePlan(NamedTuple):
     clients: tuple[Step, ...] = ()  # steps that copy the API servers' files to the hosts
     notes: tuple[str, ...] = ()
 
-    def placing(self, state: ClusterState) -> Waves:
+    def copy_waves(self, state: ClusterState) -> Waves:
         """Return the waves that copy the files. Serving members get a wave each, so an error affects only one."""
-        return (*([(step,) for step in self.place] if state.life == "live" else [self.place]), self.clients)
+        return (*([(step,) for step in self.place] if state.phase == "live" else [self.place]), self.clients)
 
 
 def plan_existing(
@@ -62,7 +62,7 @@ def plan_existing(
     notes = []
     due: dict[str, str] = {}  # the reason for renewal, by certificate name
     for certificate in certificates:
-        reason = certificate.due(desired.now, desired.get(Renewal, default=Renewal()))
+        reason = certificate.renewal_reason(desired.now, desired.get(Renewal, default=Renewal()))
         if not reason or desired.scope.isdisjoint(certificate.hosts):
             continue
         if host := host_not_in_inventory(certificate, state):
@@ -154,7 +154,7 @@ def _differences(
     copies = [(leaf, copy) for leaf in certificates for copy in leaf.copies if copy.member.name == member.name]
     if renewed := [copy.path for leaf, copy in copies if leaf.name in due]:
         lines.append(f"renewed: {', '.join(renewed)}")
-    return [*lines, *filter(None, (leaf.stale(copy) for leaf, copy in copies if leaf.name not in due))]
+    return [*lines, *filter(None, (leaf.stale_reason(copy) for leaf, copy in copies if leaf.name not in due))]
 
 
 def _client_renewal_reason(desired: Desired, state: ClusterState, store: StoreContent) -> str | None:

@@ -36,7 +36,7 @@ class _Signer(NamedTuple):
     now: datetime
     renewal: Renewal
 
-    def due(self, member: Member, pair: Pair | None, request: LeafRequest) -> str | None:
+    def renewal_reason(self, member: Member, pair: Pair | None, request: LeafRequest) -> str | None:
         """Return why a certificate must be renewed, or None if it can stay."""
         certificate, key = (pair.certificate, pair.key) if pair else (None, None)
         now = self.now
@@ -92,15 +92,15 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
         issue.append(Step("", Action.MAKE_CA, f"{folder} has no CA, and no host has one"))
     elif new_ca and not refusals:
         issue.append(Step("", Action.MAKE_ETCD_CA, "etcd gets a separate CA, and has no certificates yet"))
-    if reason := signer.due(state.members[0], store.client, controller_request(state.cluster)):
+    if reason := signer.renewal_reason(state.members[0], store.client, controller_request(state.cluster)):
         issue.append(Step("", Action.ISSUE_CLIENT, f"the controller's client certificate: {reason}"))
     for member in state.on(desired.scope):
-        if reason := signer.due(member, store.leaves.get(member.name), leaf_request(member)):
+        if reason := signer.renewal_reason(member, store.leaves.get(member.name), leaf_request(member)):
             issue.append(Step(member.name, Action.ISSUE_CERTIFICATE, f"its certificate: {reason}"))
         place += _copy_steps(member, store, new=bool(reason), first_start=member.name in bootstrap)
         if isinstance(member.host.apiserver, Unknown) or member.host.apiserver is None:
             continue
-        if reason := signer.due(member, store.apiservers.get(member.name), certificates.request(member)):
+        if reason := signer.renewal_reason(member, store.apiservers.get(member.name), certificates.request(member)):
             issue.append(Step(member.name, Action.ISSUE_APISERVER, f"the API server's client certificate: {reason}"))
         clients += certificates.plan_apiserver_files(member, store, new=bool(reason))
     return CertificatePlan(tuple(issue), tuple(place), refusals, tuple(clients))
@@ -108,13 +108,13 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
 
 def member_due(member: Member, store: StoreContent, now: datetime, renewal: Renewal = AS_DUE) -> str | None:
     """Return why the member's certificate must be renewed, or None if it can stay."""
-    return _Signer(store.ca.certificate, now, renewal).due(member, store.leaves.get(member.name), leaf_request(member))
+    return _Signer(store.ca.certificate, now, renewal).renewal_reason(member, store.leaves.get(member.name), leaf_request(member))
 
 
 def apiserver_due(member: Member, store: StoreContent, now: datetime, renewal: Renewal = AS_DUE) -> str | None:
     """Return why the client certificate of the API server on a member's host must be renewed, or None."""
     pair = store.apiservers.get(member.name)
-    return _Signer(store.ca.certificate, now, renewal).due(member, pair, certificates.request(member))
+    return _Signer(store.ca.certificate, now, renewal).renewal_reason(member, pair, certificates.request(member))
 
 
 def ca_to_make(state: ClusterState, store: StoreContent) -> Literal["cluster", "dedicated"] | None:
@@ -157,7 +157,7 @@ def certificate_differences(member: MemberState, store: StoreContent) -> list[st
             continue  # The folder's state is unknown, but the files in it were read.
         if difference := certificates.path_difference(host, path, contents.get(path), mode):
             lines.append(f"{path} {difference}")
-        elif member.is_moving and paths.form.is_watched:
+        elif member.is_moving and paths.deploy_mode.is_run_by_kubelet:
             continue  # The systemd service still reads the files. The move to a static Pod gives them to root.
         elif (owner := host.files[path].owner.partition(":")[0]) and owner != host.etcd_uid:
             lines.append(f"{path} belongs to user ID {owner}, expected {paths.user}")

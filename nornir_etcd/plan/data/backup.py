@@ -29,7 +29,7 @@ class BackupOptions(NamedTuple):
 
 def plan_backup(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
     """Return the plan for a backup of any cluster that has a quorum, even if another tool manages it."""
-    if state.life != "live":
+    if state.phase != "live":
         return Plan(refusals=(no_quorum(state, "make a majority of its members healthy first"),), final=True)
     if unclear := list_disagreement(state):
         return Plan(refusals=(unclear.refusal("cluster.differing_lists", state.name),), final=True)
@@ -49,7 +49,7 @@ def backed_up(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     """
     actions = {step.action for step in planned.steps}
     moves = Action.MOVE_MEMBER in actions
-    host = sender(state, {member.name for member in state.members}) if state.life == "live" else ""
+    host = sender(state, {member.name for member in state.members}) if state.phase == "live" else ""
     backup_times = desired.get(OwnBackups, default=OwnBackups()).times
     has_backup = any(timedelta() <= desired.now - taken < FRESH for taken in backup_times)
     has_backup = has_backup or any(map(move_has_begun, state.members))

@@ -14,7 +14,7 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 def starts_empty(planned: Plan, desired: Desired, state: ClusterState) -> bool:
     """Whether a plan starts a cluster without any data. This includes resuming an interrupted first start."""
-    has_data = state.live is not None or any(member.has_data for member in state.members)
+    has_data = state.member_list is not None or any(member.has_data for member in state.members)
     brings_data = desired.find(Restoration) is not None
     return not has_data and not brings_data and any(step.action.starts for step in planned.steps)
 

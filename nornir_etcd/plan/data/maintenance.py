@@ -74,7 +74,7 @@ def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent
 def _plan(desired: Desired, state: ClusterState) -> Plan:
     if interrupted := finishing(state, desired.scope):
         return interrupted
-    if state.live is None:
+    if state.member_list is None:
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     statuses = {member.name: member.status for member in state.members if member.status}
     planned = (_plan_full if space.nospace_alarms(state) else _plan_due)(desired, state, statuses)
@@ -319,7 +319,7 @@ def health_problem(state: ClusterState) -> str:
 
 
 def _health_problems(state: ClusterState) -> Iterator[str]:
-    if state.live is None:
+    if state.member_list is None:
         yield "no quorum answers"
     if unclear := list_disagreement(state):
         yield unclear.reason

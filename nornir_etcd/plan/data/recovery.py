@@ -125,7 +125,7 @@ def rebuilt_member(state: ClusterState) -> MemberState | None:
 
 def plan_recovery(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to rebuild the cluster from the newest disk. After that, the other hosts join it."""
-    if state.live is not None:
+    if state.member_list is not None:
         return _plan_completion(desired, state, store)
     source = source_of(state, desired.get(Recovery))
     before: Waves = ()

@@ -96,7 +96,7 @@ def plan_restore(desired: Desired, state: ClusterState, store: StoreContent) -> 
         certificates = certificates._replace(issue=issue, refusals=())
     if refusals := (*certificates.refusals, *ansible_role.role_refusals(state)):
         return Plan(refusals=refusals)
-    before = ordered_waves(certificates.issue, [images.pulls(state, desired.scope), *certificates.placing(state)])
+    before = ordered_waves(certificates.issue, [images.pulls(state, desired.scope), *certificates.copy_waves(state)])
     planned = _plan_data(desired, state, restoration, before)
     return _with_cas(planned, restoration) if lost_cas and planned.steps else planned
 
@@ -220,8 +220,8 @@ def _refusals(state: ClusterState, restoration: Restoration) -> Iterator[Refusal
     settings = state.members[0].settings
     manifest = restoration.manifest
     version = parse_version(settings.etcd_version)
-    if manifest is not None and parse_version(manifest.etcd_version).line != version.line:
-        minor = ".".join(map(str, parse_version(manifest.etcd_version).line))
+    if manifest is not None and parse_version(manifest.etcd_version).series != version.series:
+        minor = ".".join(map(str, parse_version(manifest.etcd_version).series))
         yield Refusal(
             "restore.version",
             state.name,

@@ -76,7 +76,7 @@ def unknown_release(status: MemberStatus) -> str:
     version = version_or_none(status.version)
     if version is None:
         return f"it is not known whether {status.version} can defragment safely"
-    if version.line < SUPPORTED[0]:
+    if version.series < SUPPORTED[0]:
         return f"upgrade to {DEFRAGMENT[0]} or later first: {version} can damage data when it defragments"
     return ""
 

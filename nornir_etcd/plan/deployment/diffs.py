@@ -25,7 +25,7 @@ def move_diff(member: MemberState, expected: str) -> str:
     """Return what a change of deploy mode does on the host: what stops, new file owners, and the new definition."""
     paths = member.paths
     other = member.paths.other
-    text = f"# {other.form.title} is stopped and disabled; {other.definition} is kept as {other.former}\n"
+    text = f"# {other.deploy_mode.title} is stopped and disabled; {other.definition} is kept as {other.former}\n"
     if paths.user != "root":  # A Pod runs as root, and can read the files of all users.
         text += f"# {paths.data} and the keys belong to the user {paths.user} after that\n"
     return text + definition_diff(member.definition, expected, paths.definition)

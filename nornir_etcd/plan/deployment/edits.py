@@ -36,13 +36,13 @@ _REJOIN_ACTIONS = frozenset(
 
 def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iterator[Refusal]:
     """Yield why a command that starts members cannot be planned, one line each."""
-    if members := [member for member in state.hosts if not member.form.can_start]:
+    if members := [member for member in state.hosts if not member.deploy_mode.can_start]:
         names = ", ".join(member.name for member in members)
         reason = "so nornir-etcd cannot stop or start etcd, which this command needs"
         yield Refusal(
             "member.read_only",
             names,
-            f"etcd_deploy_mode is {members[0].form.mode}, {reason}",
+            f"etcd_deploy_mode is {members[0].deploy_mode.mode}, {reason}",
             remedy=f"these work: {READING}",
         )
         return

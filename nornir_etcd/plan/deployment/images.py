@@ -35,7 +35,7 @@ def _has_binaries(member: MemberState) -> bool:
     """Whether a service that another tool installed already has the binaries of the expected release."""
     text = member.definition or ""
     return (
-        member.form.has_programs
+        member.deploy_mode.uses_host_binaries
         and member.paths.foreign
         and release_of(text) == str(parse_version(member.settings.etcd_version))
     )

@@ -26,11 +26,11 @@ def move_refusals(state: ClusterState, scope: Collection[str]) -> Iterator[Refus
 
 
 def _move_fault(member: MemberState) -> Fault | None:
-    if not member.form.takes_new_members:
+    if not member.deploy_mode.takes_new_members:
         fault = "etcd_deploy_mode: docker is only for clusters that run in Docker already"
         return Fault(fault, "use manifest or systemd")
     if member.paths.foreign and "etcd_deploy_mode" not in member.set_variables:
-        remedy = f"set it to {member.form.other_mode} to keep that, or to {member.form.mode} to move the member"
+        remedy = f"set it to {member.deploy_mode.other_mode} to keep that, or to {member.deploy_mode.mode} to move the member"
         return _mode_mismatch(member, "not set", remedy)
     if is_roles(member):
         remedy = "set etcd_deploy_mode to manifest, and run `nornir-etcd deploy` first"
@@ -47,7 +47,7 @@ def before_upgrade(state: ClusterState, scope: Collection[str]) -> Iterator[Refu
     """Yield a refusal for each member in `scope` that must move to its expected deploy mode before an upgrade."""
     for member in _members_to_move(state, scope):
         fault = _mode_mismatch(
-            member, member.form.mode, f"set it to {member.form.other_mode}, or run `nornir-etcd deploy` first"
+            member, member.deploy_mode.mode, f"set it to {member.deploy_mode.other_mode}, or run `nornir-etcd deploy` first"
         )
         yield fault.refusal("move.pending", member.name)
 
@@ -67,7 +67,7 @@ def move_has_begun(member: MemberState) -> bool:
 
 def move_reason(member: MemberState) -> str:
     """Return the reason that the plan shows for a change of deploy mode."""
-    return f"moves from {member.paths.other.form.title} to {member.form.title}, and keeps its data"
+    return f"moves from {member.paths.other.deploy_mode.title} to {member.deploy_mode.title}, and keeps its data"
 
 
 def undo_move(state: ClusterState, host: str) -> Step | str:
@@ -82,16 +82,16 @@ def undo_move(state: ClusterState, host: str) -> Step | str:
         return f"not moved back, since it now answers; {again}"
     if len(state.members) > 1 and (refused := stop_refusal(member, state)):
         return f"not moved back: {refused}"
-    margin = str(margin_without(member, state)) if state.live else ""
-    return Step(host, Action.MOVE_BACK, f"it did not come up: back to {member.paths.other.form.title}", margin=margin)
+    margin = str(margin_without(member, state)) if state.member_list else ""
+    return Step(host, Action.MOVE_BACK, f"it did not come up: back to {member.paths.other.deploy_mode.title}", margin=margin)
 
 
 def move_notes(state: ClusterState, scope: Collection[str]) -> Iterator[str]:
     """Yield how to undo the moves of members in `scope`, and what the tool that built the cluster would do."""
     for member in _members_to_move(state, scope)[:1]:
-        undo = f"to go back: set etcd_deploy_mode to {member.form.other_mode} and run `nornir-etcd deploy`"
-        if docker_options(member.present or ""):  # The member is started by kubespray's Docker script.
+        undo = f"to go back: set etcd_deploy_mode to {member.deploy_mode.other_mode} and run `nornir-etcd deploy`"
+        if docker_options(member.active_definition or ""):  # The member is started by kubespray's Docker script.
             undo = "deploy cannot move it back to Docker"
         yield f"{state.name}: {undo}"
         if member.paths.foreign:
-            yield f"{state.name}: {member.paths.other.form.move_remedy}"
+            yield f"{state.name}: {member.paths.other.deploy_mode.move_remedy}"

@@ -92,7 +92,7 @@ def _process_refusal(member: MemberState, *, loopback: bool) -> Refusal | None:
     return Refusal(
         "origin.process",
         member.name,
-        f"an etcd runs here that {member.form.starter} did not start: {_process_details(listener)}",
+        f"an etcd runs here that {member.deploy_mode.starter} did not start: {_process_details(listener)}",
         remedy=_adopt_remedy(member),
     )
 
@@ -109,7 +109,7 @@ def _is_foreign(listener: Listener, member: MemberState) -> bool:
     if isinstance(containers, Unknown):
         return not member.has_definition  # If there is a definition, the runtime may just not be answering.
     runs = any(container.running for container in containers)
-    in_another = not member.form.is_in_container and re.search(_CONTAINER_ID_PATTERN, listener.cgroup)
+    in_another = not member.deploy_mode.is_in_container and re.search(_CONTAINER_ID_PATTERN, listener.cgroup)
     return not runs or bool(in_another) or is_of_a_unit(listener, member)
 
 
@@ -118,7 +118,7 @@ def is_of_a_unit(listener: Listener, member: Member) -> bool:
     unit = re.search(_UNIT_PATTERN, listener.cgroup)
     if unit is None or re.search(_CONTAINER_ID_PATTERN, listener.cgroup):
         return False
-    return member.form.can_start and unit[1] != member.form.unit
+    return member.deploy_mode.can_start and unit[1] != member.deploy_mode.unit
 
 
 def _awaits_move(listener: Listener, member: MemberState) -> bool:
@@ -145,7 +145,7 @@ def _is_definition_unreadable(member: MemberState) -> bool:
     """Whether a manifest or unit exists that root could not read. For other users, the preflight check reports it."""
     state = member.host.files.get(member.paths.definition)
     has_content = state is not None and (state.kind == "file" or state.size > 0)  # A masked unit is empty.
-    return has_content and member.form.can_start and member.definition is None and member.host.uid == 0
+    return has_content and member.deploy_mode.can_start and member.definition is None and member.host.uid == 0
 
 
 def _definition_refusal(member: MemberState) -> Refusal | None:
@@ -154,11 +154,11 @@ def _definition_refusal(member: MemberState) -> Refusal | None:
     None if the manifest or unit is ours, the Ansible role's, missing, or the one that the inventory describes.
     """
     path = member.starting_file
-    text = member.present
+    text = member.active_definition
     certificate = member.flag("cert-file")
     if _is_definition_unreadable(member):
         return Refusal("file.unreadable", member.name, f"{path} could not be read", remedy="check it on the host")
-    if member.form.can_start and (not text or (not member.paths.foreign and (trusted_ca(text) or is_roles(member)))):
+    if member.deploy_mode.can_start and (not text or (not member.paths.foreign and (trusted_ca(text) or is_roles(member)))):
         return None
     if isinstance(member.written_flags, Unknown) and not member.hidden_by:
         return Refusal("file.unreadable", member.name, member.written_flags.reason, remedy="correct it")
@@ -231,7 +231,7 @@ def data_elsewhere(member: MemberState) -> Fault | None:
     """Return a fault if etcd keeps its data elsewhere than the inventory says; otherwise None."""
     expected = member.paths.data
     lacks_data = not isinstance(member.data, Unknown) and not member.has_data
-    if lacks_data and member.status and member.host.process is None and not member.form.can_start:
+    if lacks_data and member.status and member.host.process is None and not member.deploy_mode.can_start:
         # The process is identified by its database, so here neither it nor its data directory is known.
         remedy = "if etcd keeps it in another folder, correct the inventory"
         return Fault(f"etcd answers, but etcd_data_dir ({expected}) has no data", remedy)

@@ -45,12 +45,12 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
         return ()
     first = members[0]
     text = desired.definitions[members[0].name]
-    old = command_flags(first.present or "")
+    old = command_flags(first.active_definition or "")
     new = command_flags(text)
     flags = {name: new.get(name, "") for name in {**old, **new} if new.get(name) != old.get(name)}
     if first.settings.etcd_preset == "kubeadm":
         return tuple(_kubeadm_notes(first, flags, text, desired.get(KubeadmConfig)))
-    is_kubesprays = KUBESPRAYS in first.form.parts(first.definition or "", first.paths.definition)
+    is_kubesprays = KUBESPRAYS in first.deploy_mode.parts(first.definition or "", first.paths.definition)
     lines = _kubespray_notes(first, flags, text) if is_kubesprays else ()
     return (
         *lines,
@@ -64,7 +64,7 @@ def _packages_of_changed_files(members: Iterable[MemberState], desired: Desired)
     packages = {}
     for member in members:
         texts = member.definition or "", desired.definitions[member.name]
-        old, new = (member.form.parts(text, member.paths.definition) for text in texts)
+        old, new = (member.deploy_mode.parts(text, member.paths.definition) for text in texts)
         changed = {path: name for path, name in member.host.packages.items() if old.get(path) != new.get(path)}
         packages[member.name] = changed
     return packages

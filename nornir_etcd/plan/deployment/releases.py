@@ -39,7 +39,7 @@ def present_version(member: MemberState) -> str:
         return member.status.version
     if not member.has_data:
         return ""
-    image = image_of(member.present or "")
+    image = image_of(member.active_definition or "")
     tag = image.rpartition(":")[2]
     return tag if not image or version_or_none(tag) else f"the image {image}"
 
@@ -55,11 +55,11 @@ def with_present_releases(state: ClusterState, *, upgrades: bool) -> Cluster:
     members = []
     for member, present in zip(state.cluster.members, state.members, strict=True):
         settings = member.settings
-        (name, _, tag) = image_of(present.present or "").rpartition(":")
+        (name, _, tag) = image_of(present.active_definition or "").rpartition(":")
         is_open = upgrades or not (state.cluster.managed or "etcd_version" in member.given)
         is_other = version_or_none(tag) not in {None, parse_version(settings.etcd_version)}
         if is_open and is_other and not has_older_program(present):
-            name = settings.etcd_image.rpartition(":")[0] if present.form.has_programs else name
+            name = settings.etcd_image.rpartition(":")[0] if present.deploy_mode.uses_host_binaries else name
             settings = settings.model_copy(update={"etcd_version": tag, "etcd_image": f"{name}:{tag}"})
         members.append(replace(member, settings=settings))
     return replace(state.cluster, members=tuple(members))
@@ -77,7 +77,7 @@ def former_release(member: MemberState) -> Version | None:
 
     The binaries of that release are still on the host, beside the binaries that the service starts.
     """
-    if not (member.paths.foreign and member.form.has_programs) or isinstance(images := member.host.images, Unknown):
+    if not (member.paths.foreign and member.deploy_mode.uses_host_binaries) or isinstance(images := member.host.images, Unknown):
         return None
     newest = max(filter(None, (version_or_none(image.rpartition(":")[2]) for image in images)), default=None)
     return newest if newest and newest > (version_or_none(release_of(member.definition or "")) or newest) else None
@@ -114,7 +114,7 @@ def _downgrade_fault(state: ClusterState) -> Fault | None:
 def downgrade_has_begun(state: ClusterState) -> bool:
     """Whether etcd has a downgrade to the inventory's release series enabled."""
     targets = filter(None, map(version_or_none, enabled_downgrades(state)))
-    return expected_release(state).line in {target.line for target in targets}
+    return expected_release(state).series in {target.series for target in targets}
 
 
 def enabled_downgrades(state: ClusterState) -> list[str]:
@@ -143,7 +143,7 @@ def _version_faults(state: ClusterState) -> dict[str, Fault]:
     expected = expected_release(state)
     newest = newest_release(state)
     remedy = f"run `nornir-etcd upgrade --to {state.members[0].settings.etcd_version}`"
-    if newest and newest < expected and state.life != "live":
+    if newest and newest < expected and state.phase != "live":
         later = "run `nornir-etcd upgrade` when the members run"
         remedy = f"set etcd_version to {tag_of(state, newest)} in the inventory, and {later}"
     return {
@@ -164,14 +164,14 @@ def _may_start_with(expected: Version, newest: Version | None, member: MemberSta
     if newest == expected:
         return version_or_none(present_version(member)) is not None and member.is_surely_down
     previous = former_release(member)
-    return state.life == "down" and newest is not None and previous is not None and newest < expected <= previous
+    return state.phase == "down" and newest is not None and previous is not None and newest < expected <= previous
 
 
 def remedy_for(member: MemberState, state: ClusterState) -> str:
     """Return the advice that gets a member its expected manifest: deploy, upgrade, or correct the inventory."""
     faults = _version_faults(state)
     if state.name in faults and not downgrade_has_begun(state):  # The remedy of this fault only corrects the inventory.
-        command = "upgrade" if state.life == "live" else "deploy"
+        command = "upgrade" if state.phase == "live" else "deploy"
         return f"{faults[state.name].remedy}, and run `nornir-etcd {command}`"
     fault = faults.get(state.name) or faults.get(member.name)
     return fault.remedy if fault else "run `nornir-etcd deploy`"

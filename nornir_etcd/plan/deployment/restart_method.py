@@ -31,7 +31,7 @@ BACK_OFF_ENDS = 600
 def restart_method(member: MemberState, state: ClusterState) -> RestartMethod:
     """Return how to restart a member. If something is not known, its manifest is only replaced."""
     is_serving = member.name in state.healthy - state.restarting
-    if not member.form.is_watched or not member.has_definition or not is_serving:
+    if not member.deploy_mode.is_run_by_kubelet or not member.has_definition or not is_serving:
         return "replace"
     failing = failing_without(state, {member.name})
     if member.name in failing:
@@ -42,7 +42,7 @@ def restart_method(member: MemberState, state: ClusterState) -> RestartMethod:
     if not _can_be_renamed(member):
         return "replace"
     healthy_peers = state.healthy - {member.name}
-    used = [set(endpoints.named.values()) for endpoints in endpoint_lists(state).get(member.name, ())]
+    used = [set(endpoints.hosts_by_url.values()) for endpoints in endpoint_lists(state).get(member.name, ())]
     has_other_endpoints = any(used) and all(names & healthy_peers for names in used if names)
     return "take-out" if has_other_endpoints or apiserver_on(member) is None else "replace"
 

@@ -45,9 +45,9 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
             action = Action.MOVE_MEMBER
             reason = moves.move_reason(member)
         elif member.has_data:
-            reason = f"the member is down and its {member.form.noun} differs" if diff else "its service is stopped"
+            reason = f"the member is down and its {member.deploy_mode.noun} differs" if diff else "its service is stopped"
         step = Step(member.name, action, reason, diff=diff, creates_definition=member.definition is None)
-        if state.life == "live" and member.has_data:
+        if state.phase == "live" and member.has_data:
             refused = refused or stop_refusal(member, state)
             if not member.is_surely_down:
                 step = replace(step, disruptive=True, margin=str(margin_without(member, state)))
@@ -77,7 +77,7 @@ def unprovable(state: ClusterState, hosts: frozenset[str]) -> list[Refusal]:
 
 def in_doubt(state: ClusterState, diffs: Mapping[str, str]) -> Iterator[Refusal]:
     """Yield a refusal for each member that may be serving clients, although the controller sees no quorum."""
-    for member in state.on(diffs) if state.live is None else ():
+    for member in state.on(diffs) if state.member_list is None else ():
         if doubt := may_serve(member, state):
             yield Refusal("member.may_serve", member.name, doubt)
 
@@ -99,15 +99,15 @@ def restart_refusals(state: ClusterState, planned: frozenset[str]) -> Iterator[R
             yield Refusal(
                 "member.unhealthy",
                 member.name,
-                f"has not answered since its {member.form.noun} was replaced",
+                f"has not answered since its {member.deploy_mode.noun} was replaced",
                 remedy=f"make it healthy first: {then}",
             )
         elif member.is_overdue:
             yield Refusal(
                 "member.overdue",
                 member.name,
-                f"etcd has not restarted with its new {member.form.noun}",
-                remedy=f"see `{member.form.start_log}`: {then}",
+                f"etcd has not restarted with its new {member.deploy_mode.noun}",
+                remedy=f"see `{member.deploy_mode.start_log}`: {then}",
             )
 
 
@@ -117,9 +117,9 @@ def awaits(state: ClusterState, hosts: frozenset[str]) -> Iterator[Step]:
     This is how a run continues after an earlier one was interrupted right after it wrote a manifest.
     """
     for member in state.on(hosts):
-        has_time = not member.has_data or member.host.clock - member.written < member.settings.etcd_health_timeout
+        has_time = not member.has_data or member.host.clock - member.definition_mtime < member.settings.etcd_health_timeout
         if member.is_moving:
-            yield Step(member.name, Action.MOVE_MEMBER, f"the move to {member.form.title} was interrupted")
+            yield Step(member.name, Action.MOVE_MEMBER, f"the move to {member.deploy_mode.title} was interrupted")
         elif member.is_restarting:
             reason = "the manifest was written, and the kubelet may still restart the member"
             yield Step(member.name, Action.AWAIT_RESTART, reason)
@@ -148,7 +148,7 @@ def rolling(
             role = "the leader, restarted last"
             if candidates := state_after_starts.healthy - {member.name}:
                 waves.append((move_leader_first(member.name, candidates),))
-        reason = f"the {member.form.noun} differs" if diff else "the service has not restarted since it was changed"
+        reason = f"the {member.deploy_mode.noun} differs" if diff else "the service has not restarted since it was changed"
         if action == Action.UPGRADE_MEMBER:
             is_newer = (version_or_none(present_version(member)) or ()) > parse_version(member.settings.etcd_version)
             reason = f"{'downgrade ' if is_newer else ''}to {member.settings.etcd_version}"

@@ -21,7 +21,7 @@ def missing_definition_remedy(member: MemberState, state: ClusterState) -> str:
     if not member.paths.foreign or not member.has_data or member.is_moving:
         return DEPLOY
     back = f"put the file back at {member.paths.definition}"
-    if command := member.form.enable_command:
+    if command := member.deploy_mode.enable_command:
         back += f", and run `{command}` there"
     if _has_sibling(state):
         return f"{back}; if the file is lost, {DEPLOY}, which writes one like the other members'"

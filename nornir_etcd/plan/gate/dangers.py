@@ -101,7 +101,7 @@ def _all_objections(question: Question) -> Iterator[Objection]:
 
 def _cluster_objections(question: Question) -> Iterator[Objection]:
     if not question.is_harmless:
-        yield from _check_dangers(question, OF_A_CLUSTER if question.state.live else (NO_QUORUM,))
+        yield from _check_dangers(question, OF_A_CLUSTER if question.state.member_list else (NO_QUORUM,))
     yield from _check_dangers(question, OF_A_START)
 
 

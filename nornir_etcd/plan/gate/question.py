@@ -115,7 +115,7 @@ class Question:
         if self.disturbance == "take-over":
             return False
         if self.disturbance == "hand-over":
-            return self.state.live is not None and not self.leads
+            return self.state.member_list is not None and not self.leads
         members = [member for member in self.state.hosts if member.name in self.hosts]
         if self.disturbance == "readdress" and self._has_left_its_address:
             return True
@@ -128,7 +128,7 @@ class Question:
     @property
     def _is_out_of_the_quorum(self) -> bool:
         """Whether a quorum answers, and the member certainly has no part in it."""
-        if self.state.live is None:
+        if self.state.member_list is None:
             return False
         if self.entry is None or self.entry.is_learner:
             return True
@@ -140,5 +140,5 @@ class Question:
         member = self.member
         if member is None:
             return False
-        is_listed_elsewhere = self.state.live is not None and member.entry is None
+        is_listed_elsewhere = self.state.member_list is not None and member.entry is None
         return (is_listed_elsewhere and advertises(member)) or is_cut_off(member)

@@ -29,7 +29,7 @@ def without_quorum(question: Question) -> Objection | None:
     """Return an objection if no quorum answers. A member that certainly serves nobody may still be started."""
     state = question.state
     member = question.member
-    if state.live is not None:
+    if state.member_list is not None:
         return None
     if question.revives and member is not None:
         doubt = "" if question.accept_downtime else may_serve(member, state)
@@ -143,7 +143,7 @@ def _is_being_stopped(member: MemberState) -> bool:
     """Whether somebody has taken the manifest of a running Pod away, and its kubelet has yet to act."""
     container = member.host.container
     is_running = container is not None and container.running
-    return is_running and member.form.is_watched and member.lacks_definition and member.present is None
+    return is_running and member.deploy_mode.is_run_by_kubelet and member.lacks_definition and member.active_definition is None
 
 
 def margin(question: Question) -> Margin:

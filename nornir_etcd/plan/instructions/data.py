@@ -41,7 +41,7 @@ def restore_data(desired: Desired, state: ClusterState) -> str:
 
 def recover_quorum(desired: Desired, state: ClusterState) -> str:
     """Return the manual steps that restart the cluster from the member with the newest data, as `recover` would."""
-    if state.live is not None:
+    if state.member_list is not None:
         return "a quorum answers, so there is nothing to recover; to replace a member, run `nornir-etcd members apply`"
     if refusal := next(recovery_refusals(desired, state), None):
         return f"first correct this: {refusal}"
@@ -106,7 +106,7 @@ def _move_step(member: MemberState, restoration: Restoration) -> str:
     """
     paths = member.paths
     staging = _staging_directory(member, restoration)
-    owner = paths.user if member.form.can_start else f"--reference={paths.data}"
+    owner = paths.user if member.deploy_mode.can_start else f"--reference={paths.data}"
     commands = [
         command_line("mv", "-T", f"{staging}/member", paths.guard),
         command_line("chown", "-R", owner, f"{paths.data}/"),

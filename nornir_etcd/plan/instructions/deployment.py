@@ -28,14 +28,14 @@ def change_flags(desired: Desired, state: ClusterState) -> str:
     if unread := [member for member in members if member.host.error is not None]:
         return f"first correct this: {unread[0].host.unreadable}"
     without_valid_data = [member for member in members if not member.has_data or any(data_refusals(member, state))]
-    if list_disagreement(state) or (without_valid_data and state.live):
+    if list_disagreement(state) or (without_valid_data and state.member_list):
         return change_members(desired, state)
-    if state.life == "new":
+    if state.phase == "new":
         return "install etcd with the tool that has built the cluster"
     members = [member for member in members if member not in without_valid_data]
     if without_valid_data and not any(member.is_surely_down for member in members):
         return change_members(desired, state)
-    shows_release = all(member.form.can_start for member in members)
+    shows_release = all(member.deploy_mode.can_start for member in members)
     other_release = version_refusals(state) if shows_release else ()
     if refusals := [*other_release, *_edit_refusals(members)]:
         return f"first correct this: {refusals[0]}"
@@ -64,9 +64,9 @@ def change_release(desired: Desired, state: ClusterState) -> str:
         if running is None or running == expected:
             continue
         flags = differing_flags(member)
-        if running.line != expected.line and member.hidden_by and not isinstance(member.flags, Unknown):
+        if running.series != expected.series and member.hidden_by and not isinstance(member.flags, Unknown):
             flags |= translate_flags(member.flags, expected)[0]
-        changes = (member.form.release_remedy(member.definition or ""), flag_changes(member, flags))
+        changes = (member.deploy_mode.release_remedy(member.definition or ""), flag_changes(member, flags))
         steps += _restart_steps(member, ", ".join(filter(None, changes)))
     return numbered(["run `nornir-etcd backup create`", *steps]) if steps else "all members already run this release"
 
@@ -85,7 +85,7 @@ def replace_certificates(desired: Desired, state: ClusterState) -> str:
 
 def change_apiservers(desired: Desired, state: ClusterState) -> str:
     """Return the manual steps that list all members in each API server's --etcd-servers."""
-    if state.live is None or list_disagreement(state):
+    if state.member_list is None or list_disagreement(state):
         return "first make the cluster healthy: see `nornir-etcd verify`"
     steps = []
     for stale in endpoints.stale_clients(state, all_members=True):
@@ -116,10 +116,10 @@ def _restart_steps(member: MemberState, changes: str) -> Iterator[str]:
         yield f"wait until `nornir-etcd safe-to-stop {member.name}` allows the stop"
     if changes:
         yield f"on {member.name}, {changes}"
-    if not member.form.can_start:
+    if not member.deploy_mode.can_start:
         yield "" if member.is_surely_down else stop(member)
         yield start(member)
-    elif command := member.form.restart_command:
+    elif command := member.deploy_mode.restart_command:
         yield run_on(member, command)
     elif not changes and member.has_definition:
-        yield f"on {member.name}, read why etcd does not start: `{member.form.start_log}`"
+        yield f"on {member.name}, read why etcd does not start: `{member.deploy_mode.start_log}`"

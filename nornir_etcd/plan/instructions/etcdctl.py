@@ -20,7 +20,7 @@ class ControllerFiles(NamedTuple):
 class Etcdctl(NamedTuple):
     """The machine on which the operator runs etcdctl, and the options that reach the cluster from there."""
 
-    place: str
+    machine: str
     options: str
 
     def command(self, *words: str) -> str:
@@ -29,7 +29,7 @@ class Etcdctl(NamedTuple):
 
     def step(self, *words: str) -> str:
         """Return the instruction "on HOST, run ..." for etcdctl with these arguments."""
-        return f"on {self.place}, run `{self.command(*words)}`"
+        return f"on {self.machine}, run `{self.command(*words)}`"
 
 
 def on_controller(members: Sequence[MemberState], desired: Desired) -> Etcdctl:

@@ -33,7 +33,7 @@ def change_members(desired: Desired, state: ClusterState) -> str:
     outsider_names = {member.name for member in outsiders(state)}
     if not outsider_names and (disagreement := list_disagreement(state)):
         return str(disagreement)
-    if state.live is None:
+    if state.member_list is None:
         return f"no quorum answers: {quorum_remedy(state)}"
     entries = live.entries_of(state)
     hosts = [_without_data(host) if host.name in outsider_names else host for host in state.hosts]
@@ -75,7 +75,7 @@ def replace_member(member: MemberState, desired: Desired, state: ClusterState) -
 def edit_stopped(member: MemberState, flags: Mapping[str, str | None]) -> str:
     """Return the step that gives a stopped member these flags; empty if it has them."""
     differing = {name: value for name, value in flags.items() if value is None or member.written_flag(name) != value}
-    changes = flag_changes(member, differing).replace(member.paths.definition, member.form.stopped_file)
+    changes = flag_changes(member, differing).replace(member.paths.definition, member.deploy_mode.stopped_file)
     return changes and f"on {member.name}, {changes}"
 
 
@@ -85,7 +85,7 @@ def _without_data(member: MemberState) -> MemberState:
 
 def _instructions_for_changes(order: Sequence[Change], desired: Desired, state: ClusterState) -> str:
     hosts = {host.name: host for host in state.hosts}
-    serving = [host for host in state.hosts if is_healthy(host.endpoint) and is_itself(host, state.live)]
+    serving = [host for host in state.hosts if is_healthy(host.endpoint) and is_itself(host, state.member_list)]
     listed = {info.id: (info.name or hexadecimal(info.id), info.spelled_peer_urls) for info in state.listed}
     joined: dict[str, Sequence[str]] = {}
     joining = [hosts[change.name] for change in order if change.kind == "add"]
@@ -127,7 +127,7 @@ def _start_steps(
     if joins:
         flags |= {"name": member.etcd_name, **_join_flags(listed)}
         flags |= {name: None for name in OWN_CLUSTER if name in _flag_names(member)}
-    if joins and member.host.lacks(member.paths.data) and member.form.can_start:
+    if joins and member.host.lacks(member.paths.data) and member.deploy_mode.can_start:
         yield run_on(member, command_line("install", "-d", "-m", "700", "-o", member.paths.user, member.paths.data))
     if change.kind == "add":
         yield _add_step(etcdctl, member.etcd_name, urls)
@@ -154,10 +154,10 @@ def _url_flags(member: MemberState, sibling: MemberState) -> dict[str, str]:
 
 def _install_step(member: MemberState, sibling: MemberState) -> str:
     release = sibling.status.version if sibling.status else member.settings.etcd_version
-    files = ", ".join(sibling.form.parts(sibling.definition or "", sibling.paths.definition))
+    files = ", ".join(sibling.deploy_mode.parts(sibling.definition or "", sibling.paths.definition))
     step = f"on {member.name}, set up etcd {release} as on {sibling.name} ({files}) without starting it"
-    if member.form.is_watched:
-        step += f", with the manifest at {member.form.stopped_file}"
+    if member.deploy_mode.is_run_by_kubelet:
+        step += f", with the manifest at {member.deploy_mode.stopped_file}"
     if sibling.flag("cert-file") or sibling.flag("peer-cert-file"):
         step += f", with certificates for {member.address}"
     return step
@@ -181,4 +181,4 @@ def _promote_step(etcdctl: Etcdctl, urls: str, member_id: int = 0) -> str:
     url = urls.partition(",")[0]
     lookup = f"$({etcdctl.command('member', 'list')} | grep -F {quoted(url + ',')} | cut -d, -f1)"
     id_argument = hexadecimal(member_id) if member_id else lookup
-    return f"on {etcdctl.place}, run `etcdctl member promote {id_argument} {etcdctl.options}` until etcd accepts it"
+    return f"on {etcdctl.machine}, run `etcdctl member promote {id_argument} {etcdctl.options}` until etcd accepts it"

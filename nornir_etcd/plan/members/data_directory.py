@@ -66,7 +66,7 @@ def _moved_without_quorum_refusals(member: MemberState, state: ClusterState) -> 
     """
     path = member.paths.definition
     previous = advertised_address(member.definition or "", member.address)
-    if state.live is not None or not member.has_data or previous in {"", member.address}:
+    if state.member_list is not None or not member.has_data or previous in {"", member.address}:
         return []
     if new_addresses(member):
         return [
@@ -104,7 +104,7 @@ def lacks_log(data: DataDirectory) -> bool:
 
 
 def _list_refusals(state: ClusterState, new: frozenset[str]) -> Iterator[Refusal]:
-    if state.live is None:
+    if state.member_list is None:
         return
     hosts = {member.peer_url: member.name for member in state.members}
     live_urls = {url for info in state.listed for url in info.peer_urls}
@@ -183,13 +183,13 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
     is_member = state.owner_of_data(member) is not None or (entry is not None and not never_started(entry))
     if not is_member and (obsolete := obsolete_data(member, state.cluster_id)):
         remedy = "run `nornir-etcd deploy` to start the cluster that replaced it"
-        if state.live:
+        if state.member_list:
             remedy = returning(member.name)
         if not member.replaced_cluster:
             remedy = f"remove this host from the inventory, or {remedy}"
         yield Refusal("data.obsolete", member.name, obsolete, remedy=remedy)
         return
-    if state.live is None:
+    if state.member_list is None:
         yield from filter(None, [_doubtful_data(member, data, state)])
     elif (data.cluster_id, data.node_id) != (state.cluster_id, entry.id if entry else None):
         expected = f"should have member {hexadecimal(entry.id)} of" if entry else "is not a member of"
@@ -271,15 +271,15 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
     elif member.is_prepared:
         return
     elif member.has_definition:
-        remedy = MEMBERS if state.live else quorum_remedy(state)
+        remedy = MEMBERS if state.member_list else quorum_remedy(state)
         if all(host.host.error is None and not host.has_data for host in state.members):
             new = f"to create a new cluster, move {member.paths.definition} away on all hosts"
             remedy = f"restore a backup with `nornir-etcd restore`; {new}"
         remedy = mount_first(member, remedy)
         yield Refusal(
-            "data.lost", member.name, f"{absent}, but the member has a {member.form.noun}: {lost}", remedy=remedy
+            "data.lost", member.name, f"{absent}, but the member has a {member.deploy_mode.noun}: {lost}", remedy=remedy
         )
-    elif state.life == "starting":
+    elif state.phase == "starting":
         circumstance = "while other members are already deployed, and this host was not prepared for a first start"
         yield Refusal("data.lost", member.name, f"{absent} {circumstance}", remedy=quorum_remedy(state))
 
@@ -294,7 +294,7 @@ def ownership_refusals(state: ClusterState, definitions: Mapping[str, str]) -> I
     for member in state.on(definitions):
         owners = member.host.data_owners
         # In the other deploy modes, each start sets the owner of the data.
-        if not member.form.is_watched or isinstance(owners, Unknown):
+        if not member.deploy_mode.is_run_by_kubelet or isinstance(owners, Unknown):
             continue
         user, reads_all = _etcd_user(definitions[member.name])
         if not reads_all and (other_users := sorted(owners - {user})):

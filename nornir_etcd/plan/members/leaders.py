@@ -60,6 +60,6 @@ def leader_steps(desired: Desired, state: ClusterState, *, is_moved: bool = Fals
 
 def plan_leader(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
     """Plan a leadership transfer. It only needs a quorum, because its purpose may be to relieve an unhealthy host."""
-    if state.live is None:
+    if state.member_list is None:
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     return Plan(tuple((step,) for step in leader_steps(desired, state)))

@@ -66,7 +66,7 @@ class Stage(NamedTuple):
     after: Margin
 
     @property
-    def least(self) -> Margin:
+    def min_margin(self) -> Margin:
         """The smallest margin during this step."""
         return min(self.during, self.after, key=lambda margin: margin.spare)
 
@@ -78,7 +78,7 @@ class Stage(NamedTuple):
         """
         helps = self.change.kind in {"update", "settle"} and (self.change.healthy is False or self.change.runs)
         alone = self.action in ON_ONE_HOST or self.change.kind == "clear"
-        return self.least.spare == 0 and not alone and not helps
+        return self.min_margin.spare == 0 and not alone and not helps
 
     @property
     def stops(self) -> bool:
@@ -101,8 +101,8 @@ class Stage(NamedTuple):
         if self.before.spare < 0:
             fault = f"{self.action} needs a quorum, and none is known to be healthy ({self.before})"
             return Refusal("quorum.none", self.change.name, fault, remedy="see `nornir-etcd verify`")
-        if self.least.spare < 0:
-            fault = f"{self.action} would take the cluster below quorum ({self.least})"
+        if self.min_margin.spare < 0:
+            fault = f"{self.action} would take the cluster below quorum ({self.min_margin})"
             return Refusal(
                 "quorum.lost",
                 self.change.name,
@@ -218,7 +218,7 @@ def steps_of(stage: Stage, leader: int) -> Iterator[Step]:
         reason = "the leader is stopped next: another member takes over, which avoids an election"
         yield Step(change.name, Action.MOVE_LEADER, reason, member_id=change.id)
     reason = f"{change.purpose}{_reason_details(change, action)}"
-    margin = str(stage.least)
+    margin = str(stage.min_margin)
     yield Step(change.name, action, reason, stage.stops, margin, member_id=change.id, peer_url=change.peer_url)
     if action == Action.PROMOTE_MEMBER:
         yield Step(change.name, Action.AWAIT_MEMBER, "it votes from now on")

@@ -53,7 +53,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
         state: the state from an observation that includes unlisted members.
         store: content of the controller's folder.
     """
-    if state.live is None:
+    if state.member_list is None:
         return _plan_at_new_addresses(desired, state, store)
     entries = live.entries_of(state)
     selected = in_scope(state, _find_differences(state, entries, desired.get(Removal).given_up), desired.scope)
@@ -146,7 +146,7 @@ def _plan_at_new_addresses(desired: Desired, state: ClusterState, store: StoreCo
 
 def joins(state: ClusterState, scope: frozenset[str] | None = None) -> frozenset[str]:
     """Return the hosts that are new to a live cluster; none if there are other membership differences in the scope."""
-    if state.live is None:
+    if state.member_list is None:
         return frozenset()
     differences = _find_differences(state, live.entries_of(state))
     if scope is not None:
@@ -252,7 +252,7 @@ def _consents(state: ClusterState, changes: Sequence[Change], narrow: str) -> It
 
 def member_lines(state: ClusterState) -> Iterator[str]:
     """Yield lines with the live members, the expected members, the margin and the differences."""
-    if state.live is None:
+    if state.member_list is None:
         yield str(no_quorum(state, REMEDY))
         return
     entries = live.entries_of(state)
@@ -285,7 +285,7 @@ def withdrawal(state: ClusterState, failed: Step) -> tuple[Step, ...] | str:
         failed: the step that failed: the learner's start, or its promotion.
     """
     again = "run the same command again to continue"
-    if state.live is None:
+    if state.member_list is None:
         return f"the learner was not removed: no quorum answers; {again}"
     member = state.member(failed.host)
     entry = member.entry

@@ -52,9 +52,9 @@ def faults(start: NextStart, peers: Sequence[MemberState]) -> Iterator[Maybe[Fau
             continue
         file = start.file(start.flags[flag])
         if file.path not in member.host.texts:
-            if peers and start.changes(flag) and not start.planned:
+            if peers and start.changes_flag(flag) and not start.planned:
                 yield Unknown(f"--{flag} is now {file.path}, which the inventory does not name")
-        elif start.changes(flag) or start.last.has_changed(file.stamped_as):
+        elif start.changes_flag(flag) or start.last.has_changed(file.stamped_as):
             if _certificates_at(member, file.path):
                 yield from rule(member, file.path, peers)
             else:
@@ -78,7 +78,7 @@ def _peer_certificate_faults(member: MemberState, path: str, peers: Sequence[Mem
     if not _is_signed(_certificates_at(member, path), trusted):
         yield Fault(f"no CA that its peers trust has signed {path}", remedy)
     certificate = describe(member.host.texts[path].encode())
-    if member.entry is not None and not certificate.names(member.address):
+    if member.entry is not None and not certificate.is_valid_for(member.address):
         yield Fault(f"{path} is not valid for {member.address}", remedy)
     for usage in ("serverAuth",) if member.flag("peer-client-cert-file") else ("serverAuth", "clientAuth"):
         if not certificate.allows(usage):
@@ -88,12 +88,12 @@ def _peer_certificate_faults(member: MemberState, path: str, peers: Sequence[Mem
 def _allowed_name_faults(start: NextStart, peers: Sequence[MemberState]) -> Iterator[Fault]:
     """Yield a fault if a changed --peer-cert-allowed-cn or --peer-cert-allowed-hostname matches no peer."""
     for flag in ("peer-cert-allowed-cn", "peer-cert-allowed-hostname"):
-        if not start.flags.get(flag) or not start.changes(flag) or start.flags.get("peer-client-cert-file"):
+        if not start.flags.get(flag) or not start.changes_flag(flag) or start.flags.get("peer-client-cert-file"):
             continue
         names = start.flags[flag].split(",")
         readable = [peer for peer in peers if _certificates_at(peer, peer.paths.peer_certificate)]
         leaves = [describe(peer.host.texts[peer.paths.peer_certificate].encode()) for peer in readable]
-        allowed = [leaf.subject in names if flag.endswith("cn") else any(map(leaf.names, names)) for leaf in leaves]
+        allowed = [leaf.subject in names if flag.endswith("cn") else any(map(leaf.is_valid_for, names)) for leaf in leaves]
         if allowed and not any(allowed):
             yield Fault(f"--{flag} allows the certificate of none of its peers", "correct that flag")
 

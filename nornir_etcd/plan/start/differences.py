@@ -49,11 +49,11 @@ def _change_message(path: str) -> str:
 
 
 def _definition_differences(start: NextStart) -> Iterator[str]:
-    form = start.member.form
+    form = start.member.deploy_mode
     if start.planned:
         yield f"it gets a new {form.noun}"
     yield from map(_change_message, start.changed_sources)
-    if form.is_watched:
+    if form.is_run_by_kubelet:
         yield from pod.differences(start)
     elif form.unit:
         yield from service.differences(start)
@@ -61,7 +61,7 @@ def _definition_differences(start: NextStart) -> Iterator[str]:
 
 def _host_differences(start: NextStart) -> Iterator[str]:
     last = start.last
-    binary = start.program
+    binary = start.binary
     if binary and (last.has_changed(binary) or not last.is_same_file(binary, f"/proc/{last.pid}/exe")):
         yield _change_message(binary)
     for path in start.flags.get("log-outputs", "").split(","):

@@ -63,23 +63,23 @@ class NextStart:
     def changed_sources(self) -> list[str]:
         """The manifest, units, drop-ins, scripts and environment files that have changed since the last start."""
         last = self.last
-        sources = [self.member.paths.definition, *(last.rows.all("source") if self.member.form.unit else ())]
+        sources = [self.member.paths.definition, *(last.rows.all("source") if self.member.deploy_mode.unit else ())]
         # `systemctl set-property` has applied these files to the running process.
         sources = [path for path in dict.fromkeys(sources) if "/system.control/" not in path]
         changed = [path for path in sources if last.has_changed(path)]
         # With a readable definition, the flags show whether a missing file was there before.
-        if isinstance(self.written, ValueError):
+        if isinstance(self.parsed_invocation, ValueError):
             changed += self.removed_sources
         return [path for path in changed if path not in map(posixpath.dirname, changed)]
 
     @property
     def removed_sources(self) -> list[str]:
         """The missing files of a service that may have been there at its last start: their folder has changed."""
-        sources = self.last.rows.all("source") if self.member.form.unit else ()
+        sources = self.last.rows.all("source") if self.member.deploy_mode.unit else ()
         return [path for path in sources if self.last.lacks(path) and self.last.has_changed(posixpath.dirname(path))]
 
     @cached_property
-    def written(self) -> Invocation | ValueError:
+    def parsed_invocation(self) -> Invocation | ValueError:
         """The invocation of etcd as parsed from the definition, or the error if it cannot be parsed."""
         member = self.member
         fields = {
@@ -88,7 +88,7 @@ class NextStart:
             "spec.nodeName": member.host.hostname,
         }
         try:
-            if member.form.is_watched:
+            if member.deploy_mode.is_run_by_kubelet:
                 return pod_invocation(self.definition, self.last.invocation, fields)
             return service_invocation(self.definition)
         except ValueError as error:
@@ -97,10 +97,10 @@ class NextStart:
     @cached_property
     def invocation(self) -> Maybe[Invocation]:
         """The invocation of etcd at the next start. An unchanged wrapper script is assumed to repeat the last one."""
-        if not isinstance(self.written, ValueError):
-            return self.written
+        if not isinstance(self.parsed_invocation, ValueError):
+            return self.parsed_invocation
         if self.planned or self.changed_sources:
-            return Unknown(str(self.written))
+            return Unknown(str(self.parsed_invocation))
         return self.last.invocation
 
     @cached_property
@@ -120,7 +120,7 @@ class NextStart:
         except ValueError:
             return {}
 
-    def changes(self, flag: str) -> bool:
+    def changes_flag(self, flag: str) -> bool:
         """Whether a flag may have a different value after the next start; false if the next flags are not known."""
         return bool(self.flags) and (not self.running_flags or self.flags.get(flag) != self.running_flags.get(flag))
 
@@ -150,7 +150,7 @@ class NextStart:
         )
 
     @property
-    def program(self) -> str:
+    def binary(self) -> str:
         """The path of the etcd binary that would start; empty if it is in an image, or not known."""
-        is_in_image = self.member.form.is_watched or (self.last.is_contained and not self.planned)
+        is_in_image = self.member.deploy_mode.is_run_by_kubelet or (self.last.is_contained and not self.planned)
         return "" if is_in_image or isinstance(self.invocation, Unknown) else self.invocation.words[0]

@@ -91,6 +91,6 @@ def _ignored_edit_faults(start: NextStart) -> Iterator[Fault]:
     """Yield a fault if the kubelet is overdue in applying an edited manifest: it may not start that Pod at all."""
     if not start.changed_sources or start.member.is_restarting or not start.running_flags or "$(" in start.definition:
         return
-    if differing := [flag for flag in start.flags if start.changes(flag)]:
+    if differing := [flag for flag in start.flags if start.changes_flag(flag)]:
         problem = f"--{differing[0]} in {start.member.paths.definition} is not what etcd runs with"
         yield Fault(problem, "`journalctl --unit=kubelet` shows why on the host")

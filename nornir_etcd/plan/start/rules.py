@@ -37,10 +37,10 @@ def forced_cluster(member: MemberState, state: ClusterState, planned: str = "") 
     if len(state.members) == 1 and len(state.listed) <= 1:
         return None
     last = member.host.last_start
-    reload = ", and run `systemctl daemon-reload`" if member.form.unit else ""
+    reload = ", and run `systemctl daemon-reload`" if member.deploy_mode.unit else ""
     problem = f"it would start with --{FORCE}, which removes all other members"
     if _is_forced(member, planned):
-        parts = member.form.parts(planned or member.present or "", member.starting_file)
+        parts = member.deploy_mode.parts(planned or member.active_definition or "", member.starting_file)
         paths = [path for path, content in parts.items() if re.search("(?im)^[^#\n]*force.new.cluster", content)]
         place = " and ".join(paths) or member.flag("config-file")
         if not place:
@@ -55,7 +55,7 @@ def forced_cluster(member: MemberState, state: ClusterState, planned: str = "") 
 
 
 def _is_forced(member: MemberState, planned: str) -> bool:
-    text = planned or member.present or ""
+    text = planned or member.active_definition or ""
     try:
         return is_on(command_flags(text), FORCE)
     except ValueError:
@@ -74,7 +74,7 @@ def unfit_release(member: MemberState, release: str) -> Fault | None:
     next_release = version_or_none(release)
     if running is None or next_release is None:
         return None
-    if running <= next_release and next_release.line <= (running.major, running.minor + 1):
+    if running <= next_release and next_release.series <= (running.major, running.minor + 1):
         return None
     problem = f"it would start as etcd {next_release}, which may not work with the data of {running}"
     return Fault(problem, f"put etcd {running} back on the host")
@@ -88,14 +88,14 @@ def faults(start: NextStart) -> Iterator[Fault]:
     if lost and start.flags and start.removed_sources:
         yield Fault(f"{start.removed_sources[0]} is missing, and no other file sets --{lost[0]}", "put it back")
     yield from _data_faults(start)
-    if start.changes("listen-peer-urls") and not _listens_for_peers(start):
+    if start.changes_flag("listen-peer-urls") and not _listens_for_peers(start):
         yield Fault(f"it would not listen for its peers at {start.member.peer_url}", "correct --listen-peer-urls")
 
 
 def _file_faults(start: NextStart) -> Iterator[Fault]:
     last = start.last
-    if start.program and not start.planned and last.lacks(start.program):
-        yield Fault(f"{start.program} is missing", "put it back")
+    if start.binary and not start.planned and last.lacks(start.binary):
+        yield Fault(f"{start.binary} is missing", "put it back")
     for path, stamped_as in (file for file in start.files if file.stamped_as):
         stamp = last.stamps[stamped_as]
         # An absolute link in a container cannot be followed from the host.
@@ -116,7 +116,7 @@ def _definition_faults(start: NextStart) -> Iterator[Fault]:
 
     An unchanged file needs no check, because the running process was started from it.
     """
-    error = start.written
+    error = start.parsed_invocation
     is_invalid = isinstance(error, ValueError) and not isinstance(error, Hidden)
     if is_invalid and start.changed_sources:
         yield Fault(f"{start.member.paths.definition}: {error}", "correct it")
@@ -134,13 +134,13 @@ def _data_faults(start: NextStart) -> Iterator[Fault]:
     flags = with_host_paths(start.flags, start.mounts)
     data = flags.get("data-dir", "")
     is_its_data = last.is_same_file(data, paths.data)
-    if start.changes("data-dir") and not is_its_data:
+    if start.changes_flag("data-dir") and not is_its_data:
         yield Fault(f"its data is in {paths.data}, and it would start on {data or 'none'}", "correct --data-dir")
     logs = last.rows.all("wal")
     folder = posixpath.dirname(logs[0]) if logs else ""
     expected = start.flags.get("wal-dir")
     is_its_log = last.is_same_file(expected, folder) if expected else folder.endswith("/member/wal")
-    if folder and start.changes("wal-dir") and not is_its_log:
+    if folder and start.changes_flag("wal-dir") and not is_its_log:
         yield Fault(f"its WAL is in {folder}, and it would start without that", "correct --wal-dir")
     repair = "save a backup; then stop it, and run `nornir-etcd members apply`, which rebuilds it"
     if _has_deleted_wal_file(logs):

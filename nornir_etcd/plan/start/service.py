@@ -60,15 +60,15 @@ def settings(start: NextStart, names: str) -> list[unit.Setting]:
 def differences(start: NextStart) -> Iterator[str]:
     """Yield the differences that file times do not reveal, such as after a restart without `daemon-reload`."""
     rows = start.last.rows
-    if start.running_flags and not isinstance(start.written, ValueError):
+    if start.running_flags and not isinstance(start.parsed_invocation, ValueError):
         for flag in sorted({*start.flags, *start.running_flags}):
             # The observation omits variables that may hold secrets.
-            if start.changes(flag) and not re.search("pass|secret", flag):
+            if start.changes_flag(flag) and not re.search("pass|secret", flag):
                 yield f"--{flag} in its files is not what etcd runs with"
     if rows.first("NeedDaemonReload") == "yes":
-        yield f"systemd has not loaded the present files of {start.member.form.unit}"
+        yield f"systemd has not loaded the present files of {start.member.deploy_mode.unit}"
     has_its_user = not rows.all("user") or rows.first("ids").startswith(f"{rows.first('user')}:")
-    if not has_its_user and not isinstance(start.written, ValueError):  # A script may change the user.
+    if not has_its_user and not isinstance(start.parsed_invocation, ValueError):  # A script may change the user.
         yield "the user of the unit is not the one that etcd runs as"
     for setting in settings(start, _NEEDED_PATHS):
         for path in setting.words:
@@ -79,7 +79,7 @@ def differences(start: NextStart) -> Iterator[str]:
 def faults(start: NextStart) -> Iterator[Maybe[Fault]]:
     """Yield why systemd would not start the unit, and which changes a trial does not cover."""
     rows = start.last.rows
-    name = start.member.form.unit
+    name = start.member.deploy_mode.unit
     if len(settings(start, "ExecStart")) > 1 and unit.setting(start.definition, "Type") != "oneshot":
         remedy = "put a line `ExecStart=` without a value before the one that is to count"
         yield Fault(f"{name} has more than one ExecStart, which systemd refuses", remedy)
@@ -89,7 +89,7 @@ def faults(start: NextStart) -> Iterator[Maybe[Fault]]:
         yield Fault(f"Docker no longer has the image that runs as {image}", "pull or tag it again")
     for setting in settings(start, f"{HOOKS}|ExecStart"):
         program = setting.words[0].lstrip("@:+!")
-        if start.last.lacks(program) and program != start.program:
+        if start.last.lacks(program) and program != start.binary:
             yield Fault(f"{program} is missing, which {setting.name}= runs", "put it back")
     if start.changed_sources:
         yield from _uncovered_changes(start)
@@ -97,11 +97,11 @@ def faults(start: NextStart) -> Iterator[Maybe[Fault]]:
 
 def mask_fault(member: MemberState) -> Fault | None:
     """Return a fault if a member's unit is masked. Masking is deliberate, so unmasking is left to the operator."""
-    masks = [path for path in member.form.masks if path in member.host.files]
+    masks = [path for path in member.deploy_mode.masks if path in member.host.files]
     mask = next((path for path in masks if member.host.files[path].target == "/dev/null"), None)
     if mask is None:
         return None
-    unit = member.form.unit
+    unit = member.deploy_mode.unit
     runtime = " --runtime" if mask.startswith("/run/") else ""
     remedy = f"on {member.name}, run `systemctl unmask{runtime} {unit}`"
     if mask == member.paths.unit:  # The link to /dev/null has replaced the unit file.
@@ -128,7 +128,7 @@ def _uncovered_changes(start: NextStart) -> Iterator[Unknown]:
 
 def _loaded_unit_faults(start: NextStart) -> Iterator[Maybe[Fault]]:
     rows = start.last.rows
-    name = start.member.form.unit
+    name = start.member.deploy_mode.unit
     if not rows.first("LoadState"):
         yield Unknown(f"systemd does not answer about {name}")
     elif rows.first("LoadState") != "loaded":
@@ -144,7 +144,7 @@ def _loaded_unit_faults(start: NextStart) -> Iterator[Maybe[Fault]]:
 def systemctl_faults(start: NextStart) -> Iterator[Fault]:
     """Yield why `systemctl stop` and `start` would not work on this etcd process, or would stop other units too."""
     rows = start.last.rows
-    name = start.member.form.unit
+    name = start.member.deploy_mode.unit
     if rows.first("outside") or rows.first("ActiveState") != "active":
         problem = f"its etcd (pid {start.last.pid}) is not run by {name}"
         yield Fault(problem, f"let {name} run it, or correct etcd_unit_path")

@@ -107,9 +107,9 @@ def _findings(
     if start is not None:
         yield from rules.faults(start)
         yield from certificates.faults(start, state.on(state.healthy - {member.name}))
-        if start.member.form.is_watched:
+        if start.member.deploy_mode.is_run_by_kubelet:
             yield from pod.faults(start)
-        elif start.member.form.unit and start.definition:
+        elif start.member.deploy_mode.unit and start.definition:
             yield from service.faults(start)
         yield _trial_fault(start, trial)
     elif isinstance(member.host.last_start, Unknown):
@@ -124,8 +124,8 @@ def _current_file_faults(member: MemberState) -> Iterator[Maybe[Fault | None]]:
     paths = member.paths
     yield service.mask_fault(member)
     if _is_in_other_deploy_mode(member):
-        yield Unknown(f"it is started by {paths.elsewhere}, which does not match etcd_deploy_mode")
-    if member.lacks_definition and member.present is None:
+        yield Unknown(f"it is started by {paths.other_mode_definition}, which does not match etcd_deploy_mode")
+    if member.lacks_definition and member.active_definition is None:
         missing = f"there is no {paths.definition}"
         # If the runtime does not list this etcd, something else has started it.
         yield Unknown(missing) if member.host.is_idle else Fault(missing, "put that file back")
@@ -138,10 +138,10 @@ def _current_file_faults(member: MemberState) -> Iterator[Maybe[Fault | None]]:
 
 def _stop_faults(member: MemberState, stop: Disturbance, start: NextStart | None) -> Iterator[Maybe[Fault | None]]:
     """Yield the faults that depend on how the member stops: by a restart, for offline work, or with its machine."""
-    form = member.form
+    form = member.deploy_mode
     if stop == "machine":
         yield boot_fault(member)
-        if form.is_watched and (registry := pod.needed_registry(member)):
+        if form.is_run_by_kubelet and (registry := pod.needed_registry(member)):
             yield Unknown(registry.reason)
     elif start is not None and (start.planned or stop == "offline") and not member.is_moving:
         yield sandbox_fault(member)  # The kubelet creates a new sandbox.
@@ -150,8 +150,8 @@ def _stop_faults(member: MemberState, stop: Disturbance, start: NextStart | None
     if not form.can_start:
         yield Fault(f"it was started by {form.starter}", _manual_defragmentation(member))
     if member.is_moving or member.starts_twice:
-        yield Fault(f"{member.paths.elsewhere} also starts etcd, or a change of etcd_deploy_mode is unfinished", SEE)
-    if form.is_watched:
+        yield Fault(f"{member.paths.other_mode_definition} also starts etcd, or a change of etcd_deploy_mode is unfinished", SEE)
+    if form.is_run_by_kubelet:
         yield from pod.kubelet_faults(member)
         yield pod.needed_registry(member)
     elif start is not None:

@@ -14,4 +14,4 @@ from nornir_etcd.plan.stop_start.static_pod import OfflinePod
 
 def offline_of(member: MemberState) -> Offline:
     """Return the builder of a member's stop and start scripts. Its deploy mode must have `can_start`."""
-    return OfflinePod() if member.form.is_watched else OfflineService()
+    return OfflinePod() if member.deploy_mode.is_run_by_kubelet else OfflineService()

@@ -41,4 +41,4 @@ def tools_of(release: Version) -> tuple[str, ...]:
     """
     if not has_feature(release, ETCDUTL):
         return ("etcdctl",)
-    return ("etcdutl", "etcdctl") if release.line == ETCDUTL[0].line else ("etcdutl",)
+    return ("etcdutl", "etcdctl") if release.series == ETCDUTL[0].series else ("etcdutl",)

@@ -45,7 +45,7 @@ class OfflineService(Offline):
         Dependencies are ignored. Otherwise, units that require etcd, such as an API server or Patroni, would stop too,
         and would not start again with it.
         """
-        unit = member.form.unit
+        unit = member.deploy_mode.unit
         return shell_call("attempt", unit, "systemctl", "--job-mode=ignore-dependencies", "stop", unit)
 
     def start(self, member: MemberState) -> str:
@@ -53,7 +53,7 @@ class OfflineService(Offline):
 
         The script does not wait, because a service of Type=notify only becomes ready with a quorum.
         """
-        unit = member.form.unit
+        unit = member.deploy_mode.unit
         forget_failures = shell_call("systemctl", "reset-failed", unit)
         start = shell_call("systemctl", "--no-block", "start", unit)
         return f"systemctl daemon-reload\n{forget_failures} 2>/dev/null\n{start}"

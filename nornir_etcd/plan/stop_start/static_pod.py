@@ -24,14 +24,14 @@ class OfflinePod(Offline):
         """Return the shell functions that look for etcd's tool in the container's image."""
         image = member.host.container.image_id if member.host.container else ""
         name = f"etcd-PROGRAM-{secrets.token_hex(4)}"
-        ask = member.form.runtime.run(image, name, (), "PROGRAM", "version", isolated=True)
+        ask = member.deploy_mode.runtime.run(image, name, (), "PROGRAM", "version", isolated=True)
         return load_scripts("plan/stop_start/static_pod.sh", ask=ask, image=image)
 
     def tool_fault(self, member: MemberState, release: Version) -> Fault:
         """Return the fault for a missing tool. It names the runtime's own client, because crictl cannot run images."""
         tools = " or ".join(tools_of(release))
         image = image_of(member.definition or "")
-        client = member.form.runtime.run("", "", (), "").split()[0]
+        client = member.deploy_mode.runtime.run("", "", (), "").split()[0]
         remedy = f"make sure that `{client} run` works on the host; if the image has no such program, upgrade etcd"
         return Fault(f"no {tools} of {release} could be run from {image}", remedy)
 
@@ -42,7 +42,7 @@ class OfflinePod(Offline):
     def tool(self, member: MemberState, reading: Rows, name: str, folder: str, *arguments: str) -> str:
         """Return the command that runs etcd's tool from the image."""
         words = (reading.first("tool"), *arguments)
-        return member.form.runtime.run(reading.first("image"), name, [folder], *words, isolated=True)
+        return member.deploy_mode.runtime.run(reading.first("image"), name, [folder], *words, isolated=True)
 
     def stop(self, member: MemberState) -> str:
         """Return the script that takes the manifest out, and waits until the kubelet has forgotten the Pod."""

@@ -100,7 +100,7 @@ class Deleted:
     is_stale: bool = False
     is_terminating: bool = False
     is_late: bool = False
-    others: tuple["Deleted", ...] = ()
+    earlier_states: tuple["Deleted", ...] = ()
 
     @property
     def is_provisional(self) -> bool:
@@ -159,7 +159,7 @@ def _newest_state(states: Sequence[Deleted]) -> Deleted:
         later = distinct[-1].stored
         if not earlier.body or not later.body or differences(earlier.id, earlier.body, later.body):
             distinct.append(state)
-    return replace(states[0], others=tuple(distinct[1:]))
+    return replace(states[0], earlier_states=tuple(distinct[1:]))
 
 
 def command_start(end: datetime, earlier: Iterable[datetime]) -> datetime:

@@ -28,17 +28,17 @@ class Webhook(NamedTuple):
         """The Service that the API server calls for this webhook; None if it calls a URL."""
         return _service(self.fields)
 
-    def bypass(self, then: str = AGAIN) -> str:
+    def bypass_advice(self, then: str = AGAIN) -> str:
         """Return advice on setting the webhook's failurePolicy to Ignore while the operator does `then`."""
         patch = {"webhooks": [{"name": self.fields["name"], "failurePolicy": "Ignore"}]}
         command = kubectl("patch", self.configuration, "-p", json.dumps(patch, separators=(",", ":")))
         return f"skip it with {command}, {then}, and set it back to Fail"
 
-    def way_out(self) -> str:
+    def remedy(self) -> str:
         """Return the remedy for an object that is rejected because this webhook does not answer."""
-        return f"when it answers, {AGAIN}; if it cannot start, {self.bypass()}"
+        return f"when it answers, {AGAIN}; if it cannot start, {self.bypass_advice()}"
 
-    def checks_pods_of(self, bodies: _Bodies) -> bool:
+    def blocks_own_pods(self, bodies: _Bodies) -> bool:
         """Whether the webhook must admit the Pods behind its own Service, so that they can never start."""
         service = self.service
         selector = field_at(bodies.get(service), "spec", "selector") if service else None
@@ -91,18 +91,18 @@ def with_warnings(items: Sequence[Item], webhooks: Sequence[Webhook], existing: 
 
     def with_item_warnings(item: Item) -> Item:
         for hook in unavailable:
-            if hook.service == item.id and hook.checks_pods_of(bodies):
+            if hook.service == item.id and hook.blocks_own_pods(bodies):
                 reason = f"the webhook {hook.fields['name']} calls it, and so blocks its Pods"
-                item = item.noting(reason, hook.bypass("wait for these Pods"))
+                item = item.with_note(reason, hook.bypass_advice("wait for these Pods"))
         accepted = item
         for hook in unavailable:
             if is_asked(hook.fields, {"CREATE"}, item.id, item.body, bodies):
-                item = item.noting(f"it needs the webhook {hook.fields['name']}, whose Service is gone", hook.way_out())
+                item = item.with_note(f"it needs the webhook {hook.fields['name']}, whose Service is gone", hook.remedy())
         definition = bodies.get(definition_of(item.id), {})
         service = conversion_service(definition)
         if service and service not in existing and _is_converted(item, definition):
             remedy = conversion_remedy(definition, has_service=service in bodies)
-            item = item.noting("it needs a conversion webhook, whose Service is gone", remedy)
+            item = item.with_note("it needs a conversion webhook, whose Service is gone", remedy)
         return item if item is accepted else replace(item, if_accepted=accepted)
 
     return [with_item_warnings(item) if item.state == "planned" else item for item in items]

@@ -77,7 +77,7 @@ def _initial_item(
     name = stored.id
     item = Item(name, stored.source, "planned", stage=(stage_of(name.resource), 0), managers=managers_of(stored.body))
     if stored.skipped:
-        return item.left_out(stored.skipped)
+        return item.as_skipped(stored.skipped)
     if stored.problem:
         return replace(item, state="unreadable", reason=stored.problem)
     is_terminating = bool(field_at(present.objects.get(name), "metadata", "deletionTimestamp"))
@@ -86,13 +86,13 @@ def _initial_item(
     reason = why_left_out(stored, objects)
     is_in_rollout = reason == CONTROLLED and (name.resource in REVISIONS or name in pods)
     if reason and not is_in_rollout and (creates or not stored.is_named):
-        return item.left_out(reason, _skip_remedy(stored, reason))
+        return item.as_skipped(reason, _skip_remedy(stored, reason))
     if is_terminating and (creates or not stored.body):
-        return item.refused(*still_deleted(name, present))
+        return item.as_refused(*still_deleted(name, present))
     item = replace(item, body=as_new(stored), is_early=name.resource in DATA or is_controlled(stored))
     if is_superseded(stored, objects):
         item.body["spec"]["replicas"] = 0
-    return item.noting("it keeps its revision") if name in pods else item.noting(*side_effect(stored))
+    return item.with_note("it keeps its revision") if name in pods else item.with_note(*side_effect(stored))
 
 
 def _skip_remedy(stored: Stored, reason: str) -> str:
@@ -134,18 +134,18 @@ def _item_for_existing(
     if paths and is_blank_account(item.id, body) and is_incomplete(namespace):
         return replace(item, reason="it gets its former settings", body=as_new(stored))
     if item.id in present.unread:
-        item = item.noting("it cannot be read, and was not compared", f"when {kubectl('get', item.id)} works, {AGAIN}")
+        item = item.with_note("it cannot be read, and was not compared", f"when {kubectl('get', item.id)} works, {AGAIN}")
     return replace(item, state="exists", differences=paths)
 
 
 def _adapt_for_creation(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *, creates: bool) -> Item:
     name = definition_of(item.id)
     if not creates and is_default_account(item.id) and not (stored.exists or is_blank_account(item.id, item.body)):
-        return item.noting("Kubernetes creates it first, without its settings", "pass its file to kubectl replace")
+        return item.with_note("Kubernetes creates it first, without its settings", "pass its file to kubectl replace")
     if name not in bodies:
         return with_rollout(item, stored, bodies, creates=creates)
     if creates and metadata(bodies[name]).get("deletionTimestamp"):
-        return item.refused("its definition is still being deleted", f"see {undelete_command([name], '--dry-run')}")
+        return item.as_refused("its definition is still being deleted", f"see {undelete_command([name], '--dry-run')}")
     return in_served_version(item, bodies[name], creates=creates)
 
 

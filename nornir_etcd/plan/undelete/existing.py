@@ -97,12 +97,12 @@ def with_remedy(item: Item, previous: Body, items: Mapping[ObjectId, Item], pres
     paths = item.differences
     volume = volume_of(item.id, previous)
     if volume and "spec.volumeName" in paths:
-        return item.noting(*where_data_is(item.id, volume, items, present))
+        return item.with_note(*where_data_is(item.id, volume, items, present))
     if _REVISION in paths:
         remedy = f"check that their data suits it; {kubectl('rollout history', item.id)} shows the revisions"
-        return item.noting("it was made again, and the Pods below its partition have another revision", remedy)
+        return item.with_note("it was made again, and the Pods below its partition have another revision", remedy)
     reason = "it has lost its owner" if paths == (_OWNERS,) else "it was made again, and differs"
-    return item.noting(
+    return item.with_note(
         reason, f"to get the former one, {TO_FOLDER}, then {_replace_advice(item, present.objects[item.id])}"
     )
 

@@ -57,7 +57,7 @@ class Terminating:
         content = {name: body for name, body in self.objects.items() if name.namespace}
         return content | {ObjectId(NAMESPACES, "", self.name): self.body}
 
-    def of(self, *resources: str) -> list[tuple[ObjectId, Body]]:
+    def objects_of(self, *resources: str) -> list[tuple[ObjectId, Body]]:
         """Return the ID and body of each object that belongs to one of these resources."""
         return [(name, body) for name, body in self.objects.items() if name.resource in resources]
 
@@ -66,11 +66,11 @@ class Terminating:
         condition = _condition(self.body, kind)
         return condition.get("message", "") if condition.get("status") == "True" else ""
 
-    def had_service(self, client: Body) -> bool:
+    def has_lost_service(self, client: Body) -> bool:
         """Whether a webhook or an APIService calls a Service in this namespace that is gone or has no Pods left."""
         service = client.get("service") or {}
         name = ObjectId("services", service.get("namespace", ""), service.get("name", ""))
-        has_pods = any(not metadata(pod).get("deletionTimestamp") for _, pod in self.of("pods"))
+        has_pods = any(not metadata(pod).get("deletionTimestamp") for _, pod in self.objects_of("pods"))
         return name.namespace == self.name and not (has_pods and name in self.objects)
 
     def is_overdue(self, body: Body) -> bool:
@@ -105,7 +105,7 @@ def holds(namespace: Terminating) -> list[Hold]:
 
 def _volume_warnings(namespace: Terminating) -> Iterator[Hold]:
     """Yield a warning about the volumes whose data is erased when the deletion continues."""
-    volumes = namespace.of(VOLUMES)
+    volumes = namespace.objects_of(VOLUMES)
     if names := [name for name, body in volumes if body["spec"].get("persistentVolumeReclaimPolicy") == "Delete"]:
         retain = _patch_command(names, {"spec": {"persistentVolumeReclaimPolicy": "Retain"}})
         problem = f"the data of {_format_names(names)} will be erased with the claims in {namespace.name}"
@@ -113,21 +113,21 @@ def _volume_warnings(namespace: Terminating) -> Iterator[Hold]:
 
 
 def _api_service_blockers(namespace: Terminating) -> Iterator[Hold]:
-    for name, body in namespace.of(API_SERVICES):
+    for name, body in namespace.objects_of(API_SERVICES):
         spec = body["spec"]
         is_reported = f" {spec.get('group')}/{spec['version']}:" in namespace.error(_DISCOVERY_FAILURE)
         problem = f"{namespace.name} waits for the APIService {name.name}"
         removal = f"run {_kubectl('delete', [name])}, which removes that API until you run {undelete_command([name])}"
-        if is_reported and namespace.had_service(spec):
+        if is_reported and namespace.has_lost_service(spec):
             yield Hold(f"{problem}, whose Service was in it", removal)
         elif is_reported and _condition(body, "Available").get("status") == "False":
             yield Hold(f"{problem}, which is not available", f"repair its server, or {removal}")
 
 
 def _conversion_blockers(namespace: Terminating) -> Iterator[Hold]:
-    for name, body in namespace.of(DEFINITIONS):
+    for name, body in namespace.objects_of(DEFINITIONS):
         webhook = (body["spec"].get("conversion") or {}).get("webhook") or {}
-        if namespace.error(_CONTENT_FAILURE) and namespace.had_service(webhook.get("clientConfig") or {}):
+        if namespace.error(_CONTENT_FAILURE) and namespace.has_lost_service(webhook.get("clientConfig") or {}):
             off = _patch_command([name], {"spec": {"conversion": {"strategy": "None", "webhook": None}}})
             yield Hold(
                 f"the conversion webhook of {name.name} was in {namespace.name}, whose objects cannot be deleted",
@@ -138,7 +138,7 @@ def _conversion_blockers(namespace: Terminating) -> Iterator[Hold]:
 
 def _webhook_blockers(namespace: Terminating) -> Iterator[Hold]:
     error = namespace.error(_CONTENT_FAILURE)
-    for name, body in namespace.of(*WEBHOOKS):
+    for name, body in namespace.objects_of(*WEBHOOKS):
         for webhook in body.get("webhooks") or ():
             subject = f"the webhook {webhook['name']}"
             if f'admission webhook "{webhook["name"]}" denied' in error:
@@ -151,7 +151,7 @@ def _webhook_blockers(namespace: Terminating) -> Iterator[Hold]:
                 for policy in ("Ignore", "Fail")
             )
             remedy = f"run {ignore}, which lets requests pass unchecked in all namespaces; when it is back, run {fail}"
-            if namespace.had_service(webhook["clientConfig"]) and (has_failed or _blocks_patch(namespace, webhook)):
+            if namespace.has_lost_service(webhook["clientConfig"]) and (has_failed or _blocks_patch(namespace, webhook)):
                 yield Hold(f"{subject} blocks changes in {namespace.name}, where its Service was", remedy)
             elif has_failed:
                 yield Hold(f"{subject} fails, and blocks a deletion in {namespace.name}", f"repair it, or {remedy}")
@@ -163,13 +163,13 @@ def _blocks_patch(namespace: Terminating, webhook: Body) -> bool:
     return any(
         is_asked(webhook, {"UPDATE"}, name, {**body, "apiVersion": resource.api_version}, namespaces)
         for name, body in namespace.remaining.items()
-        if metadata(body).get("finalizers") and (resource := namespace.catalogue.named(name.resource))
+        if metadata(body).get("finalizers") and (resource := namespace.catalogue.by_name(name.resource))
     )
 
 
 def _pod_blockers(namespace: Terminating) -> Iterator[Hold]:
     by_node: dict[str, list[ObjectId]] = {}
-    for name, body in namespace.of("pods"):
+    for name, body in namespace.objects_of("pods"):
         if metadata(body).get("deletionGracePeriodSeconds"):  # The kubelet sets it to 0 when the Pod has stopped.
             by_node.setdefault(body["spec"].get("nodeName", ""), []).append(name)
     for node, pods in by_node.items():
@@ -195,7 +195,7 @@ def _finalizer_blockers(namespace: Terminating) -> Iterator[Hold]:
         kept = [finalizer for finalizer in finalizers if finalizer in _BUILT_IN_FINALIZERS]
         changes = {"metadata": {"finalizers": kept}}
         command = _patch_command(names, changes)
-        if _MAX_NAMES < len(names) == len(namespace.of(resource)):
+        if _MAX_NAMES < len(names) == len(namespace.objects_of(resource)):
             kubectl = f"kubectl -n {quoted(namespace.name)}"
             patch = f"patch -f - --type=merge -p {quoted(_json(changes))}"
             command = f"`{kubectl} get {quoted(resource)} -o json | {kubectl} {patch}`"

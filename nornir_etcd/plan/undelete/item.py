@@ -94,17 +94,17 @@ class Item:
     needs: tuple[ObjectId, ...] = ()
     if_accepted: "Item | None" = field(default=None, repr=False)
 
-    def noting(self, reason: str, remedy: str = "") -> "Item":
+    def with_note(self, reason: str, remedy: str = "") -> "Item":
         """Return a copy with this reason and remedy appended to the existing ones."""
         reasons = filter(None, (self.reason, reason))
         remedies = filter(None, (self.remedy, remedy))
         return replace(self, reason="; ".join(reasons), remedy="; ".join(remedies))
 
-    def refused(self, reason: str, remedy: str = "") -> "Item":
+    def as_refused(self, reason: str, remedy: str = "") -> "Item":
         """Return a copy in the state "refused": the object was requested, but cannot be restored."""
         return replace(self, state="refused", reason=reason, remedy=remedy)
 
-    def left_out(self, reason: str, remedy: str = "") -> "Item":
+    def as_skipped(self, reason: str, remedy: str = "") -> "Item":
         """Return a copy in the state "left-out": the object is skipped on purpose."""
         return replace(self, state="left-out", reason=reason, remedy=remedy, body={})
 

@@ -36,4 +36,4 @@ def with_free_ports(item: Item, services: Iterable[Body]) -> Item:
     if not reasons:
         return item
     other_port = f"{TO_FOLDER}, remove the port from its file, and create it with kubectl"
-    return item.refused("; ".join(reasons), f"{', '.join(edits.values())} and {AGAIN}; or {other_port}")
+    return item.as_refused("; ".join(reasons), f"{', '.join(edits.values())} and {AGAIN}; or {other_port}")

@@ -45,7 +45,7 @@ def with_controller(item: Item, stored: Stored, owners: Mapping[ObjectId, Item],
         return item
     # An owner that is in the report has the remedy in its own row. Any other owner was removed in an ordinary rollout.
     remedy = f"to get that, run {undelete_command([name])}" if name and not owner and stored.is_named else ""
-    return item.left_out(f"its owner, {_kind_and_name(reference)}, does not come back", remedy)
+    return item.as_skipped(f"its owner, {_kind_and_name(reference)}, does not come back", remedy)
 
 
 def _item_with_existing_owner(item: Item, revision: Stored, owner: Body) -> Item:
@@ -54,12 +54,12 @@ def _item_with_existing_owner(item: Item, revision: Stored, owner: Body) -> Item
         return item
     if revision.is_named and item.body.get("spec", {}).get("replicas"):
         idle = replace(item, body={**item.body, "spec": {**item.body["spec"], "replicas": 0}})
-        return idle.noting("it has no replicas: its owner has completed a later rollout")
+        return idle.with_note("it has no replicas: its owner has completed a later rollout")
     if revision.is_named:
         return item
     if controller_of(revision.body).get("uid") == metadata(owner).get("uid"):
-        return item.left_out("its owner exists, and no longer needs it")
-    return item.left_out(
+        return item.as_skipped("its owner exists, and no longer needs it")
+    return item.as_skipped(
         "its owner was made again without it", f"to roll back to it, run {undelete_command([item.id])}"
     )
 
@@ -86,14 +86,14 @@ def with_owners(
             remedy = (
                 "" if is_controlled(stored) else "to keep that reference, create the owner first and write it again"
             )
-            item = item.noting(f"its file cannot name its owner, {title}, which does not exist yet", remedy)
+            item = item.with_note(f"its file cannot name its owner, {title}, which does not exist yet", remedy)
         elif owner and owner.state in {"unreadable", "refused"} and creates:
-            item = item.refused(f"its owner, {title}, is {owner.state}")
+            item = item.as_refused(f"its owner, {title}, is {owner.state}")
             item = replace(item, state=owner.state, owners={owner.id: reference})
         elif owner and owner.state == "left-out" and len(references) == 1 and not (stored.is_named or item.is_begun):
             item = _item_with_skipped_owner(item, owner, title)
         else:
-            item = item.noting(f"without its owner, {title}, which does not exist", _BY_HAND)
+            item = item.with_note(f"without its owner, {title}, which does not exist", _BY_HAND)
     return item
 
 
@@ -104,9 +104,9 @@ def _item_with_skipped_owner(item: Item, owner: Item, title: str) -> Item:
     """
     is_data = item.id.resource == CLAIMS if owner.id.resource == "pods" else item.id.resource in DATA
     if is_data and owner.reason == FINISHED and owner.id.resource != "pods":
-        return item.noting(f"without its owner, {title}, which had finished", _BY_HAND)
+        return item.with_note(f"without its owner, {title}, which had finished", _BY_HAND)
     remedy = f"to get it anyway, run {undelete_command([item.id])}" if is_data and owner.reason != REMADE else ""
-    return item.left_out(f"its owner, {title}, is left out", remedy)
+    return item.as_skipped(f"its owner, {title}, is left out", remedy)
 
 
 def _kind_and_name(reference: Body) -> str:

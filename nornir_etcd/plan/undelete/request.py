@@ -81,7 +81,7 @@ class Selection(NamedTuple):
         """Whether the target is a namespace or a CRD, and so includes other objects."""
         return self.name.resource in {NAMESPACES, DEFINITIONS}
 
-    def names(self, name: ObjectId) -> bool:
+    def names_explicitly(self, name: ObjectId) -> bool:
         """Whether this target names the object or its resource explicitly, and not just its namespace or owner."""
         return name.resource == self.resource if self.resource else name == self.name
 
@@ -151,7 +151,7 @@ def selection_for(target: Target, namespace: str, catalogue: Catalogue) -> Selec
     Raises:
         StepFailed: its resource is unknown, or it lacks a namespace.
     """
-    resource = catalogue.called(target.resource)
+    resource = catalogue.by_kubectl_name(target.resource)
     if resource is None and target.resource.count(".") < 2:  # noqa: PLR2004 - a group has a dot
         remedy = "if its definition was deleted too, write it in full, such as widgets.example.com"
         raise StepFailed(f"the API server has no resource {target.resource}", remedy=remedy)
@@ -193,12 +193,12 @@ def apply_exclusions(
     catalogue = catalogue.with_definitions(filter(None, definitions))
     result = dict(objects)
     for target in exclusions:
-        resource = catalogue.called(target.resource)
+        resource = catalogue.by_kubectl_name(target.resource)
         full_name = resource.name if resource else target.resource.lower()
         matches = [
             name
             for name in objects
-            if any(part.resource == full_name and target.name in {"", part.name} for part in (name, *name.containers))
+            if any(part.resource == full_name and target.name in {"", part.name} for part in (name, *name.prerequisites))
         ]
         if not matches:
             problem = f"{argument('exclude')}: {target} is not among the objects that were found"

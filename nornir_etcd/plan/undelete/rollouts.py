@@ -110,9 +110,9 @@ def with_rollout(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *,
     can_replay = template and staying.issuperset(pods[partition:replicas])
     danger = f"the Pods below its partition would get the newest template instead of revision {current.name}"
     if not creates:
-        return item.noting(danger, "let undelete create it, or set the template in its file") if partition else item
+        return item.with_note(danger, "let undelete create it, or set the template in its file") if partition else item
     if not can_replay and not staying.issuperset(pods[:partition]):
-        return item.refused(danger, f"bring back its revisions and Pods with it, or {TO_FOLDER} and set the template")
+        return item.as_refused(danger, f"bring back its revisions and Pods with it, or {TO_FOLDER} and set the template")
     status["currentRevision"] = current.name
     if not can_replay:
         return _with_pending_rollout(item, {}, status, {})
@@ -124,7 +124,7 @@ def with_rollout(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *,
     item.body["spec"] |= {"replicas": replicas, "template": template, "updateStrategy": {"type": "OnDelete"}}
     # The StatefulSet is also created before its owner, whose operator would create it with the newest template.
     item = replace(item, is_early=True, stage=(stage_of("pods"), 1))
-    return item.noting(f"its rollout stays where it was, with revision {current.name} as the current one")
+    return item.with_note(f"its rollout stays where it was, with revision {current.name} as the current one")
 
 
 def _with_pending_rollout(item: Item, spec: Body, status: Body, numbers: Body) -> Item:

@@ -39,7 +39,7 @@ def in_served_version(item: Item, definition: Body, *, creates: bool) -> Item:
         return item
     if served and not has_conversion(definition):
         relabelled = replace(item, body={**item.body, "apiVersion": served})
-        return relabelled.noting(f"it returns as {served}: {stored} is no longer served")
+        return relabelled.with_note(f"it returns as {served}: {stored} is no longer served")
     reason = f"{stored} is no longer served"
     if served:
         reason += ", and only a webhook can convert it"
@@ -52,4 +52,4 @@ def in_served_version(item: Item, definition: Body, *, creates: bool) -> Item:
     else:
         remedy = f"rewrite its file for {served or 'a served version'}, and create it with kubectl"
         remedy = f"{TO_FOLDER}, {remedy}" if creates else remedy
-    return item.refused(reason, remedy) if creates else item.noting(reason, remedy)
+    return item.as_refused(reason, remedy) if creates else item.with_note(reason, remedy)

@@ -48,12 +48,12 @@ def with_volume(item: Item, items: Mapping[ObjectId, Item], present: Present, *,
     if claim_uid and claim_uid == field_at(present.objects.get(item.id), "metadata", "uid"):
         return item
     if obstacle := _binding_obstacle(item.id, name, volume):
-        return replace(item, body=without_volume(item.body)).noting(f"{obstacle[0]}: {_NO_DATA}", obstacle[1])
+        return replace(item, body=without_volume(item.body)).with_note(f"{obstacle[0]}: {_NO_DATA}", obstacle[1])
     if not claim_uid:
-        return item.noting(f"it gets its volume {name.name} again")
+        return item.with_note(f"it gets its volume {name.name} again")
     if creates:
-        return replace(item, volume=volume).noting(f"it gets its volume {name.name} again, whose claimRef is changed")
-    return item.noting(f"its volume {name.name} is reserved for the former claim", f"run {_release_command(name)}")
+        return replace(item, volume=volume).with_note(f"it gets its volume {name.name} again, whose claimRef is changed")
+    return item.with_note(f"its volume {name.name} is reserved for the former claim", f"run {_release_command(name)}")
 
 
 def where_data_is(claim: ObjectId, name: ObjectId, items: Mapping[ObjectId, Item], present: Present) -> tuple[str, str]:

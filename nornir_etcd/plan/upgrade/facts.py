@@ -57,7 +57,7 @@ class VersionChange(NamedTuple):
     @property
     def minors(self) -> list[Line]:
         """The members' minor versions, lowest first."""
-        return sorted({version.line for version in self.running.values()})
+        return sorted({version.series for version in self.running.values()})
 
     @property
     def kind(self) -> Kind:
@@ -65,10 +65,10 @@ class VersionChange(NamedTuple):
         # etcd members can only run together if their minor versions are neighbours.
         if not self.running or self.minors[-1] > (self.minors[0][0], self.minors[0][1] + 1):
             return "unclear"
-        if self.minors[0] < self.expected.line:
+        if self.minors[0] < self.expected.series:
             return "minor"
-        if self.minors[-1] > self.expected.line:
-            begun = self.expected.line in self.minors and not isinstance(self.facts.downgrade, Version)
+        if self.minors[-1] > self.expected.series:
+            begun = self.expected.series in self.minors and not isinstance(self.facts.downgrade, Version)
             return "rollback" if begun else "downgrade-minor"
         if not self._unchanged:
             return "none"
@@ -86,9 +86,9 @@ class VersionChange(NamedTuple):
         return [version for version in self.running.values() if version != self.expected]
 
     @property
-    def borders(self) -> list[Line]:
+    def crossed_series(self) -> list[Line]:
         """The higher release series of each boundary that the change crosses: 3.5 and 3.6 for 3.4 to 3.6."""
-        all_series = [*self.minors, self.expected.line]
+        all_series = [*self.minors, self.expected.series]
         return [series for series in versions.SUPPORTED if min(all_series) < series <= max(all_series)]
 
     @property
@@ -108,11 +108,11 @@ class VersionChange(NamedTuple):
         return bool(self.minors) and self.minors[-1] in versions.DOWNGRADES
 
     @property
-    def into_v3_only(self) -> list[str]:
+    def members_losing_v2(self) -> list[str]:
         """The members that change to a release that does not start with data of the v2 API."""
-        if self.kind != "minor" or versions.WITHOUT_V2 not in self.borders:
+        if self.kind != "minor" or versions.WITHOUT_V2 not in self.crossed_series:
             return []
-        return [name for name, version in self.running.items() if version.line < versions.WITHOUT_V2]
+        return [name for name, version in self.running.items() if version.series < versions.WITHOUT_V2]
 
     def by_version(self, names: Iterable[str]) -> dict[Version, str]:
         """Return the members' names, grouped by their version and joined with commas."""
@@ -138,20 +138,20 @@ def upgrade_path(from_: Version, to: Version, available: Iterable[Version] = ())
         to: the expected release.
         available: available releases, for example from images on the hosts.
     """
-    if from_.line not in versions.SUPPORTED or to.line not in versions.SUPPORTED:
+    if from_.series not in versions.SUPPORTED or to.series not in versions.SUPPORTED:
         return ()
     # For each step between minor versions, the lower one: its members run beside those of the next one.
-    lower = [series for series in versions.SUPPORTED if min(from_.line, to.line) <= series < max(from_.line, to.line)]
-    if from_.line > to.line:
+    lower = [series for series in versions.SUPPORTED if min(from_.series, to.series) <= series < max(from_.series, to.series)]
+    if from_.series > to.series:
         if any((major, minor + 1) not in versions.DOWNGRADES for major, minor in lower):
             return ()
-        lower = [series for series in reversed(lower) if series != to.line]
+        lower = [series for series in reversed(lower) if series != to.series]
     stages = [from_]
     for series in lower:
-        if series != stages[-1].line or versions.missed_floors(stages[-1]):
-            fit = [version for version in available if version.line == series and not versions.missed_floors(version)]
+        if series != stages[-1].series or versions.missed_floors(stages[-1]):
+            fit = [version for version in available if version.series == series and not versions.missed_floors(version)]
             fit = [version for version in fit if versions.known_bad(version) is None]
-            stages.append(max(fit or [version for version in versions.NEWEST if version.line == series]))
+            stages.append(max(fit or [version for version in versions.NEWEST if version.series == series]))
     return (*stages, to) if stages[-1] != to else tuple(stages)
 
 
@@ -216,7 +216,7 @@ def _enabled_downgrade(name: str, status: Maybe[MemberStatus]) -> Maybe[Version 
     if isinstance(status, Unknown):
         return status
     version = version_or_none(status.version)
-    if version is None or version.line < versions.DOWNGRADES[0]:
+    if version is None or version.series < versions.DOWNGRADES[0]:
         return Unknown(f"{name}: {status.version[:40]!r} does not report downgrades; 3.6 and later do")
     return reported_release(name, "downgrade", status.downgrade) if status.downgrade else None
 

@@ -41,7 +41,7 @@ def plan_upgrade(desired: Desired, state: ClusterState, store: StoreContent) -> 
     """Plan a version change, if the cluster needs no other changes first. Requires a deep observation."""
     # A single-member cluster does not answer during its version change.
     under_way = len(state.members) == 1 and unfinished(desired, state)
-    if state.life != "live" and not under_way:  # Any other refusal would only follow from the missing quorum.
+    if state.phase != "live" and not under_way:  # Any other refusal would only follow from the missing quorum.
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     if refusals := [*unasked_downgrade(desired, state), *moves.before_upgrade(state, desired.scope)]:
         return Plan(refusals=tuple(refusals))
@@ -82,7 +82,7 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
     finishing = [_finish_step(member, state, diffs.get(member.name)) for member in state.on(begun)]
     refusals = [
         # Without a quorum, this is a single member, which was checked when its change began.
-        *(verdict.refusals if state.life == "live" else ()),
+        *(verdict.refusals if state.phase == "live" else ()),
         *_missing_definition_refusals(desired, state),
         *unsafe,
         *rolling_restart.unprovable(state, begun | pending),
@@ -179,7 +179,7 @@ def _backup_steps(desired: Desired, state: ClusterState, *, started: bool) -> tu
     """Return the step that saves a backup; none if this upgrade already has one, or no member can send its database."""
     now = desired.now
     # A backup from before the last change of any manifest belongs to an earlier upgrade.
-    changed = datetime.fromtimestamp(max(member.written for member in state.members), tz=timezone.utc)
+    changed = datetime.fromtimestamp(max(member.definition_mtime for member in state.members), tz=timezone.utc)
     max_age, since = (OF_THIS_UPGRADE, now - OF_THIS_UPGRADE) if started else (FRESH, changed)
     host = sender(state, {member.name for member in state.members})
     # Ignore backups from the future, which a wrong clock can cause.
@@ -201,7 +201,7 @@ def _downgrade_waves(state: ClusterState) -> Iterator[tuple[Step, ...]]:
     waiting = [
         member.name
         for member in state.members
-        if member.status and (version_or_none(member.status.storage_version) or expected).line > expected.line
+        if member.status and (version_or_none(member.status.storage_version) or expected).series > expected.series
     ]
     for hosts in (first, [name for name in waiting if name not in first]):
         yield tuple(Step(name, Action.ENABLE_DOWNGRADE, reason) for name in hosts)
@@ -212,11 +212,11 @@ def _finish_step(member: MemberState, state: ClusterState, diff: str | None) -> 
 
     `diff` shows the change to the currently expected manifest; None if the host already has it.
     """
-    margin = str(margin_without(member, state)) if state.live else ""
+    margin = str(margin_without(member, state)) if state.member_list else ""
     if diff is None:
-        reason = f"an earlier run changed the {member.form.noun}, and the member does not serve with it yet"
+        reason = f"an earlier run changed the {member.deploy_mode.noun}, and the member does not serve with it yet"
         return Step(member.name, Action.FINISH_UPGRADE, reason, margin=margin)
-    reason = f"an earlier run changed the {member.form.noun}, and the member does not run with it yet"
+    reason = f"an earlier run changed the {member.deploy_mode.noun}, and the member does not run with it yet"
     reason += ": it is changed again to match the inventory" if diff else ""
     stops = not member.is_surely_down
     return Step(member.name, Action.UPGRADE_MEMBER, reason, disruptive=stops, margin=margin, diff=diff)

@@ -125,11 +125,11 @@ def may_go_back(from_: Version, to: Version, *, still_on_old: bool) -> Refusal |
     one, because the cluster then keeps the old protocol and storage version
     (https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/: Rollback).
     """
-    is_next = from_.line == (to.major, to.minor + 1)
-    if to.line >= from_.line or (still_on_old and is_next):
+    is_next = from_.series == (to.major, to.minor + 1)
+    if to.series >= from_.series or (still_on_old and is_next):
         return None
     remedy = "restore the snapshot that was taken before"
-    if from_.line in versions.DOWNGRADES:
+    if from_.series in versions.DOWNGRADES:
         remedy = "use etcd's own downgrade (validate, then enable), one minor at a time, or restore a snapshot"
     why = f"no member still runs {to.major}.{to.minor}" if is_next else "that is more than one minor version"
     return _refuse("upgrade.no_way_back", f"cannot go back from {from_} to {to}: {why}", remedy)
@@ -137,16 +137,16 @@ def may_go_back(from_: Version, to: Version, *, still_on_old: bool) -> Refusal |
 
 def release_refusals(state: ClusterState) -> list[Refusal]:
     """Return why a new cluster must not start with its release. `upgrade` handles existing clusters."""
-    if state.life != "new":
+    if state.phase != "new":
         return []
     return [refusal.under(state.name) for refusal in _bad_release(expected_release(state))]
 
 
 def _bad_release(version: Version) -> Iterator[Refusal]:
     bad = versions.known_bad(version)
-    if bad is not None and bad.refused:
+    if bad is not None and bad.is_refused:
         yield _refuse(
-            "version.bad", f"etcd {version} has a serious bug: {bad.why} ({bad.source})", f"choose {bad.use} or later"
+            "version.bad", f"etcd {version} has a serious bug: {bad.why} ({bad.source})", f"choose {bad.fixed_in} or later"
         )
 
 
@@ -163,7 +163,7 @@ def _check_versions_known(change: VersionChange) -> Iterator[Refusal]:
 def _check_supported(change: VersionChange) -> Iterator[Refusal]:
     minors = ", ".join(f"{major}.{minor}" for major, minor in versions.SUPPORTED)
     for version in sorted({*change.running.values(), change.expected}):
-        if version.line not in versions.SUPPORTED:
+        if version.series not in versions.SUPPORTED:
             remedy = "change to or from it by hand, with etcd's upgrade guide"
             yield _refuse("version.unsupported", f"etcd {version} is not supported, only {minors}", remedy)
 
@@ -180,7 +180,7 @@ def _check_version_skew(change: VersionChange) -> Iterator[Refusal]:
 
 def _check_distance(change: VersionChange) -> Iterator[Refusal]:
     """Refuse a change of more than one minor version (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/)."""
-    if change.kind != "unclear" and len(change.borders) > 1:
+    if change.kind != "unclear" and len(change.crossed_series) > 1:
         remedy = "restore a snapshot of that minor version"
         if change.stages:
             remedy = f"go in stages, one run each: {path_text(change.stages)}"
@@ -202,14 +202,14 @@ def _check_minimum_patch(change: VersionChange) -> Iterator[Refusal]:
     lower: dict[Version, str] = {}
     verb = "upgrade to"
     if change.kind == "minor":
-        below = [name for name, version in change.running.items() if version.line < change.expected.line]
+        below = [name for name, version in change.running.items() if version.series < change.expected.series]
         lower = change.by_version(below)
     elif change.kind == "downgrade-minor":
         lower = {change.expected: "etcd_version"}
         verb = "choose"
     for version, names in lower.items():
         if missed := versions.missed_floors(version):
-            least = missed[-1].least
+            least = missed[-1].minimum
             reasons = "; ".join(f"{floor.why} ({floor.source})" for floor in missed)
             problem = f"{version} is too old to run beside {version.major}.{version.minor + 1}: {reasons}"
             refusal = _refuse("upgrade.patch_first", problem, f"{verb} {least} or later first")
@@ -227,7 +227,7 @@ def _check_target_release(change: VersionChange) -> Iterator[Refusal | Advice]:
         yield from _bad_release(expected)
     if bad := versions.known_bad(expected):
         problem = f"etcd advises against {expected}: {bad.why} ({bad.source})"
-        yield _advise(problem, f"choose {bad.use} or later")
+        yield _advise(problem, f"choose {bad.fixed_in} or later")
     if versions.has_ended(expected):
         remedy = f"continue to {versions.SECURITY_FLOOR[0]} or later afterwards"
         yield _advise(f"etcd {expected.major}.{expected.minor} no longer gets fixes", remedy)
@@ -240,7 +240,7 @@ def _check_target_release(change: VersionChange) -> Iterator[Refusal | Advice]:
 
 def _newer_patch(version: Version, available: Iterable[Version]) -> Version | None:
     """Return the newest known patch of the same minor, if it is newer."""
-    newer = [patch for patch in (*available, *versions.NEWEST) if patch.line == version.line and patch > version]
+    newer = [patch for patch in (*available, *versions.NEWEST) if patch.series == version.series and patch > version]
     return max((patch for patch in newer if versions.known_bad(patch) is None), default=None)
 
 
@@ -255,7 +255,7 @@ def _check_running_releases(change: VersionChange) -> Iterator[Advice]:
             remedy = "before and after the upgrade, compare the members' data with `nornir-etcd verify`"
             yield _advise(f"{names}: with {version}, {bad.why} ({bad.source})", remedy)
         newest = _newer_patch(version, change.available)
-        if newest and change.kind == "minor" and version.line < change.expected.line:
+        if newest and change.kind == "minor" and version.series < change.expected.series:
             problem = (
                 f"{names}: {version} is not the newest patch release, which etcd recommends before a minor upgrade"
             )
@@ -272,7 +272,7 @@ def _check_cluster_version_known(change: VersionChange) -> Iterator[Advice]:
 def _check_auth(change: VersionChange) -> Iterator[Refusal | Advice]:
     """Refuse a change between 3.4 and 3.5, in either direction, while authentication is on (versions.AUTH_FORMAT)."""
     auth = change.facts.auth
-    if versions.AUTH_FORMAT not in change.borders or auth is False:
+    if versions.AUTH_FORMAT not in change.crossed_series or auth is False:
         return
     rule = "authentication must be off, since 3.4 and 3.5 cannot read each other's WAL entries for it (etcd#11943)"
     if not isinstance(auth, Unknown):
@@ -294,7 +294,7 @@ def _check_v2_data(change: VersionChange) -> Iterator[Refusal | Advice]:
     The flags do not show whether the v2 API was ever on: kubespray had it on for years, and later off.
     """
     unchecked: dict[str, list[str]] = defaultdict(list)
-    for name in change.into_v3_only:
+    for name in change.members_losing_v2:
         clean = change.facts.v2_clean.get(name, NOT_READ)
         flags = change.facts.present_flags.get(name, NOT_READ)
         remedy = _INSTALL_ETCDUTL_REMEDY
@@ -333,7 +333,7 @@ def _check_enabled_downgrade(change: VersionChange) -> Iterator[Refusal | Advice
         refuses = change.kind == "minor"
         problem = f"it is not known whether a downgrade is enabled: {target.reason}"
         line = _refuse("upgrade.downgrade_enabled", problem, _SEE_STATUS)
-    elif change.kind == "downgrade-minor" and target.line == change.expected.line:
+    elif change.kind == "downgrade-minor" and target.series == change.expected.series:
         return
     else:
         refuses = change.kind in ("minor", "downgrade-minor")
@@ -356,16 +356,16 @@ def _check_protocol(change: VersionChange) -> Iterator[Refusal | Advice]:
         reported = [("", "cluster version", cluster)]
         reported += [(name, "storage version", version) for name, version in change.facts.storage.items()]
         for host, subject, version in reported:
-            if not isinstance(version, Unknown) and version.line > expected.line:
+            if not isinstance(version, Unknown) and version.series > expected.series:
                 remedy = "use etcd's own downgrade if it offers one, or restore the snapshot that was taken before"
                 problem = f"cannot go back to {expected.major}.{expected.minor}: the {subject} is already {version}"
                 yield _refuse("upgrade.no_way_back", problem, remedy).under(host)
         # A member runs the old minor version, so the storage should be the old one too, but this is not confirmed.
         for name, present in change.running.items():
             storage = change.facts.storage.get(name, NOT_READ)
-            if present.line > expected.line and change.reports_downgrade and isinstance(storage, Unknown):
+            if present.series > expected.series and change.reports_downgrade and isinstance(storage, Unknown):
                 yield _advise(f"{name}: its storage version is not known: {storage.reason}", _SEE_STATUS)
-    elif change.kind == "minor" and not isinstance(cluster, Unknown) and cluster.line < change.minors[0]:
+    elif change.kind == "minor" and not isinstance(cluster, Unknown) and cluster.series < change.minors[0]:
         least = "{}.{}".format(*change.minors[0])
         remedy = "make sure that every member answers, and wait for the leader to raise it"
         yield _refuse(

@@ -31,14 +31,14 @@ def undo_definition(state: ClusterState, definitions: Mapping[str, str], host: s
     if reason := _why_no_rollback(member, state, definitions[host]):
         return reason
     paths = member.paths
-    previous = member.former_definition or ""
+    previous = member.previous_definition or ""
     present = member.definition or ""
     if without_ca_fingerprint(previous) == without_ca_fingerprint(present):
-        return f"not rolled back, since only the trusted CAs differ in its {member.form.noun}; see its log"
+        return f"not rolled back, since only the trusted CAs differ in its {member.deploy_mode.noun}; see its log"
     # A manifest that was replaced more than a day ago belongs to an earlier change.
-    recent = member.was_replaced and member.host.clock - member.written <= OF_THIS_UPGRADE.total_seconds()
+    recent = member.was_replaced and member.host.clock - member.definition_mtime <= OF_THIS_UPGRADE.total_seconds()
     if not recent or not _may_rollback_help(previous, present):
-        why = f"{paths.former} holds no usable {member.form.noun} that was replaced within the last day"
+        why = f"{paths.former} holds no usable {member.deploy_mode.noun} that was replaced within the last day"
         return f"not rolled back, since {why}; see etcd's log"
     # In a larger cluster, the member may serve clients without answering the controller. A single member serves nobody.
     refused: str | Refusal | None = _why_outdated(member, state)
@@ -60,14 +60,14 @@ def by_hand(state: ClusterState, hosts: Collection[str]) -> str:
     members = [
         member
         for member in state.on(hosts)
-        if image_of(member.former_definition or "")
-        and without_ca_fingerprint(member.former_definition or "") != without_ca_fingerprint(member.definition or "")
+        if image_of(member.previous_definition or "")
+        and without_ca_fingerprint(member.previous_definition or "") != without_ca_fingerprint(member.definition or "")
     ]
     if not members or any(_why_outdated(member, state) for member in members):
         return ""
     first = members[0]
     turn = f"on {', '.join(member.name for member in members)}, one at a time and each healthy before the next"
-    return f"to go back: {turn}: {require_changeable(first.form).by_hand(first.former_definition or '')}"
+    return f"to go back: {turn}: {require_changeable(first.deploy_mode).by_hand(first.previous_definition or '')}"
 
 
 def _why_no_rollback(member: MemberState, state: ClusterState, expected: str) -> str:
@@ -93,15 +93,15 @@ def _may_rollback_help(previous: str, present: str) -> bool:
 
 def _why_outdated(member: MemberState, state: ClusterState) -> str:
     """Return why a member can no longer start with its previous manifest; empty if it can."""
-    previous = member.former_definition or ""
+    previous = member.previous_definition or ""
     entry = member.entry
     url = command_flags(previous).get("initial-advertise-peer-urls", "")
     if entry is not None and url and not set(map(normal_url, urls_in(url))) & set(entry.peer_urls):
-        return f"the member is now at {', '.join(entry.peer_urls)}, and the former {member.form.noun} has {url}"
+        return f"the member is now at {', '.join(entry.peer_urls)}, and the former {member.deploy_mode.noun} has {url}"
     if forced := forced_cluster(member, state, previous):
-        return f"with the former {member.form.noun}, {forced.reason}"
+        return f"with the former {member.deploy_mode.noun}, {forced.reason}"
     if member.has_other_data(previous):
-        return f"its data is in {member.paths.data}, and the former {member.form.noun} starts etcd on other data"
+        return f"its data is in {member.paths.data}, and the former {member.deploy_mode.noun} starts etcd on other data"
     from_ = _release_in(member.definition or "")
     to = _release_in(previous)
     if from_ is None or to is None:
@@ -122,10 +122,10 @@ def _keeps_protocol(state: ClusterState, previous: Version) -> bool:
     (server/etcdserver/version/monitor.go).
     """
     running = [version_or_none(member.status.version) for member in state.hosts if member.status is not None]
-    if len(running) == len(state.hosts) and all(version and version.line > previous.line for version in running):
+    if len(running) == len(state.hosts) and all(version and version.series > previous.series for version in running):
         return False
     reports = [endpoint.cluster_version for endpoint in state.observation.endpoints.values()]
     versions = [version for text in reports if not isinstance(text, Unknown) and (version := version_or_none(text))]
     if versions:
-        return all(version.line <= previous.line for version in versions)
-    return any(version is not None and version.line == previous.line for version in running)
+        return all(version.series <= previous.series for version in versions)
+    return any(version is not None and version.series == previous.series for version in running)

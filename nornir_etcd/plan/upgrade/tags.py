@@ -23,7 +23,7 @@ def with_running_tags(cluster: Cluster, observation: ClusterObservation) -> Clus
         return cluster
     members = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
     # A service that another tool installed has no image, only a release.
-    running = [image for member in members if "/" in (image := image_of(member.present or ""))]
+    running = [image for member in members if "/" in (image := image_of(member.active_definition or ""))]
     stored = [
         image for member in members if not isinstance(member.host.images, Unknown) for image in member.host.images
     ]

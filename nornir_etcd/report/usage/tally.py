@@ -115,11 +115,11 @@ class Tally:
             if (key_folder := key[: key.rfind(b"/") + 1]) != folder:
                 self._add_folder(prefix, place, sums)
                 folder = key_folder
-                prefix = self._prefixes.of(folder)
+                prefix = self._prefixes.prefix_of(folder)
                 place = place_of(key, prefix)
                 sums = _Sum()
                 helm = folder + HELM if place.resource == SECRETS else None
-                self._encryption.enter(prefix, place)
+                self._encryption.enter_folder(prefix, place)
             sums.count(stored)
             if size and header is not None:
                 self._encryption.count(key, header)

@@ -53,7 +53,7 @@ def recover_command(*, lost: str | Host | Iterable[str | Host], write_again: boo
 
 def raft_logs(situation: Situation) -> Situation:
     """Read the end of the raft log on each host, if the quorum is lost or a recovery is still in progress."""
-    is_live = situation.state.live is not None
+    is_live = situation.state.member_list is not None
     if is_live and rebuilt_member(situation.state) is None:
         return situation
     disks = observe_raft_logs(situation.nr, situation.cluster, situation.observation)

@@ -175,7 +175,7 @@ class _HoldLock:
 
 def _locks(machine: ObservedMachine) -> list[_HoldLock]:
     """Return the locks of the clusters that have a quorum, in a fixed order, so that one of two rivals gets all."""
-    locks = [_HoldLock(tenant) for tenant in machine.tenants if tenant.state.live is not None]
+    locks = [_HoldLock(tenant) for tenant in machine.tenants if tenant.state.member_list is not None]
     return sorted(locks, key=lambda lock: lock.state.cluster_id)
 
 
@@ -218,12 +218,12 @@ def _take_hold(machine: ObservedMachine, holder: Holder, *, accept_unknown: bool
 def _is_absent(tenant: Tenant, machine: ObservedMachine) -> bool:
     """Whether a cluster is completely down while another cluster on the machine runs. Such a cluster has no hold."""
     is_down = all(member.is_surely_down for member in tenant.state.members)
-    return is_down and any(other.state.live is not None for other in machine.tenants)
+    return is_down and any(other.state.member_list is not None for other in machine.tenants)
 
 
 def _release(lock: _HoldLock, who: str) -> tuple[int, str]:
     """Release an owner's hold in one cluster. Return the exit code and a message."""
-    if lock.state.live is None:
+    if lock.state.member_list is None:
         return NOT_CHECKED, f"not released: {no_quorum(lock.state, SEE)}"
     try:
         hold, lease = lock.read()

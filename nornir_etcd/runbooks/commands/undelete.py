@@ -178,7 +178,7 @@ def _read_once(session: UndeleteSession, situation: Situation) -> Situation:
         return situation
     if not situation.desired.get(Request).targets:
         return _list_objects(session, situation)
-    if situation.state.life != "live":
+    if situation.state.phase != "live":
         return replace(situation, blocked=(no_quorum(situation.state, "make a majority of its members healthy first"),))
     try:
         return _read_objects(session, situation)
@@ -256,7 +256,7 @@ def _control_plane(session: UndeleteSession, situation: Situation, kubeconfig: s
 def _open_history(situation: Situation, prefix: bytes) -> AbstractContextManager[Source]:
     member = reading_member(situation.state, situation.run.scope)
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
-    if situation.state.life == "live":  # After a linearizable read, even a follower has every confirmed deletion.
+    if situation.state.phase == "live":  # After a linearizable read, even a follower has every confirmed deletion.
         linearizable_read(client, timeout=member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR)
     return opened_history(client, member.settings.etcd_snapshot_timeout, prefix, _progress(situation, "read-history"))
 

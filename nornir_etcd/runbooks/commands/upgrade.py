@@ -89,7 +89,7 @@ def next_stage(situation: Situation) -> Situation:
         return situation
     stages = judge_upgrade(situation.desired, situation.state).stages
     bad = known_bad(stages[-1]) if stages else None
-    if len(stages) <= 2 or (bad and bad.refused):  # noqa: PLR2004 - the first and the last, which may be refused
+    if len(stages) <= 2 or (bad and bad.is_refused):  # noqa: PLR2004 - the first and the last, which may be refused
         return situation
     tag = tag_of(situation.state, stages[1])
     overrides = {**(situation.run.options.overrides or {}), "etcd_version": tag}

@@ -194,7 +194,7 @@ class MemberTurn:
     def _lock_and_observe(self) -> ObservedMachine:
         """Lock the other clusters on the machine, and return an observation that was made under these locks."""
         machine = self._resources.enter_context(observed_machine(self.session, self.host))
-        other_clusters = [tenant for tenant in machine.tenants[1:] if tenant.state.life == "live"]
+        other_clusters = [tenant for tenant in machine.tenants[1:] if tenant.state.phase == "live"]
         if self.neighbours or not other_clusters:
             return machine
         try:

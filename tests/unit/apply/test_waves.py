@@ -110,9 +110,9 @@ def test_a_step_that_fails_reports_when_it_started_and_how_long_it_took() -> Non
 
 def test_an_interrupt_ends_a_backup_but_no_other_transfer() -> None:
     run = context(interrupted=lambda: True)
-    _Running(Step("node-1", Action.PULL_IMAGE, "a reason"), run).tell(1, 2)
+    _Running(Step("node-1", Action.PULL_IMAGE, "a reason"), run).report_progress(1, 2)
     with pytest.raises(StepFailed, match="node-1: the backup was interrupted"):
-        _Running(Step("node-1", Action.SAVE_BACKUP, "a reason"), run).tell(1, 2)
+        _Running(Step("node-1", Action.SAVE_BACKUP, "a reason"), run).report_progress(1, 2)
 
 
 def test_a_learner_that_is_taken_back_keeps_its_data_whatever_is_purged(monkeypatch: pytest.MonkeyPatch) -> None:

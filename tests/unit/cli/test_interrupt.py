@@ -121,7 +121,7 @@ def test_files_that_are_being_sent_are_named() -> None:
     with Transfers() as transfers:
         transfers.begin("node-1", 10)(10)
         transfers.begin("node-2", 10)(5)
-        assert transfers.interrupted() == "node-2: sending"
+        assert transfers.stop_and_describe() == "node-2: sending"
 
 
 def test_a_stopped_terminal_does_not_keep_it(tmp_path: Path) -> None:

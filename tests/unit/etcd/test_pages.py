@@ -24,7 +24,7 @@ def read(keys: list[bytes], size: int) -> list[tuple[list[bytes], int]]:
         end = len(keys) if page.range_end == NO_END else bisect_left(keys, page.range_end)
         answer = keys[first : min(end, first + page.limit)]
         answers.append((answer, end - first))
-        if (following := page.following(answer, size * len(answer), end - first)) is None:
+        if (following := page.next_page(answer, size * len(answer), end - first)) is None:
             return answers
         assert following.key > page.key
         page = following

@@ -100,10 +100,10 @@ def test_a_release_without_a_security_floor_has_ended(version: Version) -> None:
 
 def test_the_release_to_use_instead_of_a_bad_one_is_good_and_of_the_same_minor() -> None:
     for bad in versions.KNOWN_BAD:
-        assert bad.first <= bad.last < bad.use
+        assert bad.first <= bad.last < bad.fixed_in
         assert versions.known_bad(bad.first) is versions.known_bad(bad.last) is bad
-        assert versions.known_bad(bad.use) is None
-        assert (bad.use.major, bad.use.minor) == (bad.first.major, bad.first.minor)
+        assert versions.known_bad(bad.fixed_in) is None
+        assert (bad.fixed_in.major, bad.fixed_in.minor) == (bad.first.major, bad.first.minor)
 
 
 @pytest.mark.parametrize(

@@ -97,7 +97,7 @@ def test_the_release_of_the_newest_member_is_expected_on_all() -> None:
     behind = member(KUBEADM)
     ahead = member(KUBEADM.replace("3.5.21", "3.5.30"))
     assert as_found(behind, KUBEADM, newest_tag([behind, ahead])).etcd_version == "3.5.30-0"
-    assert as_found(ahead, ahead.present, newest_tag([behind])).etcd_version == "3.5.30-0"
+    assert as_found(ahead, ahead.active_definition, newest_tag([behind])).etcd_version == "3.5.30-0"
 
 
 def test_a_registry_in_the_inventory_names_the_image() -> None:

@@ -58,7 +58,7 @@ def test_a_template_without_a_safeguard_is_refused(line: str) -> None:
 def test_the_files_of_a_text_are_the_unit_alone() -> None:
     text = rendered()
     paths = layout(make_cluster(etcd_deploy_mode="systemd").members[0].settings)
-    (part,) = paths.form.files(text)
+    (part,) = paths.deploy_mode.files(text)
     assert (part.path, part.mode) == (UNIT, 0o644)
     assert text == f"### {UNIT}\n{part.content}### {PROGRAM}\netcd Version: 3.5.16\n"
 

@@ -48,7 +48,7 @@ def test_an_archive_of_docker_save_is_read_with_its_layers_held_to_what_they_unp
     made = make(zipped=zipped)
     image = only(pack(tmp_path / "a.tar", saved_files(made)))
     (build,) = image.builds
-    assert (image.names, build.platform, build.config, image.index) == ((NAME,), AMD, made.id, b"")
+    assert (image.names, build.platform, build.config_digest, image.index) == ((NAME,), AMD, made.id, b"")
     assert [build.blobs[one.digest].read() for one in build.image_manifest.layers] == made.layers
     layers = json.loads(build.raw)["layers"]
     assert [one["digest"] for one in layers] == [f"sha256:{sha(one)}" for one in made.layers]
@@ -59,7 +59,7 @@ def test_a_layout_is_read_to_the_byte(tmp_path: Path) -> None:
     made = make()
     image = only(pack(tmp_path / "a.tar", layout_files(made)))
     (build,) = image.builds
-    assert (image.names, build.raw, build.config) == ((NAME,), made.manifest, made.id)
+    assert (image.names, build.raw, build.config_digest) == ((NAME,), made.manifest, made.id)
     assert build.digest == digest_of(made.manifest)
 
 

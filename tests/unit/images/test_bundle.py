@@ -38,7 +38,7 @@ def test_it_is_the_same_image_under_the_name_of_the_inventory_in_both_forms(tmp_
     for left_out in ("index.json", "manifest.json"):
         path = _without(bundle, tmp_path, left_out)
         (image,) = images_in(path)
-        assert (image.names, [build.config for build in image.builds]) == ((WANTED.tagged,), [made.id])
+        assert (image.names, [build.config_digest for build in image.builds]) == ((WANTED.tagged,), [made.id])
         assert [
             build.blobs[one.digest].read() for build in image.builds for one in build.image_manifest.layers
         ] == made.layers

@@ -48,8 +48,8 @@ def test_an_image_of_the_whole_name_is_preferred_to_one_of_another_registry(tmp_
     ours = make(contents=[b"ours"])
     theirs = make(contents=[b"theirs"])
     found = choose(WANTED, [image(tmp_path, theirs), image(tmp_path, ours, WANTED.tagged)])
-    assert [build.config for build in found.builds] == [ours.id]
-    assert choose(WANTED, [image(tmp_path, theirs)]).builds[0].config == theirs.id
+    assert [build.config_digest for build in found.builds] == [ours.id]
+    assert choose(WANTED, [image(tmp_path, theirs)]).builds[0].config_digest == theirs.id
 
 
 def test_another_tag_or_name_is_not_taken(tmp_path: Path) -> None:

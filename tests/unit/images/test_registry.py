@@ -129,8 +129,8 @@ def test_what_is_no_answer_of_a_registry_is_refused_in_a_line(registry: Registry
     with pytest.raises(ImageError, match=r"/v2/: .*200.*404: NAME_UNKNOWN no such name"):
         registry.check()
     with pytest.raises(ImageError, match=r"same host.*http://other"):
-        registry.local("/v2/", "http://other/v2/")
-    assert registry.local("/v2/a/", "b?c=d") == "/v2/a/b?c=d"
+        registry.upload_target("/v2/", "http://other/v2/")
+    assert registry.upload_target("/v2/a/", "b?c=d") == "/v2/a/b?c=d"
 
 
 @pytest.mark.parametrize("url", ["http://127.0.0.1:port/", "http://127.0.0.1:99999/", "http://[::1/", "http://a b/"])
@@ -140,7 +140,7 @@ def test_an_invalid_url_in_an_answer_is_refused_in_a_line(registry: Registry, ur
         with pytest.raises(ImageError, match=problem):
             _get(registry, target, {"Named": f"{url}?signature=secret"})
     with pytest.raises(ImageError, match=problem):
-        registry.local("/v2/?state=secret", url)
+        registry.upload_target("/v2/?state=secret", url)
 
 
 def test_a_redirect_gets_no_login_and_leads_to_no_other_protocol(registry: Registry, address: str) -> None:

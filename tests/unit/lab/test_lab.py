@@ -56,10 +56,10 @@ def test_interface_names_fit_the_kernel() -> None:
 
 def test_a_path_of_a_host_maps_to_a_path_on_its_disk(tmp_path: Path) -> None:
     disk = HostDisk(tmp_path)
-    assert disk.inside("/etc/hosts") == tmp_path / "upper/etc/hosts"
-    assert disk.inside("/usr/local/bin/crictl") == tmp_path / "upper/usr/local/bin/crictl"
+    assert disk.machine_path("/etc/hosts") == tmp_path / "upper/etc/hosts"
+    assert disk.machine_path("/usr/local/bin/crictl") == tmp_path / "upper/usr/local/bin/crictl"
     with pytest.raises(ValueError, match="/usr/bin"):
-        disk.inside("/usr/bin/x")
+        disk.machine_path("/usr/bin/x")
 
 
 @pytest.mark.parametrize(("runtime", "socket"), [("containerd", CONTAINERD_SOCKET), ("docker", CRI_DOCKERD_SOCKET)])

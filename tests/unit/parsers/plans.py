@@ -78,7 +78,7 @@ def _lists_containers(runtime: str, text: str) -> bool:
 
 def _starts_etcd(scene: Scene, text: str) -> bool:
     """Whether a text has the least that a manifest or a unit of etcd needs."""
-    if not scene.survey.paths.form.is_watched:
+    if not scene.survey.paths.deploy_mode.is_run_by_kubelet:
         return "ExecStart" in text
     if re.search(r"[\[{:]\s?[\[{\"]\S{2000}|\*a, \*a|(- ){999}", text):  # loading it would take too long
         return True
@@ -124,19 +124,19 @@ def _of_part(scene: Scene, name: str, mutations: Any, use: Any) -> Reader:
 def containers() -> list[Reader]:
     return [
         _of_part(
-            scene, "containers", of_json() if scene.survey.paths.form.is_watched else PART_MUTATIONS, _follow_containers
+            scene, "containers", of_json() if scene.survey.paths.deploy_mode.is_run_by_kubelet else PART_MUTATIONS, _follow_containers
         )
         for scene in scenes()
     ]
 
 
 def manifests() -> list[Reader]:
-    pods = [scene for scene in scenes() if scene.survey.paths.form.is_watched]
+    pods = [scene for scene in scenes() if scene.survey.paths.deploy_mode.is_run_by_kubelet]
     return [_of_part(scene, scene.definition, POD_MUTATIONS, _follow_definition) for scene in pods]
 
 
 def units() -> list[Reader]:
-    services = [scene for scene in scenes() if not scene.survey.paths.form.is_watched]
+    services = [scene for scene in scenes() if not scene.survey.paths.deploy_mode.is_run_by_kubelet]
     return [_of_part(scene, scene.definition, UNIT_MUTATIONS, _follow_definition) for scene in services]
 
 

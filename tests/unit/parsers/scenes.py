@@ -121,7 +121,7 @@ class Scene:
         """Return what `engine.situation.desired_state` does."""
         command, changes = WORK[work]
         cluster = with_host_details(make_cluster(3, **dict(self.variables) | changes), observation)
-        templates = {require_changeable(member.form).template: template_of(member) for member in cluster.members[:1]}
+        templates = {require_changeable(member.deploy_mode).template: template_of(member) for member in cluster.members[:1]}
         definitions, uneditable = definitions_of(_nornir(), cluster, templates, self.world.store, observation)
         desired = commands.desired_by(command, cluster, definitions, self.world.names, NOW)
         return desired._replace(uneditable=uneditable, names_version="etcd_version" in changes)
@@ -259,8 +259,8 @@ def _runtime(host: HostObservation, survey: Survey, settings: Any) -> dict[str, 
 
 
 def _process(host: HostObservation, survey: Survey) -> str:
-    form = require_changeable(survey.paths.form)
-    if form.is_watched and not survey.paths.foreign:
+    form = require_changeable(survey.paths.deploy_mode)
+    if form.is_run_by_kubelet and not survey.paths.foreign:
         return ""
     words = [f"word --{name}={value}" for name, value in form.flags(host.texts[survey.paths.definition]).items()]
     return _lines(("process 7", "program etcd", "directory /", "word etcd", *words))

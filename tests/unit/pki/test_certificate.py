@@ -143,7 +143,7 @@ def test_a_damaged_ca_has_signed_nothing_or_is_reported(
 def test_whom_a_certificate_is_for(authority: Authority, now: datetime, name: str, named: bool) -> None:
     request = member_request("node-1", "10.0.0.1", extra_sans=("*.example.com", "fd00::1"))
     info = certificates.describe(issue(authority, request, now=now).certificate_pem)
-    assert info.names(name) is named
+    assert info.is_valid_for(name) is named
 
 
 def test_what_a_certificate_allows(authority: Authority, now: datetime) -> None:

@@ -148,8 +148,8 @@ class Others:
         """Issue what is due, as the steps do."""
         state = self.state()
         for one in existing_certificates(state, self.store):
-            if one.due(now, renewal) and not host_not_in_inventory(one, state):
-                leaf = reissue(self.ca, one.like.pem, one.request, now=now, exchange=one.exchange)
+            if one.renewal_reason(now, renewal) and not host_not_in_inventory(one, state):
+                leaf = reissue(self.ca, one.template.pem, one.request, now=now, exchange=one.replace_name)
                 leaves = self.store.leaves | {one.name: Pair(leaf.certificate_pem, leaf.key_pem)}
                 self.store = self.store._replace(leaves=leaves)
 
@@ -158,7 +158,7 @@ class Others:
         state = self.state()
         for one in existing_certificates(state, self.store):
             for copy in one.copies:
-                if copy.member.name in (hosts or self.hosts) and one.stale(copy) and one.pair:
+                if copy.member.name in (hosts or self.hosts) and one.stale_reason(copy) and one.pair:
                     leaf = Leaf(one.pair.certificate or b"", one.pair.key or b"")
                     self.put(copy.member.name, copy.path, leaf)
 

@@ -97,7 +97,7 @@ def _refused(world: World, step: Step, *, accept_downtime: bool) -> str:
     state = world.state
     if reason := as_line(stop_refusal(state.member(step.host), state, accept_downtime=accept_downtime)):
         return reason
-    if state.life != "live":
+    if state.phase != "live":
         return f"{step.host}: no quorum"
     if state.leader == step.host and (others := state.healthy - {step.host}):
         world.leads = min(others)

@@ -210,7 +210,7 @@ def test_a_fleet_that_streams_keeps_what_is_wrong_and_counts_the_rest(
     path = tmp_path / "fleet.jsonl"
     path.write_text("of the last run\n")
     lines = Lines([path, tmp_path / "fleet.html"], whole=False)
-    report = lines.completed(verify(nr, results=lines))
+    report = lines.with_full_reports(verify(nr, results=lines))
     whole = from_json(path.read_text())
     assert len(path.read_text().splitlines()) == len(whole.clusters) == COUNT
     assert [finding.subject for finding in report.findings] == ["h5", "h9"]
@@ -229,7 +229,7 @@ def test_another_format_gets_all_details_and_a_full_disk_stops_no_cluster(
 ) -> None:
     full = full_device(tmp_path).rename(tmp_path / "full.jsonl")
     lines = Lines([full, tmp_path / "fleet.prom"], whole=False)
-    report = lines.completed(verify(nr, results=lines))
+    report = lines.with_full_reports(verify(nr, results=lines))
     assert len(clusters.begun) == COUNT
     assert len(report.findings) == report.count(Severity.OK) > COUNT
     assert lines.failures == {full: "No space left on device"}

@@ -353,7 +353,7 @@ def test_a_long_path_advances_one_stage_per_run(monkeypatch: pytest.MonkeyPatch)
 @pytest.mark.usefixtures("folder")
 def test_the_step_that_kubeadm_takes_to_3_7_is_refused_with_the_right_releases(monkeypatch: pytest.MonkeyPatch) -> None:
     found = look(monkeypatch, deployed(etcd_version="3.6.8-0"), {"etcd_version": "3.7.0-0"})
-    planned, _ = changes.Change(UPGRADE, UPGRADE.plans).planned_for(found)
+    planned, _ = changes.Change(UPGRADE, UPGRADE.plans).make_plan(found)
     assert planned.steps == ()
     told = " ".join(as_lines(planned.refusals))
     assert "upgrade to 3.6.11 or later first" in told
@@ -393,7 +393,7 @@ def test_a_stage_that_the_inventory_does_not_allow_is_refused_with_its_reason(mo
     """An image that is written out names the last stage alone."""
     image = {"etcd_image": "registry.ikubeops.local/ikubeops/etcd:3.6.14-0", "etcd_version": "3.6.14-0"}
     found = look(monkeypatch, deployed(etcd_version="3.4.35-0"), **image)
-    planned, _ = changes.Change(UPGRADE, UPGRADE.plans).planned_for(found)
+    planned, _ = changes.Change(UPGRADE, UPGRADE.plans).make_plan(found)
     assert planned.steps == ()
     said = [line for line in as_lines(planned.refusals) if line.startswith("example: upgrade stage 3.5.36-0: ")]
     assert len(said) == 1

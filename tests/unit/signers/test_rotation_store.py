@@ -58,7 +58,7 @@ def test_a_rotation_in_the_folder(store: CertificateStore) -> None:
     assert subject(store) == "CN=etcd CA"
     assert store.read().trusted == former + new.pem, "the same bytes: no host gets a new file for it"
 
-    store.retire_former()
+    store.retire_previous_ca()
     assert store.read().trusted == new.pem
     assert store.cacert() == store.directory / "authorities/etcd-1/ca.pem"
     assert not (store.directory / "trusted.pem").exists()
@@ -85,18 +85,18 @@ def test_no_phase_is_left_out(store: CertificateStore) -> None:
     with pytest.raises(PkiError, match="expected the phase trust-both, found settled"):
         store.switch_signer(now=NOW)
     with pytest.raises(PkiError, match="expected the phase new-leaves, found settled"):
-        store.retire_former()
+        store.retire_previous_ca()
     store.add_authority("etcd-1", ca("etcd CA"))
     with pytest.raises(PkiError, match="a CA rotation is in progress"):
         store.add_authority("etcd-2", ca("another"))
     with pytest.raises(PkiError, match="expected the phase new-leaves, found trust-both"):
-        store.retire_former()
+        store.retire_previous_ca()
 
 
 def test_a_ca_that_is_there_is_not_overwritten(store: CertificateStore) -> None:
     store.add_authority("etcd-1", ca("etcd CA"))
     store.switch_signer(now=NOW)
-    store.retire_former()
+    store.retire_previous_ca()
     with pytest.raises(PkiError, match="this CA already exists"):
         store.add_authority("etcd-1", ca("another"))
 
@@ -120,7 +120,7 @@ def test_a_write_that_ends_anywhere_leaves_a_phase_that_can_be_worked_with(
         for change in (
             lambda: store.add_authority("etcd-1", ca("etcd CA")),
             lambda: store.switch_signer(now=NOW),
-            store.retire_former,
+            store.retire_previous_ca,
         ):
             change()
     except KeyboardInterrupt:

@@ -165,10 +165,10 @@ class _Finder:
             if not selection.is_container:
                 objects.setdefault(selection.name, Deleted(Stored(selection.name, "", exists=True)))
         notes = [f"searched {self._coverage}", *self.notes]
-        if self._missing.is_cut:
+        if self._missing.is_truncated:
             notes.append(f"the cluster lacks more than {MOST_LISTED:,} objects, so not every other deletion is named")
         periods = periods_of(objects.values())
-        nearby = [missing for missing in self._missing.lacking if missing.times.overlaps(periods)]
+        nearby = [missing for missing in self._missing.still_missing if missing.times.overlaps(periods)]
         replaced = [(deleted, paths) for deleted, paths in self._replaced if deleted.stored.id not in objects]
         return Findings(objects, nearby, replaced, notes)
 
@@ -242,7 +242,7 @@ class _Finder:
         if self._request.folder is not None:
             return []
         return self._still_missing(
-            {container for stored in self._objects_to_restore() for container in stored.id.containers}
+            {container for stored in self._objects_to_restore() for container in stored.id.prerequisites}
         )
 
     def _still_missing(self, names: set[ObjectId]) -> list[ObjectId]:

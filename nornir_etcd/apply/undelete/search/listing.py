@@ -39,10 +39,10 @@ class Listing:
 
     check: Callable[[], None]
     objects: dict[ObjectId, Missing] = field(default_factory=dict)
-    is_cut: bool = False
+    is_truncated: bool = False
 
     @property
-    def lacking(self) -> list[Missing]:
+    def still_missing(self) -> list[Missing]:
         """The deleted objects that were not recreated, sorted by ID."""
         return [missing for _, missing in sorted(self.objects.items()) if not missing.exists]
 
@@ -52,7 +52,7 @@ class Listing:
         for missing in objects:
             self.check()
             if missing.name not in self.objects and len(self.objects) == MOST_LISTED:
-                self.is_cut = True
+                self.is_truncated = True
                 return
             if missing.name not in newer:
                 self.objects[missing.name] = missing
@@ -76,15 +76,15 @@ def list_deleted(
             with open_source() as source:
                 listing.add(missing_objects(coverage.extend(source, Clock(source)), request.namespace))
             covers_last_day = coverage.reach and coverage.reach < cluster.opened_at - LOOK_BACK
-            if listing.is_cut or (listing.lacking and covers_last_day):
+            if listing.is_truncated or (listing.still_missing and covers_last_day):
                 break
     except BackupError as error:
         if request.source is not None:
             raise
         notes.append(f"a backup was not searched: {error}")
-    if listing.is_cut:
+    if listing.is_truncated:
         notes.append(f"only {MOST_LISTED:,} are listed: select a namespace with {argument('namespace')}")
-    return listing.lacking, [f"compared with {coverage}", *notes]
+    return listing.still_missing, [f"compared with {coverage}", *notes]
 
 
 def missing_objects(timeline: Timeline, namespace: str = "") -> Iterator[Missing]:
@@ -96,7 +96,7 @@ def missing_objects(timeline: Timeline, namespace: str = "") -> Iterator[Missing
     namespaces = (lifetime for lifetime in source.lifetimes(NAMESPACES) if namespace in {"", lifetime.name.name})
     other_objects = (lifetime for lifetime in source.lifetimes("", namespace) if lifetime.name.resource != NAMESPACES)
     for lifetime in filter(timeline.has_ended, chain(namespaces, other_objects)):
-        intact, outline = source.before_deletion(lifetime, outline_of_value)
+        intact, outline = source.last_intact_state(lifetime, outline_of_value)
         if not is_routine(lifetime.name, outline):
             exists = timeline.cluster.version(lifetime.name) is not None
             yield Missing(lifetime.name, source.name, timeline.times(intact, intact), outline, exists)

@@ -155,7 +155,7 @@ class Search:
         # This decrypts the last versions in parallel. Few objects need an earlier one.
         self._reader.outlines(self._source, [(lifetime.name, lifetime.last) for lifetime in lifetimes])
         read = partial(self._reader.outline, self._source)
-        return self._states({lifetime: self._source.before_deletion(lifetime, read)[0] for lifetime in lifetimes})
+        return self._states({lifetime: self._source.last_intact_state(lifetime, read)[0] for lifetime in lifetimes})
 
     def _states(self, intact: dict[Lifetime, int]) -> list[_RestorePoint]:
         """Return each object's state at its given revision, or at the operator's time if that is earlier.
@@ -250,7 +250,7 @@ class Search:
                 replace(
                     stored,
                     exists=self._cluster.version(stored.id) is not None,
-                    is_named=bool(selection and selection.names(stored.id)),
+                    is_named=bool(selection and selection.names_explicitly(stored.id)),
                 ),
                 state.lifetime.created,
                 self._timeline.times(state.intact, state.revision),

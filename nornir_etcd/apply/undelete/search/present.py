@@ -45,7 +45,7 @@ def read_items(
 
 def living(api: Api, catalogue: Catalogue, names: Iterable[ObjectId]) -> dict[ObjectId, Body]:
     """Read the named objects from the API server, and return those that exist, even if they are terminating."""
-    urls = {name: name.url(resource.api_version) for name in names if (resource := catalogue.named(name.resource))}
+    urls = {name: name.url(resource.api_version) for name in names if (resource := catalogue.by_name(name.resource))}
     return {name: body for name, body in zip(urls, each(api.find, urls.values()), strict=True) if body}
 
 
@@ -122,7 +122,7 @@ def _version_to_read(name: ObjectId, previous: Body, definitions: Mapping[Object
     """Return the apiVersion in which to read an object. The preferred one may need a webhook that was deleted too."""
     if definition := definitions.get(definition_of(name)):
         return served_version(definition, previous.get("apiVersion", ""))
-    resource = catalogue.named(name.resource)
+    resource = catalogue.by_name(name.resource)
     return resource.api_version if resource else ""
 
 

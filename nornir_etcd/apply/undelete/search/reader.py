@@ -95,7 +95,7 @@ class Reader:
         self.check()
         if body := plain_object(name, value):
             return _validated_object(source, name, body)
-        resource = self.catalogue.named(name.resource)
+        resource = self.catalogue.by_name(name.resource)
         api_version = resource.api_version if resource else ""
         if name.is_custom and not api_version:  # The decoder finds the stored version, whichever it tries first.
             api_version = f"{name.resource.partition('.')[2]}/v1"

@@ -34,13 +34,13 @@ def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]
     remedies = _earlier_remedies(
         [deleted for deleted in objects.values() if deleted.stored.skipped in _DELETED_EARLIER]
     )
-    times = shared_times(deleted.others[0] for deleted in objects.values() if deleted.others)
+    times = shared_times(deleted.earlier_states[0] for deleted in objects.values() if deleted.earlier_states)
     rows = [_row(item, objects.get(item.id), remedies.get(item.id, ""), times.get(item.id)) for item in items]
     nearby = _nearby_roots(findings)[:MOST_NEARBY]
     lacking = {missing.name for missing in findings.nearby}
     # If a namespace is restored for only one of its objects, the remedy for its other objects names the namespace.
     targets = {missing.name: missing.name for missing in nearby if not missing.outline.has_finished}
-    targets |= {name: container for name in targets for container in name.containers if container in lacking}
+    targets |= {name: container for name in targets for container in name.prerequisites if container in lacking}
     remedies = _remedies(targets)
     for missing in nearby:
         when = "at about the same time" if missing.times.deleted_at else "after the same backup"
@@ -76,13 +76,13 @@ def search_notes(items: Iterable[Item], findings: Findings) -> list[str]:
 
 
 def _row(item: Item, deleted: Deleted | None, command: str, state_before: datetime | None = None) -> ObjectReport:
-    earlier_states = deleted.others if deleted and item.state != "left-out" else ()
+    earlier_states = deleted.earlier_states if deleted and item.state != "left-out" else ()
     remedies = [item.remedy, command]
     if earlier_states:
-        item = item.noting(f"it has {len(earlier_states) + 1} former states, and this is the newest")
+        item = item.with_note(f"it has {len(earlier_states) + 1} former states, and this is the newest")
         volume = volume_of(item.id, earlier_states[0].stored.body)
         if deleted and volume and volume != volume_of(item.id, deleted.stored.body):
-            item = item.noting(f"the state before had its data on the volume {volume.name}")
+            item = item.with_note(f"the state before had its data on the volume {volume.name}")
         remedies.append(_earlier_state_remedy(state_before))
     return ObjectReport(
         **item.id._asdict(),
@@ -114,7 +114,7 @@ def _nearby_roots(findings: Findings) -> list[Missing]:
     roots = (
         missing
         for missing in unrequested
-        if names.isdisjoint(missing.name.containers) and uids.isdisjoint(missing.outline.owners)
+        if names.isdisjoint(missing.name.prerequisites) and uids.isdisjoint(missing.outline.owners)
     )
     return sorted(roots, key=lambda missing: (missing.name.namespace, missing.name))
 
@@ -127,8 +127,8 @@ def _earlier_remedies(deletions: Sequence[Deleted]) -> dict[ObjectId, str]:
     remedies = _remedies(_top_owners([deleted.stored for deleted in deletions]))
     if len(deletions) > _MAX_NAMES_IN_COMMAND:
         for name, time in shared_times(deletions).items():
-            if name.containers:
-                remedies[name] = _accident_remedy(undelete_command(name.containers[-1:], "--at", exact_time(time)))
+            if name.prerequisites:
+                remedies[name] = _accident_remedy(undelete_command(name.prerequisites[-1:], "--at", exact_time(time)))
     return remedies
 
 

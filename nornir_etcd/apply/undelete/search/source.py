@@ -72,7 +72,7 @@ class Source:
         modified, created, value = next(self._values.versions(name.key(self._prefix), revision), (0, 0, None))
         return None if value is None else Version(created, modified, value)
 
-    def before_deletion(
+    def last_intact_state(
         self, lifetime: Lifetime, read_outline: Callable[[ObjectId, bytes], Outline]
     ) -> tuple[int, Outline]:
         """Return the last revision before the deletion of an object began, and its outline then.

@@ -18,7 +18,7 @@ def test_certificates_with_a_key_are_found_without_a_list(tmp_path: Path) -> Non
     (tmp_path / "node-alone.pem").write_text("public")
     paths = make_layout(str(tmp_path), str(tmp_path), f"{tmp_path}/data")
     paths = paths._replace(foreign=True, certificate=f"{tmp_path}/member-a.pem", key=f"{tmp_path}/member-a-key.pem")
-    survey = Survey(paths, paths.form.runtime, "0123abcd")
+    survey = Survey(paths, paths.deploy_mode.runtime, "0123abcd")
     script = f"crictl() {{ false; }}\n{searching_script(survey)}"
     stdout = subprocess.run(["/bin/sh"], input=script.encode(), capture_output=True, timeout=60, check=True).stdout
     assert "secret" not in unpacked(stdout)

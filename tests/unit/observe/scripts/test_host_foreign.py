@@ -70,7 +70,7 @@ class Service(Tree):
         """Where etcd's files lie."""
         paths = super().paths
         unit = {"etcd_deploy_mode": "systemd", "etcd_unit_path": f"{self.root}/system/etcd.service"}
-        return layout(paths.form.settings.model_copy(update=unit))
+        return layout(paths.deploy_mode.settings.model_copy(update=unit))
 
 
 @pytest.mark.costly

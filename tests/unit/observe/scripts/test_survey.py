@@ -41,9 +41,9 @@ from tests.unit.observe.scripts.hosts import (
 @pytest.mark.parametrize("mode", FORMS)
 def test_the_script_fits_into_the_packet_that_follows_its_request(mode: str) -> None:
     """A longer one waits a round trip: see `Transport.start_command`. 2 KiB are left for sudo and for longer paths."""
-    settings = make_layout("/etc/kubernetes/pki", "/etc/kubernetes", "/var/lib/etcd").form.settings
+    settings = make_layout("/etc/kubernetes/pki", "/etc/kubernetes", "/var/lib/etcd").deploy_mode.settings
     paths = layout(settings.model_copy(update={"etcd_deploy_mode": mode, "container_runtime": "docker"}))
-    script = Survey(paths, paths.form.runtime, TOKEN, host_details=True, sockets=True).script()
+    script = Survey(paths, paths.deploy_mode.runtime, TOKEN, host_details=True, sockets=True).script()
     assert len(gzip.compress(script.encode())) < 30 * 1024
 
 

@@ -157,13 +157,13 @@ def test_one_grows_to_three_one_learner_after_the_other() -> None:
     assert told(hosts, [entry(1)]) == [*join("m2", "add", 1), *join("m3", "add", 2)]
     _, steps = sequence(hosts, [entry(1)])
     assert [step.needs_acknowledgement for step in steps] == [True, False, True, True, False, False]
-    assert steps[2].least == Margin(2, 2)
+    assert steps[2].min_margin == Margin(2, 2)
 
 
 def test_three_grow_to_five_without_a_state_that_survives_nothing() -> None:
     hosts = [host(n) for n in (1, 2, 3)] + [host(4, EMPTY), host(5, EMPTY)]
     _, steps = sequence(hosts, [entry(1), entry(2), entry(3)])
-    assert [(step.after.voters, step.least.spare) for step in steps] == [(3, 1), (3, 1), (4, 1), (4, 1), (4, 1), (5, 2)]
+    assert [(step.after.voters, step.min_margin.spare) for step in steps] == [(3, 1), (3, 1), (4, 1), (4, 1), (4, 1), (5, 2)]
     assert not any(step.needs_acknowledgement for step in steps)
 
 
@@ -232,7 +232,7 @@ def test_a_host_with_its_data_at_another_address_is_re_addressed() -> None:
         ("re-address", "readdress-member", "m3", 3, 3),
     ]
     update, readdress = sequence(hosts, [entry(1), entry(2), entry(3)])[1]
-    assert update.least == Margin(2, 3)
+    assert update.min_margin == Margin(2, 3)
     assert update.stops
     assert update.needs_acknowledgement
     assert readdress.after == Margin(3, 3)
@@ -771,7 +771,7 @@ def test_no_other_order_has_a_wider_margin_at_its_narrowest(live: Live) -> None:
     doubtful = any(change.healthy is None for change in found.changes)
 
     def least(sequence: Sequence[Stage]) -> int:
-        spares = [step.least.spare for step in sequence]
+        spares = [step.min_margin.spare for step in sequence]
         # Who is not known to be healthy is worked on late, though it costs nothing that is known.
         return min([*spares, start.spare] if doubtful else spares)
 

@@ -219,7 +219,7 @@ def test_an_api_server_may_use_the_second_address_of_a_member_that_is_being_repa
     member = host(DUAL, 12, has="former")
     cluster = replace(deployed().cluster, members=(Member(member.name, member.address, member.settings),))
     owners = endpoint_owners(cluster, (), {member.name: member.host})
-    assert by_owner(member, urls(DUAL, 12, 2379), owners).named == dict.fromkeys(urls(DUAL, 12, 2379), "node12")
+    assert by_owner(member, urls(DUAL, 12, 2379), owners).hosts_by_url == dict.fromkeys(urls(DUAL, 12, 2379), "node12")
 
 
 @pytest.mark.parametrize(("second", "blocked"), [("open", False), ("silent", True)])

@@ -66,7 +66,7 @@ def judge(running: str, expected: str, known: str = "", **facts: Any) -> Verdict
 
 def rules(old: Version, new: Version) -> tuple[str, bool]:
     """State the rules anew, in plain words: the kind of a change of a whole cluster, and whether it may be made."""
-    bad = (new.line == (3, 5) and new.patch <= 2) or (new.line in ((3, 6), (3, 7)) and new.patch <= 3)
+    bad = (new.series == (3, 5) and new.patch <= 2) or (new.series in ((3, 6), (3, 7)) and new.patch <= 3)
     if old == new:
         return "none", True
     if old.minor == new.minor:
@@ -440,7 +440,7 @@ def test_a_change_that_is_let_through_is_over_one_border_and_above_its_floor(
         assert to.patch >= LEAST[to.minor]
     if verdict.kind not in ("none", "rollback"):
         bad = versions.known_bad(to)
-        assert bad is None or not bad.refused
+        assert bad is None or not bad.is_refused
 
 
 @given(mixes, any_release, st.integers(0, 60))
