@@ -14,16 +14,16 @@ from nornir_etcd.pki.certificate import describe
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-_NEVER = 2**62
-"""A revision that no cluster reaches."""
+_UNREACHABLE_REVISION = 2**62
+"""A revision so high that no cluster reaches it."""
 
 
 def refusal_in(error: Exception, certificate: str | None) -> Denial | None:
-    """Return the refusal that an error is; None if it is none.
+    """Return why etcd denied the client access, according to an error; None if the error has another cause.
 
     Args:
-        error: of a call to etcd.
-        certificate: path of the client certificate that was used; None if there was none.
+        error: the error of a call to etcd.
+        certificate: the path of the client certificate that was used; None if there was none.
     """
     if isinstance(error, EtcdTlsError):
         return None if error.is_other_server else Denial("tls", error=str(error))
@@ -32,21 +32,21 @@ def refusal_in(error: Exception, certificate: str | None) -> Denial | None:
 
 
 def root_refusal(client: MultiEndpointEtcd3Client, certificate: str | None, *, timeout: float) -> Denial | None:
-    """Return why etcd refuses a client the calls that need the role root; None if it does not, or does not answer.
+    """Try a call that needs the role root, and return why etcd denies it; None if allowed or unanswered.
 
-    Releases differ in what they refuse: 3.4.23 and 3.5.16 give their status to anyone, 3.5.30 only to root. All check
-    the role for a hash, and tell a missing user from a missing role there. They do that before they look at the
-    revision, so no hash is computed.
+    Releases differ in what they refuse: 3.4.23 and 3.5.16 give their status to anyone, 3.5.30 only to root. All
+    releases check the role for HashKV, and their errors distinguish a missing user from a missing role. They check the
+    role before the revision, so a request for an unreachable revision computes no hash.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        certificate: path of its client certificate; None if it has none.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`.
+        certificate: the path of the client certificate; None if the client has none.
+        timeout: the time limit in seconds.
     """
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
     try:
-        rpc.hash_kv(client, revision=_NEVER, timeout=timeout)
+        rpc.hash_kv(client, revision=_UNREACHABLE_REVISION, timeout=timeout)
     except EtcdError as error:
         refusal = refusal_in(error, certificate)
         return refusal if refusal and refusal.is_about_user else None

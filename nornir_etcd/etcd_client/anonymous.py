@@ -1,4 +1,4 @@
-"""Reads from a member without a certificate or password, to find out whether anyone can. No answer has a value."""
+"""Checks whether anyone can read from a member without a certificate or password. No stored value is read."""
 
 import base64
 import json
@@ -18,24 +18,25 @@ from nornir_etcd.model.exposure import Answer, Scheme
 from nornir_etcd.settings.addresses import ip
 
 KEY = b"health"
-"""The key that `etcdctl endpoint health` reads. It is only counted, by the member alone, so no quorum is needed."""
-_RANGE = json.dumps({"key": base64.b64encode(KEY).decode(), "count_only": True, "serializable": True})
+"""The key that `etcdctl endpoint health` reads. A serializable request only counts it, so no quorum is needed."""
+_RANGE_REQUEST = json.dumps({"key": base64.b64encode(KEY).decode(), "count_only": True, "serializable": True})
 _NO_USER = b"user name is empty"
 
 
 class Reader(NamedTuple):
-    """Reads from one port. Its methods return None if the port does not speak the scheme, or ends the connection.
+    """Sends requests without credentials to one port of a member.
 
-    They raise a NornirEtcdError if they cannot connect, or if there is no answer in time.
+    The `probe_` methods return None if the port does not use this scheme, or closes the connection. They raise a
+    NornirEtcdError if they cannot connect, or if there is no answer in time.
 
     Attributes:
-        scheme: with https, any certificate is accepted: nothing secret is sent.
-        address: IP address or name.
+        scheme: http or https. With https, any certificate is accepted, because nothing secret is sent.
+        address: an IP address or a host name.
         number: the TCP port.
-        timeout: seconds for each request.
-        dial: how to connect.
-        listen: returns a gRPC target for an address and a port; None to connect directly.
-        host: the value of the header Host without TLS; empty for the address.
+        timeout: the time limit in seconds for each request.
+        dial: the function that opens the TCP connection.
+        listen: a function that returns a gRPC target for an address and a port; None to connect directly.
+        host: the Host header for requests without TLS; empty to use the address.
     """
 
     scheme: Scheme
@@ -47,29 +48,36 @@ class Reader(NamedTuple):
     host: str = ""
 
     def as_peer(self) -> Answer | None:
-        """Ask for the member list, which only a peer port has at this path (etcdhttp/peer.go). It knows no users."""
+        """Request /members, and return whether the port is open to anyone as a peer port.
+
+        Only a peer port serves this path (etcdhttp/peer.go), and etcd's users and roles do not apply there.
+        """
         try:
             with self._session() as session:
                 response = session.get("/members")
         except (EtcdRefused, EtcdTlsError) as error:
-            return "closed" if _is_alert(error) else None
+            return "closed" if _is_certificate_alert(error) else None
         return "open" if response.status == HTTPStatus.OK and b'"peerURLs"' in response.body else "closed"
 
     def as_client(self) -> Answer | None:
-        """Count one key. A port may have only the JSON gateway (--listen-client-http-urls), or only gRPC."""
+        """Count one key, and return whether the port is open to anyone as a client port.
+
+        HTTP is tried first and then gRPC, because a port may serve only the JSON gateway (--listen-client-http-urls) or
+        only gRPC.
+        """
         try:
             with self._session() as session:
-                response = session.post("/v3/kv/range", _RANGE)
+                response = session.post("/v3/kv/range", _RANGE_REQUEST)
         except (EtcdRefused, EtcdTlsError) as error:
-            return "closed" if _is_alert(error) else self._with_grpc()
+            return "closed" if _is_certificate_alert(error) else self._probe_with_grpc()
         if response.status == HTTPStatus.OK and b'"header"' in response.body:
             return "open"
         if _NO_USER in response.body:
             return "authenticates"
-        return self._with_grpc() or "closed"
+        return self._probe_with_grpc() or "closed"
 
     def release(self) -> str:
-        """Return etcd's release; empty after any error. Unlike a member's status, it never needs a user."""
+        """Read etcd's release from /version, which unlike Status never needs a user; empty after any error."""
         with suppress(NornirEtcdError, ValueError, RecursionError, TypeError, KeyError), self._session() as session:
             return str(json.loads(session.get("/version").body)["etcdserver"])
         return ""
@@ -77,12 +85,13 @@ class Reader(NamedTuple):
     def _session(self) -> AbstractContextManager[https.Session]:
         if self.scheme == "http":
             return https.plain_session(self.address, self.number, timeout=self.timeout, dial=self.dial, host=self.host)
-        name = ATTEMPT_NAME if ip(self.address) else self.address  # a proxy may need the real name to find the member
+        # A proxy may need the real host name to find the member.
+        name = ATTEMPT_NAME if ip(self.address) else self.address
         return https.session(
             self.address, self.number, {}, timeout=self.timeout, server_name=name, verify=False, dial=self.dial
         )
 
-    def _with_grpc(self) -> Answer | None:
+    def _probe_with_grpc(self) -> Answer | None:
         from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
         target = self.listen(self.address, self.number) if self.listen else f"{url_host(self.address)}:{self.number}"
@@ -101,7 +110,7 @@ class Reader(NamedTuple):
         return "open"
 
 
-def _is_alert(error: EtcdError) -> bool:
-    """Whether the server has ended TLS with an alert about the missing certificate."""
+def _is_certificate_alert(error: EtcdError) -> bool:
+    """Return whether the server ended TLS with an alert about the missing client certificate."""
     reason = getattr(error.__cause__, "reason", None) or ""
     return isinstance(error.__cause__, ssl.SSLError) and "_ALERT_" in reason and "CERTIFICATE" in reason

@@ -1,4 +1,4 @@
-"""Checks the note that the API servers of Kubernetes keep about their last compaction."""
+"""Checks the key in which Kubernetes API servers record their last compaction of etcd."""
 
 from __future__ import annotations
 
@@ -14,30 +14,32 @@ if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
 COMPACTED_KEY = b"compact_rev_key"
-"""An API server notes a revision here, and then compacts (staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go).
-Its first note is 0, without a compaction."""
+"""The key to which an API server writes a revision before it compacts etcd up to that revision.
+
+The first value is 0, and no compaction follows it (staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go).
+"""
 SECONDS_TO_COMPACT = 1.0
-"""Time for an API server between its two requests."""
+"""The time that an API server is given between writing `COMPACTED_KEY` and compacting."""
 
 
 def has_noted_compaction(client: MultiEndpointEtcd3Client, compacted: int, *, timeout: float) -> bool:
-    """Return whether an API server has noted a revision, and etcd is compacted up to it.
+    """Return whether an API server has written a revision to `COMPACTED_KEY`, and etcd is compacted up to it.
 
     Args:
-        client: `connection` of the plugin `etcd`.
+        client: the client of the connection plugin `etcd`.
         compacted: a revision up to which etcd is known to be compacted; 0 if there is none.
-        timeout: seconds for each request.
+        timeout: the time limit in seconds for each request.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
-    note = read_key(client, COMPACTED_KEY, timeout=timeout)
-    if note is None or not note.value.isdigit() or len(note.value) > len(str(2**63)):
+    record = read_key(client, COMPACTED_KEY, timeout=timeout)
+    if record is None or not record.value.isdigit() or len(record.value) > len(str(2**63)):
         return False
-    revision = int(note.value)
+    revision = int(record.value)
     if revision <= compacted:
         return True
-    if revision > note.mod_revision:  # no API server has seen that revision
+    if revision > record.mod_revision:  # An API server cannot have seen a revision later than its own write.
         return False
     time.sleep(SECONDS_TO_COMPACT)
     try:

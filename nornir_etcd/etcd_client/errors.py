@@ -1,6 +1,6 @@
-"""Explains errors of calls to etcd, and how to fix them.
+"""Turns failed gRPC calls to etcd into errors that name the cause and the remedy.
 
-The texts are from etcd's api/v3rpc/rpctypes/error.go.
+etcd's error messages are taken from its api/v3rpc/rpctypes/error.go.
 """
 
 import re
@@ -26,13 +26,13 @@ _REFUSALS: dict[str, Cause] = {
     "etcdserver: user name not found": "no user",
     "etcdserver: permission denied": "no role",
     "etcdserver: user name is empty": "no name",
-    # From server/auth/store.go: the calls for a hash and a snapshot do not translate them.
+    # HashKV and Snapshot return these errors of server/auth/store.go without translating them.
     "auth: user not found": "no user",
     "auth: permission denied": "no role",
     "auth: user name is empty": "no name",
     "etcdserver: too many requests": "busy",
 }
-"""The errors that are about the client or the load, and not about the member's health."""
+"""etcd's error messages that concern the client's rights or the load, rather than the member's health."""
 
 QUORUM = "check that a majority of the members is running, and check their load and disks"
 ADDRESS = "check that address and port are those of etcd's client URL"
@@ -64,37 +64,31 @@ REMEDIES = {
     "etcdserver: user name is empty": _NAME_USER,
     "etcdserver: too many requests": "etcd is overloaded; run the same command again later",
 }
-"""The remedy, by etcd's error text. The callers explain other errors."""
+"""The remedy for each of etcd's error messages. Callers add the remedy for errors that are not listed."""
 
-# Codes without a message from etcd: the call was interrupted, and may have taken effect.
+# If etcd sent no message of its own, these gRPC codes mean that the call was interrupted and may have taken effect.
 _UNSPECIFIC_CODES = ("UNKNOWN", "CANCELLED", "INTERNAL")
 
 
 def is_refusal(error: Exception, *texts: str) -> bool:
-    """Return whether an error is one of these refusals of etcd. Compares whole texts: one is the beginning of another.
+    """Return whether etcd refused a call with one of the given messages.
+
+    Whole messages are compared, because `NOT_A_LEARNER` is a prefix of `LEARNER_NOT_READY`.
 
     Args:
-        error: any.
-        texts: constants in this module.
+        error: any exception.
+        texts: etcd's error messages, such as the constants in this module.
     """
     return isinstance(error, EtcdRefused) and error.found.partition(" ")[2] in texts
 
 
 def refusal_cause(error: Exception) -> Cause | None:
-    """Return why etcd does not serve a client; None if the error is about something else.
-
-    Args:
-        error: any.
-    """
+    """Return why etcd does not serve a client, such as a missing role or overload; None for other errors."""
     return next((cause for text, cause in _REFUSALS.items() if is_refusal(error, text)), None)
 
 
 def is_temporary(error: Exception) -> bool:
-    """Return whether an error is temporary: nothing was changed, and the same call may be repeated.
-
-    Args:
-        error: any.
-    """
+    """Return whether an error is temporary: nothing was changed, and the same call may be repeated."""
     return is_refusal(error, LEARNER_NOT_READY, UNHEALTHY, LEADER_CHANGED, NOT_LEADER, NO_LEADER)
 
 
@@ -111,25 +105,25 @@ def is_doubtful(error: Exception) -> bool:
 
 
 class _Cause(NamedTuple):
-    """The meaning of a part of an error's text."""
+    """A rule that maps a substring of a gRPC error to an exception class, a reason and a remedy."""
 
     text: str
     error: type[EtcdError]
-    reason: str  # empty: gRPC's own text, shortened
+    reason: str  # If the reason is empty, gRPC's own message is shortened and used instead.
     remedy: str
     is_other_server: bool = False
 
 
-_CA = "check that cacert is the CA of the served certificate"
-_CLIENT_CERTIFICATE = (
+_CA_REMEDY = "check that cacert is the CA of the served certificate"
+_CLIENT_CERTIFICATE_REMEDY = (
     "use a client certificate that is valid now and issued by a CA that etcd trusts, "
     "with the name in --client-cert-allowed-hostname if that is set"
 )
-_RENEW = "run `nornir-etcd certs renew`, or correct the clock"
+_RENEW_REMEDY = "run `nornir-etcd certs renew`, or correct the clock"
 _CLIENT_REFUSED = "the client certificate was refused, or none was sent"
-_NAME = "issue the member's certificate again with this address among its SANs"
-_NETWORK = "check address, routes and firewall"
-_DEADLINE = "context deadline exceeded"
+_SAN_REMEDY = "issue the member's certificate again with this address among its SANs"
+_NETWORK_REMEDY = "check address, routes and firewall"
+_DEADLINE_EXCEEDED = "context deadline exceeded"
 _NO_HTTP2 = "the server speaks TLS without HTTP/2, so it is not etcd"
 _NO_GRPC = "the server does not speak gRPC, so it is not etcd"
 
@@ -138,19 +132,19 @@ _NO_GRPC = "the server does not speak gRPC, so it is not etcd"
 # UNAVAILABLE.
 _CAUSES = (
     _Cause("etcdserver: request timed out", EtcdTimeout, "", QUORUM),
-    # gRPC also sends the deadline to the server. If etcd notices it first, its error has the code UNKNOWN.
-    _Cause(_DEADLINE, EtcdTimeout, "", QUORUM),
+    # gRPC also sends the deadline to the server. If etcd notices the expiry first, the error has the code UNKNOWN.
+    _Cause(_DEADLINE_EXCEEDED, EtcdTimeout, "", QUORUM),
     _Cause("etcdserver: ", EtcdRefused, "", ""),
-    _Cause("certificate has expired", EtcdTlsError, "its certificate, or a CA, has expired", _RENEW),
-    _Cause("certificate is not yet valid", EtcdTlsError, "its certificate is not valid yet", _RENEW),
-    _Cause("CERTIFICATE_VERIFY_FAILED", EtcdTlsError, "its certificate is not signed by the CA in cacert", _CA),
-    _Cause("Hostname Verification Check failed", EtcdTlsError, "its certificate is for other names", _NAME),
-    # TLS 1.2: etcd's alert ends the handshake. TLS 1.3: the alert comes after the handshake, and gRPC cannot read it.
-    _Cause("_ALERT_", EtcdTlsError, _CLIENT_REFUSED, _CLIENT_CERTIFICATE),
-    _Cause("TSI_DATA_CORRUPTED", EtcdTlsError, _CLIENT_REFUSED, _CLIENT_CERTIFICATE),
+    _Cause("certificate has expired", EtcdTlsError, "its certificate, or a CA, has expired", _RENEW_REMEDY),
+    _Cause("certificate is not yet valid", EtcdTlsError, "its certificate is not valid yet", _RENEW_REMEDY),
+    _Cause("CERTIFICATE_VERIFY_FAILED", EtcdTlsError, "its certificate is not signed by the CA in cacert", _CA_REMEDY),
+    _Cause("Hostname Verification Check failed", EtcdTlsError, "its certificate is for other names", _SAN_REMEDY),
+    # In TLS 1.2, etcd's alert ends the handshake. In TLS 1.3, the alert comes later, and gRPC cannot read it.
+    _Cause("_ALERT_", EtcdTlsError, _CLIENT_REFUSED, _CLIENT_CERTIFICATE_REMEDY),
+    _Cause("TSI_DATA_CORRUPTED", EtcdTlsError, _CLIENT_REFUSED, _CLIENT_CERTIFICATE_REMEDY),
     _Cause("missing selected ALPN", EtcdTlsError, _NO_HTTP2, ADDRESS, is_other_server=True),
     _Cause("WRONG_VERSION_NUMBER", EtcdTlsError, "the server does not use TLS", ADDRESS),
-    # The connection attempt timed out between TCP and TLS.
+    # The connection attempt timed out after TCP had connected, but before the TLS handshake was done.
     _Cause("Handshake read failed (Endpoint closing)", EtcdTimeout, "connected, but no TLS handshake", RUNNING),
     _Cause("Handshake read failed", EtcdTlsError, "it closed the TLS handshake, so it serves no TLS", ADDRESS),
     _Cause("handshake failed", EtcdTlsError, "", ADDRESS),
@@ -158,18 +152,18 @@ _CAUSES = (
     _Cause("Connection refused", EtcdUnreachable, "connection refused", RUNNING),
     _Cause("No such file or directory", EtcdUnreachable, "no such unix socket", "check that its tunnel is open"),
     _Cause("address lookup failed", EtcdUnreachable, "the name does not resolve", "check the address"),
-    _Cause("timed out", EtcdUnreachable, "no answer to the TCP connection", _NETWORK),
-    _Cause("handshaker shutdown", EtcdUnreachable, "no answer to the TCP connection", _NETWORK),
-    _Cause("Failed to connect to remote host", EtcdUnreachable, "", _NETWORK),
+    _Cause("timed out", EtcdUnreachable, "no answer to the TCP connection", _NETWORK_REMEDY),
+    _Cause("handshaker shutdown", EtcdUnreachable, "no answer to the TCP connection", _NETWORK_REMEDY),
+    _Cause("Failed to connect to remote host", EtcdUnreachable, "", _NETWORK_REMEDY),
     _Cause("Failed parsing HTTP/2", EtcdUnreachable, _NO_GRPC, ADDRESS, is_other_server=True),
 )
 
-_OTHER_CAUSES = {
+_CAUSES_BY_CODE = {
     "DEADLINE_EXCEEDED": _Cause("", EtcdTimeout, "", QUORUM),
-    # In TLS 1.3, a reset may also mean that the client certificate was rejected: it discards the alert before it.
+    # In TLS 1.3, a rejected client certificate may show only as a TCP reset, which discards the preceding alert.
     "UNAVAILABLE": _Cause("", EtcdUnreachable, "", "see etcd's log: it is stopping, or refuses the client certificate"),
 }
-_REFUSED = _Cause("", EtcdRefused, "", "")
+_DEFAULT_CAUSE = _Cause("", EtcdRefused, "", "")
 
 
 def explain_rpc_error(code: str, details: str, *, endpoint: str, timeout: float) -> EtcdError:
@@ -181,13 +175,14 @@ def explain_rpc_error(code: str, details: str, *, endpoint: str, timeout: float)
         endpoint: the channel's target.
         timeout: the call's time limit in seconds.
     """
-    cause = next((cause for cause in _CAUSES if cause.text in details), _OTHER_CAUSES.get(code, _REFUSED))
+    cause = next((cause for cause in _CAUSES if cause.text in details), _CAUSES_BY_CODE.get(code, _DEFAULT_CAUSE))
     reason = cause.reason or _shorten(details)
     if cause.error is EtcdRefused:
         reason = f"{code} {reason}"
     if cause.error is EtcdTimeout:
-        # etcd and an attempt to connect have their own limits. gRPC's own text for a deadline adds nothing.
-        limit = f"within {timeout:g} s" if cause.text in {"", _DEADLINE} else "in time"
+        # `timeout` is named only if it was the limit that expired: etcd and connection attempts have their own limits.
+        # gRPC's own message about a deadline adds nothing.
+        limit = f"within {timeout:g} s" if cause.text in {"", _DEADLINE_EXCEEDED} else "in time"
         reason = f"no answer {limit}" + (f" ({reason})" if cause.text else "")
     remedy = cause.remedy or REMEDIES.get(details, "")
     error = cause.error(f"etcd at {endpoint}", found=reason, remedy=remedy)

@@ -1,6 +1,7 @@
-"""Sends HTTP requests to a member: to its client port, or to the port that its flags name for that.
+"""Sends HTTP requests to a member: to its client port, or to a separate HTTP port that its flags configure.
 
-Only its host shows a member's flags. So an observation leaves them with the host's connections, like the tunnel.
+A member's flags can only be read on its host. An observation therefore stores them in `host.connections`, beside the
+tunnel, for later requests.
 """
 
 import socket
@@ -26,8 +27,8 @@ T = TypeVar("T")
 CONNECTION_NAME = "etcd_http"
 
 
-class _Noted(NamedTuple):
-    """The member as its host has last shown it, in the shape of a connection, so that it ends with the others."""
+class _StoredMember(NamedTuple):
+    """The last observed state of a member. It poses as a connection, so Nornir drops it with the real ones."""
 
     member: MemberState
 
@@ -36,23 +37,26 @@ class _Noted(NamedTuple):
 
 
 def note_flags(host: Host, member: MemberState) -> None:
-    """Let further requests follow the flags of a member whose host was just read."""
-    host.connections[CONNECTION_NAME] = cast("ConnectionPlugin", _Noted(member))
+    """Store a member's newly observed flags on its Nornir host, so that HTTP requests use the right port."""
+    host.connections[CONNECTION_NAME] = cast("ConnectionPlugin", _StoredMember(member))
 
 
 def forget_flags(host: Host) -> None:
-    """Send further requests to the client port: the flags may have changed, and the host may be down."""
+    """Drop the stored flags, so that later HTTP requests go to the client port.
+
+    The flags may have changed, and the host may be down.
+    """
     host.connections.pop(CONNECTION_NAME, None)
 
 
-def _noted(host: Host) -> MemberState | None:
-    noted = cast("_Noted | None", host.connections.get(CONNECTION_NAME))
-    return noted.member if noted else None
+def _stored_member(host: Host) -> MemberState | None:
+    stored = cast("_StoredMember | None", host.connections.get(CONNECTION_NAME))
+    return stored.member if stored else None
 
 
 def known_flags(host: Host) -> Mapping[str, str]:
-    """Return the noted flags. If the host has not shown them, return those that the inventory has."""
-    member = _noted(host)
+    """Return the flags that `remember_flags` stored, or the inventory's flags if the host could not be read."""
+    member = _stored_member(host)
     if member is None:
         return {}
     if not isinstance(member.flags, Unknown):
@@ -62,28 +66,31 @@ def known_flags(host: Host) -> Mapping[str, str]:
 
 
 def over_http(route: Route, ask: Callable[[https.Session], T]) -> T:
-    """Return the result of requests that only read, from the first port that answers them.
+    """Call `ask` with an HTTP session to each of the member's ports in turn, and return the first result.
 
-    The client port is always among them, because a file may have flags with which etcd was not started yet.
+    `ask` must only read, because it may be repeated. The client port is always the last attempt, because the member's
+    definition may have flags with which etcd has not been started yet.
 
     Raises:
-        NornirEtcdError: the error of the first port.
+        NornirEtcdError: a port timed out, or all ports failed. In that case, this is the first port's error.
     """
     flags = known_flags(route.host)
-    member = _noted(route.host)
+    member = _stored_member(route.host)
     has_ssh = member is not None and member.host.error is None
 
-    def ask_by_name(session: https.Session) -> T:
+    def ask_with_host_header(session: https.Session) -> T:
         return ask(session._replace(host=whitelisted_host(flags)))
 
-    ports = [port for port in separate_ports(flags, route.address) if has_ssh or _is_direct(route, port.address)]
-    attempts = [partial(_ask_separate_port, route, port, ask_by_name, has_ssh=has_ssh) for port in ports]
+    ports = [
+        port for port in separate_ports(flags, route.address) if has_ssh or _may_dial_directly(route, port.address)
+    ]
+    attempts = [partial(_ask_separate_port, route, port, ask_with_host_header, has_ssh=has_ssh) for port in ports]
     errors = []
-    for attempt in [*attempts, partial(_ask_client_port, route, ask_by_name)]:
+    for attempt in [*attempts, partial(_ask_client_port, route, ask_with_host_header)]:
         try:
             return attempt()
         except NornirEtcdError as error:  # noqa: PERF203 - each attempt is a connection
-            if isinstance(error, EtcdTimeout):  # a member that hangs does so on all ports
+            if isinstance(error, EtcdTimeout):  # A member that hangs does so on all ports.
                 raise
             errors.append(error)
     raise errors[0]
@@ -91,7 +98,7 @@ def over_http(route: Route, ask: Callable[[https.Session], T]) -> T:
 
 def _ask_client_port(route: Route, ask: Callable[[https.Session], T]) -> T:
     if route.kept is not None and route.kept.session is not None and route.kept.session.is_open:
-        with suppress(EtcdRefused):  # the member may have closed it since
+        with suppress(EtcdRefused):  # The member may have closed the connection since its last use.
             return ask(route.kept.session.renewed())
     with route.session() as session:
         return ask(session)
@@ -105,15 +112,18 @@ def _ask_separate_port(route: Route, port: HttpPort, ask: Callable[[https.Sessio
 
 
 def _dial_from_host(route: Route, tunnel: Tunnel, address: str, port: int, timeout: float) -> socket.socket:
-    """Connect through the host, which no firewall keeps out. If its sshd forwards nothing, connect from here."""
+    """Connect through SSH, which firewalls do not block. If that fails, connect directly if this is allowed."""
     try:
         return tunnel.dial(address, port, timeout)
     except RemoteError:
-        if not _is_direct(route, address):
+        if not _may_dial_directly(route, address):
             raise
     return tls.dial(address, port, timeout)
 
 
-def _is_direct(route: Route, address: str) -> bool:
-    """Whether the controller may connect to an address. From here, any but the member's may be another machine's."""
+def _may_dial_directly(route: Route, address: str) -> bool:
+    """Return whether the controller may connect to an address without the SSH tunnel.
+
+    Only the member's own address qualifies. From the controller, any other address may lead to a different machine.
+    """
     return route.tunnel is None and address == route.member.address

@@ -1,4 +1,4 @@
-"""Leases, and keys that belong to them, through the client of the connection plugin `etcd`. One call each."""
+"""Manages etcd leases and the keys that are attached to them. Each function makes one gRPC call."""
 
 from __future__ import annotations
 
@@ -12,9 +12,11 @@ from nornir_etcd.exceptions import EtcdRefused
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-_COMPARE_MOD = 2  # Compare.CompareTarget in etcd's api/etcdserverpb/rpc.proto; the expected result EQUAL is 0
-_LEASE_EXISTS = "lease already exists"  # etcd's api/v3rpc/rpctypes/error.go
-_LISTED_BYTES = 12  # of a lease in their list: 3, and 9 for an ID that etcd has chosen
+# This is a Compare.CompareTarget of etcd's api/etcdserverpb/rpc.proto. The operator defaults to EQUAL, which is 0.
+_COMPARE_MOD = 2
+_LEASE_EXISTS = "lease already exists"  # The message is from etcd's api/v3rpc/rpctypes/error.go.
+# In a LeaseLeases response, each lease takes 3 bytes of framing, and 9 bytes for an ID that etcd has chosen.
+_BYTES_PER_LEASE = 12
 
 
 class LeasedKey(NamedTuple):
@@ -29,13 +31,13 @@ def grant(client: MultiEndpointEtcd3Client, lease: int, *, ttl: int, timeout: fl
     """Grant a lease with an ID that the caller chooses, so that a repeated call does not create a second lease.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        lease: its ID, a positive 63-bit number; an existing lease is left unchanged.
-        ttl: seconds until it expires unless it is kept alive; etcd uses at least its election timeout.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`.
+        lease: the lease's ID, a positive 63-bit number; an existing lease is left unchanged.
+        ttl: seconds until the lease expires unless it is kept alive; etcd uses at least its election timeout.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     try:
         call_etcd(client, "Lease/LeaseGrant", timeout, TTL=ttl, ID=lease)
@@ -45,65 +47,67 @@ def grant(client: MultiEndpointEtcd3Client, lease: int, *, ttl: int, timeout: fl
 
 
 def keep_alive(client: MultiEndpointEtcd3Client, lease: int, *, timeout: float) -> int:
-    """Renew a lease for its full time.
+    """Renew a lease for its full TTL.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        lease: its ID.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`.
+        lease: the lease's ID.
+        timeout: the time limit in seconds.
 
     Returns:
-        The seconds until it expires; 0 if there is no such lease.
+        The seconds until the lease expires; 0 if there is no such lease.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
-    # This method uses streams. With one request it returns one response, and is transmitted like any other call.
+    # LeaseKeepAlive is a streaming method. With one request and one response, it equals a unary call on the wire.
     return int(call_etcd(client, "Lease/LeaseKeepAlive", timeout, ID=lease).TTL)
 
 
 def revoke(client: MultiEndpointEtcd3Client, lease: int, *, timeout: float) -> None:
-    """End a lease, and delete every key that belongs to it.
+    """Revoke a lease, which deletes every key that is attached to it.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        lease: its ID.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`.
+        lease: the lease's ID.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses; EtcdRefused if there is no such lease.
+        EtcdError: the call failed. It is EtcdRefused if there is no such lease.
     """
     call_etcd(client, "Lease/LeaseRevoke", timeout, ID=lease)
 
 
 def count_leases(client: MultiEndpointEtcd3Client, *, timeout: float) -> tuple[int, bool]:
-    """Return the number of leases, and whether it is estimated: from the size of a list that exceeds one answer.
+    """Return the number of leases, and whether that number is an estimate.
+
+    If the list of leases exceeds gRPC's message limit, the number is estimated from the size that the error reports.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     try:
         return len(call_etcd(client, "Lease/LeaseLeases", timeout).leases), False
     except EtcdRefused as error:
         if not (too_large := re.match(TOO_LARGE, error.found)):
             raise
-        return int(too_large[1]) // _LISTED_BYTES, True
+        return int(too_large[1]) // _BYTES_PER_LEASE, True
 
 
 def read_key(client: MultiEndpointEtcd3Client, key: bytes, *, timeout: float) -> LeasedKey | None:
-    """Read a key through a quorum; None if it does not exist.
+    """Read a key with a linearizable request; return None if the key does not exist.
 
     Args:
-        client: `connection` of the plugin `etcd`.
+        client: the client of the connection plugin `etcd`.
         key: the key.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     return _first_key(call_etcd(client, "KV/Range", timeout, key=key))
 
@@ -111,22 +115,22 @@ def read_key(client: MultiEndpointEtcd3Client, key: bytes, *, timeout: float) ->
 def put_key(  # noqa: PLR0913 - the key with its new and its expected state
     client: MultiEndpointEtcd3Client, key: bytes, value: bytes, *, lease: int, mod_revision: int, timeout: float
 ) -> LeasedKey | None:
-    """Write a key, if nobody has changed it in the meantime.
+    """Write a key in a transaction, provided that its mod revision is still the expected one.
 
     Args:
-        client: `connection` of the plugin `etcd`.
+        client: the client of the connection plugin `etcd`.
         key: the key.
-        value: its value.
-        lease: ID of the lease that it belongs to.
-        mod_revision: the revision that last wrote it; 0 if it must not exist yet.
-        timeout: seconds.
+        value: the value to write.
+        lease: the ID of the lease to attach the key to.
+        mod_revision: the expected revision of the key's last write; 0 if the key must not exist yet.
+        timeout: the time limit in seconds.
 
     Returns:
         The current key. If it has the given lease, it was written; otherwise somebody else wrote it. None if it no
         longer exists.
 
     Raises:
-        EtcdError: one of its subclasses; after an EtcdTimeout or EtcdUnreachable, the key may have been written.
+        EtcdError: the call failed. After an EtcdTimeout or EtcdUnreachable, the key may have been written.
     """
     answer = call_etcd(
         client,
@@ -142,5 +146,5 @@ def put_key(  # noqa: PLR0913 - the key with its new and its expected state
 
 
 def _first_key(answer: Any) -> LeasedKey | None:
-    """Return the only key in a RangeResponse."""
+    """Return the only key in a RangeResponse; None if the response is empty."""
     return next((LeasedKey(key.value, key.mod_revision, key.lease) for key in answer.kvs), None)

@@ -1,7 +1,7 @@
-"""Calls that release space in the database of a member: https://etcd.io/docs/v3.5/op-guide/maintenance/.
+"""Compacts and defragments a member's database: https://etcd.io/docs/v3.5/op-guide/maintenance/.
 
-Each takes `connection` of the plugin `etcd`, whose user needs the role root if authentication is on, and raises a
-subclass of `EtcdError`. etcd finishes the work even if the caller has gone.
+Both functions take the client of the connection plugin `etcd`, and raise a subclass of `EtcdError` if the call fails.
+If authentication is on, the client's user needs the role root. etcd finishes the work even if the client disconnects.
 """
 
 from __future__ import annotations
@@ -17,9 +17,10 @@ if TYPE_CHECKING:
 
 
 def compact(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) -> None:
-    """Drop the revisions before this one on all members, and wait until the member that was asked has removed them.
+    """Compact the cluster up to `revision`, and wait until the connected member has removed the old revisions.
 
-    If they were dropped before, it only waits (compactBarrier in server/storage/mvcc/kvstore.go).
+    If the cluster is already compacted that far, the call only waits (compactBarrier in
+    server/storage/mvcc/kvstore.go).
     """
     try:
         call_etcd(client, "KV/Compact", timeout, revision=revision, physical=True)
@@ -29,5 +30,5 @@ def compact(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) 
 
 
 def defragment(client: MultiEndpointEtcd3Client, *, timeout: float) -> None:
-    """Copy the member's database into a new file without free space. Meanwhile, it answers no reads and writes."""
+    """Rewrite the member's database without its free space. Meanwhile, the member serves no reads or writes."""
     call_etcd(client, "Maintenance/Defragment", timeout)

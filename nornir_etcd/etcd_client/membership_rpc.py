@@ -1,7 +1,7 @@
-"""Runtime reconfiguration through the client of the connection plugin `etcd`. One call each, without retries.
+"""Adds, promotes, updates and removes members, and disarms their alarms. No change is retried.
 
-See https://etcd.io/docs/v3.5/op-guide/runtime-configuration/. After an error for which errors.is_doubtful is true, the
-change may have been made, or may still be made: check the member list.
+See https://etcd.io/docs/v3.5/op-guide/runtime-configuration/. If `errors.may_have_taken_effect` is true for an error,
+the change may have been made, or may still be made, so the caller must check the member list.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from nornir_etcd.etcd.answers import MemberList
 
 
-_ALARM_DEACTIVATE = 2  # AlarmRequest.AlarmAction in etcd's api/etcdserverpb/rpc.proto
+_ALARM_DEACTIVATE = 2  # This is an AlarmRequest.AlarmAction of etcd's api/etcdserverpb/rpc.proto.
 
 
 def live_members(client: MultiEndpointEtcd3Client, *, timeout: float) -> MemberList:
@@ -27,11 +27,11 @@ def live_members(client: MultiEndpointEtcd3Client, *, timeout: float) -> MemberL
     member has applied every agreed change, because membership changes are in the same log.
 
     Args:
-        client: `connection` of the plugin `etcd`, to a voter.
-        timeout: seconds for each of the two calls.
+        client: a client that is connected to a voter.
+        timeout: the time limit in seconds for each of the two calls.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     linearizable_read(client, timeout=timeout)
     return member_list(client, linearizable=True, timeout=timeout)
@@ -41,15 +41,15 @@ def member_add(client: MultiEndpointEtcd3Client, *, peer_url: str, timeout: floa
     """Add a member as a learner. It does not count for the quorum until it is promoted.
 
     Args:
-        client: `connection` of the plugin `etcd`, to a voter.
-        peer_url: its peer URL, or several separated by commas.
-        timeout: seconds.
+        client: a client that is connected to a voter.
+        peer_url: the new member's peer URL, or several separated by commas.
+        timeout: the time limit in seconds.
 
     Returns:
-        Its ID, which is different after every call.
+        The new member's ID, which is different after every call.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     request = f"member add {peer_url}"
     return int(
@@ -66,26 +66,26 @@ def member_promote(client: MultiEndpointEtcd3Client, *, member_id: int, timeout:
     (PromoteMember in server/etcdserver/server.go).
 
     Args:
-        client: `connection` of the plugin `etcd`, to a voter.
+        client: a client that is connected to a voter.
         member_id: ID of the learner.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     _request_change(client, f"member promote {member_id:x}", "Cluster/MemberPromote", timeout, ID=member_id)
 
 
 def member_remove(client: MultiEndpointEtcd3Client, *, member_id: int, timeout: float) -> None:
-    """Remove a member permanently. It exits a second after it learns of this. It may be the queried member itself.
+    """Remove a member permanently, which may be the connected one. It exits a second after it learns of this.
 
     Args:
-        client: `connection` of the plugin `etcd`, to a voter.
-        member_id: its ID.
-        timeout: seconds.
+        client: a client that is connected to a voter.
+        member_id: the member's ID.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     _request_change(client, f"member remove {member_id:x}", "Cluster/MemberRemove", timeout, ID=member_id)
 
@@ -93,33 +93,33 @@ def member_remove(client: MultiEndpointEtcd3Client, *, member_id: int, timeout: 
 def member_update(client: MultiEndpointEtcd3Client, *, member_id: int, peer_url: str, timeout: float) -> None:
     """Replace all peer URLs of a voter in the member list with new ones.
 
-    Never use it for a learner: etcd before 3.5.31 and 3.6.12 would then list it as a voter, although it is none, and no
+    Never update a learner: etcd before 3.5.31 and 3.6.12 would then list it as a voter, although it cannot vote, and no
     longer promote it (etcd#21736).
 
     Args:
-        client: `connection` of the plugin `etcd`, to a voter.
-        member_id: its ID.
+        client: a client that is connected to a voter.
+        member_id: the member's ID.
         peer_url: the new peer URL, or several separated by commas.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     request = f"member update {member_id:x} to {peer_url}"
     _request_change(client, request, "Cluster/MemberUpdate", timeout, ID=member_id, peerURLs=peer_url.split(","))
 
 
 def disarm_alarm(client: MultiEndpointEtcd3Client, *, member_id: int, kind: str, timeout: float) -> None:
-    """Disarm an alarm of one member. Does no harm if there is none.
+    """Disarm an alarm of one member. Nothing happens if the member has no such alarm.
 
     Args:
-        client: `connection` of the plugin `etcd`, to a voter.
+        client: a client that is connected to a voter.
         member_id: ID of the member that has the alarm.
         kind: type of the alarm: NOSPACE or CORRUPT.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     (number,) = (number for number, name in ALARM_KINDS.items() if name == kind)
     request = f"alarm disarm {kind} of {member_id:x}"
@@ -130,27 +130,27 @@ def disarm_alarm(client: MultiEndpointEtcd3Client, *, member_id: int, kind: str,
 def disarm_alarms_of_removed_members(client: MultiEndpointEtcd3Client, *, timeout: float) -> None:
     """Disarm the alarms of members that are not in the member list.
 
-    etcd's tool removes the members of a snapshot and leaves their alarms, which the restored cluster arms again
+    `snapshot restore` drops the snapshot's members but keeps their alarms, which the restored cluster raises again
     (restoreAlarms in server/etcdserver/server.go). A member that really lacks space raises its own alarm.
 
     Args:
-        client: `connection` of the plugin `etcd`, to a voter.
-        timeout: seconds for each call.
+        client: a client that is connected to a voter.
+        timeout: the time limit in seconds for each call.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
-    listed = {info.id for info in live_members(client, timeout=timeout).members}
+    member_ids = {info.id for info in live_members(client, timeout=timeout).members}
     for alarm in alarms(client, timeout=timeout):
-        if alarm.member_id not in listed and alarm.kind in ALARM_KINDS.values():
+        if alarm.member_id not in member_ids and alarm.kind in ALARM_KINDS.values():
             disarm_alarm(client, member_id=alarm.member_id, kind=alarm.kind, timeout=timeout)
 
 
 def _request_change(client: MultiEndpointEtcd3Client, request: str, path: str, timeout: float, **fields: Any) -> Any:
-    """Call one method. An error names the request and the remedy.
+    """Call a gRPC method. If etcd refuses, add the description in `request` and a remedy to the error.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     try:
         return call_etcd(client, path, timeout, **fields)

@@ -28,7 +28,7 @@ class EtcdOfHost(Etcd):
     """The Nornir connection plugin `etcd`: a gRPC connection to the member on a host of the inventory."""
 
     def open(self, hostname: str | None, *_: object, extras: dict[str, Any] | None = None, **options: Any) -> None:
-        """Connect with the host's variables. Arguments of `open_connection` that differ from them are used as they are.
+        """Connect as the host's variables say. Other `extras` passed to `open_connection` are used unchanged.
 
         Args:
             hostname: see `Etcd.open`.
@@ -40,10 +40,10 @@ class EtcdOfHost(Etcd):
             PkiError: the controller has no client certificate, or a file cannot be used.
             RemoteError: the host's SSH session is needed and cannot be opened.
         """
-        # Certificates and tunnel depend on the host's variables and SSH session, but Nornir passes only its address.
-        # They cannot be added to the connection options before: users call `host.get_connection("etcd", config)` in
-        # their own programs, with any inventory, and nothing of ours runs first. So this reads the host from the
-        # caller, which is `Host.open_connection`.
+        # The certificates and the tunnel depend on the host's variables and SSH session, but Nornir passes a plugin
+        # only the host's address. We cannot add them to the connection options in advance: users call
+        # `host.get_connection("etcd", config)` in their own programs, with any inventory, before any of our code runs.
+        # So the host is taken from the stack frame of the caller, which is `Host.open_connection`.
         caller = inspect.stack(context=0)[1].frame.f_locals.get("self")
         host = caller if isinstance(caller, Host) else None
         config = options.get("configuration")
@@ -56,20 +56,21 @@ class EtcdOfHost(Etcd):
 
 
 def member_of(host: Host) -> Member:
-    """Return the member on a host, from this host's variables alone: a filtered inventory does not have the others.
+    """Build a host's `Member` from that host's variables alone, because a filtered inventory lacks other hosts.
 
     Raises:
-        InventoryError: with every problem of these variables.
+        InventoryError: the variables are invalid; the error lists every problem.
     """
     host_variables = variables_of(host)
-    if ":" in host.name:  # an endpoint without an inventory, which an inventory does not allow as a name
+    # An endpoint given without an inventory has a colon in its name, which the settings would reject.
+    if ":" in host.name:
         host_variables = host_variables._replace(name="endpoint")
     (settings,) = load_settings([host_variables])[0].values()
     return Member(host.name, settings.etcd_address, settings)
 
 
 def variables_of(host: Host) -> HostVariables:
-    """Return a host's variables, nearest layer first, in Nornir's order."""
+    """Return a host's variables as layers in Nornir's order of precedence: host, groups, defaults."""
     groups = [(f"group {group.name}", group.data) for group in host.extended_groups()]
     layers = ((f"host {host.name}", host.data), *groups, ("defaults", host.defaults.data))
     return HostVariables(name=host.name, hostname=host.hostname, layers=layers)

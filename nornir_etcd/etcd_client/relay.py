@@ -1,8 +1,8 @@
 """Lets gRPC reach a port with etcd's self-signed certificate (--auto-tls), through a private Unix socket.
 
-gRPC cannot do that handshake itself. It cannot skip the verification, while the certificate may only name 0.0.0.0, and
-etcd does not renew it after its year. And in TLS 1.3, gRPC does not accept the certificate's curve, P-521 (observed
-with etcd 3.5.30).
+gRPC cannot do that TLS handshake itself, because it always verifies the certificate. The certificate may name only
+0.0.0.0, and etcd does not renew it when it expires after a year. In TLS 1.3, gRPC also rejects the certificate's curve,
+P-521 (observed with etcd 3.5.30).
 """
 
 import select
@@ -16,18 +16,18 @@ from nornir_etcd.etcd_client import errors, tls
 from nornir_etcd.exceptions import EtcdTlsError
 from nornir_etcd.ssh.tunnel import TunnelSocket
 
-_CHUNK = 64 * 1024
+_CHUNK_BYTES = 64 * 1024
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _POLL_MS = 1000
-"""TLS may have to write in order to read. That is rare, so it is only tried again after this time."""
+"""The longest wait for a socket event. TLS may have to write in order to read; that rare case waits this long."""
 
 
 def unverified_relay(target: str, timeout: float) -> TunnelSocket:
-    """Return a socket for gRPC without TLS, whose connections continue with TLS that accepts any certificate.
+    """Open a Unix socket that takes plain gRPC, and forwards it to `target` over TLS without verification.
 
     Args:
         target: `ADDRESS:PORT`, or `unix:PATH`.
-        timeout: seconds for a connection, and again for its handshake.
+        timeout: the time limit in seconds for a connection, and again for its handshake.
 
     Raises:
         RemoteError: the socket cannot be created.
@@ -35,15 +35,15 @@ def unverified_relay(target: str, timeout: float) -> TunnelSocket:
     return TunnelSocket(target.rpartition("/")[2], partial(_forward, target, timeout))
 
 
-def _forward(target: str, timeout: float, near: socket.socket) -> None:
+def _forward(target: str, timeout: float, local: socket.socket) -> None:
     context = tls.unverified()
     context.set_alpn_protocols(["h2"])
     try:
-        with _connect(target, timeout) as connection:  # the TLS socket takes it over
-            far = context.wrap_socket(connection)
+        with _connect(target, timeout) as connection:  # The TLS socket takes over the file descriptor.
+            remote = context.wrap_socket(connection)
     except OSError as error:
         raise EtcdTlsError(f"etcd at {target}", found=str(error), remedy=errors.RUNNING) from error
-    threading.Thread(target=_carry, args=(near, far), daemon=True, name="relay").start()
+    threading.Thread(target=_copy_both_ways, args=(local, remote), daemon=True, name="relay").start()
 
 
 def _connect(target: str, timeout: float) -> socket.socket:
@@ -60,23 +60,23 @@ def _connect(target: str, timeout: float) -> socket.socket:
     return connection
 
 
-def _carry(near: socket.socket, far: socket.socket) -> None:
-    """Transfer data in both directions until one end closes. OpenSSL does not allow a thread for each direction."""
-    near.setblocking(False)
-    far.setblocking(False)
-    directions = ((near, far), (far, near))
-    unsent = {near: b"", far: b""}
-    with near, far, suppress(OSError):
+def _copy_both_ways(local: socket.socket, remote: socket.socket) -> None:
+    """Copy data in both directions until one end closes, in one thread: an OpenSSL socket is not thread-safe."""
+    local.setblocking(False)
+    remote.setblocking(False)
+    directions = ((local, remote), (remote, local))
+    unsent = {local: b"", remote: b""}
+    with local, remote, suppress(OSError):
         while True:
-            has_moved = False
+            has_sent = False
             for source, target in directions:
                 with suppress(*_WOULD_BLOCK):
-                    unsent[target] = unsent[target] or source.recv(_CHUNK)
+                    unsent[target] = unsent[target] or source.recv(_CHUNK_BYTES)
                     if not unsent[target]:
                         return
                     unsent[target] = unsent[target][target.send(unsent[target]) :]
-                    has_moved = True
-            if not has_moved:
+                    has_sent = True
+            if not has_sent:
                 poller = select.poll()
                 for source, target in directions:
                     reads = 0 if unsent[target] else select.POLLIN

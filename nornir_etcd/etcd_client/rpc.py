@@ -1,6 +1,6 @@
-"""Calls to etcd through the client of the connection plugin `etcd`, with explained errors.
+"""Makes gRPC calls to etcd with the client of the connection plugin `etcd`, and explains their errors.
 
-Every function makes one call to one member. It does not wait for a connection that is down; callers poll if needed.
+Every function calls one member. A call fails at once if the connection is down, so callers poll if they need to wait.
 """
 
 from __future__ import annotations
@@ -19,16 +19,18 @@ if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
 MOST_MEMBERS = 100
-"""A cluster has a handful of members, so a longer list is fake. Loops over all members would take too long."""
-# AlarmRequest.AlarmAction and AlarmType in etcd's api/etcdserverpb/rpc.proto.
+"""The longest member list that is accepted. Real clusters are far smaller, and a fake list would slow every loop."""
+# These numbers are from AlarmRequest.AlarmAction and AlarmType in etcd's api/etcdserverpb/rpc.proto.
 _ALARM_GET = 0
 ALARM_KINDS = {1: "NOSPACE", 2: "CORRUPT"}
 ALL_KEYS = {"key": b"\0", "range_end": b"\0"}
 """The range of all keys: https://etcd.io/docs/v3.5/learning/api/#range."""
-_DOWNGRADE_ACTIONS = {"validate": 0, "enable": 1, "cancel": 2}  # DowngradeRequest.DowngradeAction, as above
+# These numbers are from DowngradeRequest.DowngradeAction in etcd's api/etcdserverpb/rpc.proto.
+_DOWNGRADE_ACTIONS = {"validate": 0, "enable": 1, "cancel": 2}
 
-_AUTH_IS_OFF = "etcdserver: authentication is not enabled"  # ErrGRPCAuthNotEnabled in api/v3rpc/rpctypes/error.go
-_LOGIN_FAILED = "etcdserver: authentication failed"  # ErrGRPCAuthFailed, as above
+# These messages are ErrGRPCAuthNotEnabled and ErrGRPCAuthFailed in etcd's api/v3rpc/rpctypes/error.go.
+_AUTH_IS_OFF = "etcdserver: authentication is not enabled"
+_LOGIN_FAILED = "etcdserver: authentication failed"
 ELECTION_PAUSE = 0.1
 """Seconds before a read is repeated after an election interrupted it. An election takes one to two seconds."""
 
@@ -37,14 +39,14 @@ def member_status(client: MultiEndpointEtcd3Client, *, timeout: float) -> Member
     """Ask one member for its status. This does not need a quorum.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`.
+        timeout: the time limit in seconds.
 
     Returns:
         The status. Fields that an older etcd does not know are zero, false or empty.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     answer = call_etcd(client, "Maintenance/Status", timeout)
     return MemberStatus(
@@ -70,13 +72,13 @@ def member_list(client: MultiEndpointEtcd3Client, *, linearizable: bool, timeout
     """Ask one member for the member list.
 
     Args:
-        client: `connection` of the plugin `etcd`.
+        client: the client of the connection plugin `etcd`.
         linearizable: return the cluster's list, which needs a quorum, instead of the list that this member knows.
             Requires etcd 3.5; 3.4 always returns the member's own list.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     answer = call_etcd(client, "Cluster/MemberList", timeout, linearizable=linearizable)
     if (count := len(answer.members)) > MOST_MEMBERS:
@@ -94,11 +96,11 @@ def alarms(client: MultiEndpointEtcd3Client, *, timeout: float) -> tuple[Alarm, 
     """Ask for the alarms of all members. This needs a quorum.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     answer = call_etcd(client, "Maintenance/Alarm", timeout, action=_ALARM_GET)
     return tuple(Alarm(entry.memberID, ALARM_KINDS.get(entry.alarm, str(entry.alarm))) for entry in answer.alarms)
@@ -108,16 +110,16 @@ def hash_kv(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) 
     """Ask one member for a hash of all its keys up to a revision. The member reads its whole database for this.
 
     Args:
-        client: `connection` of the plugin `etcd`.
+        client: the client of the connection plugin `etcd`.
         revision: the last revision to include; 0 for the member's newest revision, which differs between members.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Returns:
         The hash and its revision. Before 3.6, etcd reports the newest revision in the header instead (HashKV in
         server/etcdserver/api/v3rpc/maintenance.go).
 
     Raises:
-        EtcdError: one of its subclasses; EtcdRefused if the revision is compacted or not reached yet. Some
+        EtcdError: the call failed. It is EtcdRefused if the revision is compacted or not reached yet. Some
             releases (3.4.23, 3.5.1) also refuse the compacted revision itself, even if it is the newest; 0 works.
     """
     answer = call_etcd(client, "Maintenance/HashKV", timeout, revision=revision)
@@ -128,12 +130,12 @@ def count_keys(client: MultiEndpointEtcd3Client, *, revision: int, timeout: floa
     """Count all keys that exist at a revision. The member only reads its index for this.
 
     Args:
-        client: `connection` of the plugin `etcd`; if authentication is on, its user may read all keys.
+        client: the etcd client; if authentication is on, its user must be allowed to read all keys.
         revision: the revision; 0 for the newest one.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses; EtcdRefused if the revision is compacted or not reached yet.
+        EtcdError: the call failed. It is EtcdRefused if the revision is compacted or not reached yet.
     """
     return int(call_etcd(client, "KV/Range", timeout, **ALL_KEYS, revision=revision, count_only=True).count)
 
@@ -141,15 +143,15 @@ def count_keys(client: MultiEndpointEtcd3Client, *, revision: int, timeout: floa
 def has_changed(client: MultiEndpointEtcd3Client, *, since: int, timeout: float) -> bool:
     """Return whether there is a key that was written after a revision. Deleted keys do not count.
 
-    The member reads all values for this: do not ask a busy one.
+    The member reads all values for this: do not ask a busy member.
 
     Args:
-        client: `connection` of the plugin `etcd`; if authentication is on, its user may read all keys.
-        since: the revision.
-        timeout: seconds.
+        client: the etcd client; if authentication is on, its user must be allowed to read all keys.
+        since: the revision after which writes count.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     return bool(
         call_etcd(client, "KV/Range", timeout, **ALL_KEYS, min_mod_revision=since + 1, limit=1, keys_only=True).kvs
@@ -157,18 +159,18 @@ def has_changed(client: MultiEndpointEtcd3Client, *, since: int, timeout: float)
 
 
 def transfer_leadership(client: MultiEndpointEtcd3Client, *, to: int, timeout: float) -> bool:
-    """Transfer leadership to another member. Returns when the new leader is in place.
+    """Transfer leadership to another member, and wait until that member is the leader.
 
     Args:
-        client: `connection` of the plugin `etcd`, to the leader.
+        client: a client that is connected to the leader.
         to: ID of a voter that has caught up.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Returns:
         True if this member was the leader and no longer is; False if it was not the leader.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     try:
         call_etcd(client, "Maintenance/MoveLeader", timeout, targetID=to)
@@ -190,11 +192,11 @@ def auth_enabled(client: MultiEndpointEtcd3Client, *, timeout: float) -> bool:
     stays in the log (Apply in etcdserver/apply.go of 3.4; observed with 3.5.16 and 3.4.23).
 
     Args:
-        client: `connection` of the plugin `etcd`; its user needs no role.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`; its user needs no role.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     try:
         call_etcd(client, "Auth/Authenticate", timeout)
@@ -215,16 +217,16 @@ def downgrade(
     nornir_etcd.etcd.versions.DOWNGRADES has the versions that can: https://etcd.io/docs/v3.6/downgrades/.
 
     Args:
-        client: `connection` of the plugin `etcd`; if authentication is on, its user needs the role root.
+        client: the client of the connection plugin `etcd`; if authentication is on, its user needs the role root.
         action: the action, named as in etcdctl.
         version: the target, such as 3.5.0; etcd uses only major and minor. Empty to cancel.
-        timeout: seconds.
+        timeout: the time limit in seconds.
 
     Returns:
         The cluster's current version: 3.5.0 from 3.5, but without a patch number from later releases, such as 3.6.
 
     Raises:
-        EtcdError: one of its subclasses; EtcdRefused if the member does not know the call, or refuses.
+        EtcdError: the call failed. It is EtcdRefused if the member does not know the call, or refuses.
     """
     try:
         answer = call_etcd(client, "Maintenance/Downgrade", timeout, action=_DOWNGRADE_ACTIONS[action], version=version)
@@ -240,7 +242,7 @@ def downgrade(
 
 
 def linearizable_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> float:
-    """Read a key through a quorum, like `etcdctl endpoint health`. The key need not exist.
+    """Time a linearizable read of one key, like `etcdctl endpoint health`. The key need not exist.
 
     If an election interrupts the read, it is repeated within the same time limit, as in etcd's own client (repeating a
     read is safe: isSafeRetryImmutableRPC in client/v3/retry.go). What matters is whether a quorum answers, not whether
@@ -250,34 +252,34 @@ def linearizable_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> fl
     (etcdctl/ctlv3/command/ep_command.go): etcd refuses only after the quorum has answered.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`.
+        timeout: the time limit in seconds.
 
     Returns:
         The duration in seconds.
 
     Raises:
-        EtcdError: one of its subclasses; EtcdTimeout if there is no quorum.
+        EtcdError: the call failed. It is EtcdTimeout if there is no quorum.
     """
     return timed_read(client, timeout=timeout).seconds
 
 
 class Read(NamedTuple):
-    """A read that a quorum has answered."""
+    """The duration of a linearizable read, and whether etcd's authentication denied the client the key."""
 
     seconds: float
-    is_denied: bool  # by etcd's authentication
+    is_denied: bool
 
 
 def timed_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> Read:
-    """Do `linearizable_read`, and also return whether the client was denied the key.
+    """Read like `linearizable_read`; return the duration, and whether etcd denied the client the key.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        timeout: seconds.
+        client: the client of the connection plugin `etcd`.
+        timeout: the time limit in seconds.
 
     Raises:
-        EtcdError: one of its subclasses; EtcdTimeout if there is no quorum.
+        EtcdError: the call failed. It is EtcdTimeout if there is no quorum.
     """
     start = time.monotonic()
     remaining = timeout
@@ -296,7 +298,7 @@ def timed_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> Read:
 
 
 def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[Any, None, None]:
-    """Ask one member for its current database, including everything that it has applied, followed by its SHA-256.
+    """Stream a snapshot of one member's database, with all applied entries, followed by its SHA-256.
 
     Data is not buffered: if the caller reads slowly, etcd waits. Close the generator to end the call early.
 
@@ -304,17 +306,17 @@ def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[A
     server/etcdserver/api/v3rpc/maintenance.go, 3.4 to 3.6, treats EOF as a short read). The deadline ends that.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        timeout: seconds for the whole stream.
+        client: the client of the connection plugin `etcd`.
+        timeout: the time limit in seconds for the whole stream.
 
     Yields:
         Chunks with `blob`, and with `remaining_bytes` of the database that are still to come. The last one has the
         SHA-256.
 
     Raises:
-        EtcdError: one of its subclasses; it shows how much data was missing.
+        EtcdError: the call failed; the error shows how much data was missing.
     """
-    import grpc  # noqa: PLC0415 - see call
+    import grpc  # noqa: PLC0415 - importing gRPC costs 0.1 s of CPU
 
     stream = _start_call(client.channel.unary_stream, "Maintenance/Snapshot", timeout)
     remaining = None
@@ -324,36 +326,36 @@ def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[A
             yield answer
     except grpc.RpcError as error:
         cause = _explain_error(client, error, timeout)
-        raise cause if remaining is None else _interrupted_snapshot(cause, remaining, timeout) from error
+        raise cause if remaining is None else _broken_snapshot_error(cause, remaining, timeout) from error
     finally:
         stream.cancel()
 
 
-def _interrupted_snapshot(cause: EtcdError, remaining: int, timeout: float) -> EtcdError:
-    """Return the error for a stream that ended early."""
-    slow = isinstance(cause, EtcdTimeout)
-    outcome = f"timed out after {timeout:g} s" if slow else "broke off"
+def _broken_snapshot_error(cause: EtcdError, remaining: int, timeout: float) -> EtcdError:
+    """Return the error for a snapshot stream that ended early."""
+    is_timeout = isinstance(cause, EtcdTimeout)
+    outcome = f"timed out after {timeout:g} s" if is_timeout else "broke off"
     return type(cause)(
         f"snapshot from {cause.thing}",
-        found=f"{outcome} with {remaining} bytes still to come" + ("" if slow else f" ({cause.found})"),
-        remedy="raise etcd_snapshot_timeout" if slow else cause.remedy,
+        found=f"{outcome} with {remaining} bytes still to come" + ("" if is_timeout else f" ({cause.found})"),
+        remedy="raise etcd_snapshot_timeout" if is_timeout else cause.remedy,
     )
 
 
 def call_etcd(client: MultiEndpointEtcd3Client, path: str, timeout: float, **fields: Any) -> Any:
-    """Call one method. If the channel cannot connect, the call fails at once (no wait_for_ready).
+    """Call one gRPC method of etcd. If the channel cannot connect, the call fails at once (no wait_for_ready).
 
     Args:
-        client: `connection` of the plugin `etcd`.
+        client: the client of the connection plugin `etcd`.
         path: service and method, as in etcd's api/etcdserverpb/rpc.proto.
-        timeout: seconds.
+        timeout: the time limit in seconds.
         fields: fields of the request.
 
     Returns:
         The response.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     import grpc  # noqa: PLC0415 - 0.1 s of CPU, only needed to open a connection (see etcd_client/connection.py)
 
@@ -364,7 +366,10 @@ def call_etcd(client: MultiEndpointEtcd3Client, path: str, timeout: float, **fie
 
 
 def _start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
-    """Start a call of the given channel type. A method's request and response are named after it."""
+    """Start a gRPC call. `kind` is the channel's `unary_unary` or `unary_stream`.
+
+    The classes of the request and the response are looked up by the method's name.
+    """
     name = "Compaction" if path == "KV/Compact" else path.rpartition("/")[2]
     request = getattr(messages, f"{name}Request")
     response = getattr(messages, f"{name}Response")
@@ -375,6 +380,7 @@ def _start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
 
 
 def _explain_error(client: MultiEndpointEtcd3Client, error: Any, timeout: float) -> EtcdError:
-    # Any: grpc.RpcError does not declare code and details, but every error of a call has them (grpc.Call).
+    # `error` is Any because grpc.RpcError does not declare `code` and `details`, which every failed call has
+    # (grpc.Call).
     endpoint = client.endpoint_in_use.netloc
     return explain_rpc_error(error.code().name, error.details() or "", endpoint=endpoint, timeout=timeout)

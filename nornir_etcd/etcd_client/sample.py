@@ -1,4 +1,4 @@
-"""Reads how a few values are encrypted. It needs no quorum."""
+"""Samples a few values in etcd to find out how they are encrypted. The reads need no quorum."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
 LISTED = 200
-"""Keys of a folder from which the sample is chosen. etcd loads their values, even if it only returns the keys."""
+"""The number of keys from which a sample is chosen. etcd loads their values even if it returns only the keys."""
 SAMPLED = 10
 
 
 def sample_keys(client: MultiEndpointEtcd3Client, folder: str, *, timeout: float) -> list[str]:
-    """Return some keys of a folder, from the one written first to the one written last: encryption changes with time.
+    """Return a sample of the keys under a prefix, spread from old to new, because encryption changes over time.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
-    ends = {"key": f"{folder}/".encode(), "range_end": f"{folder}0".encode()}
-    answer = call_etcd(client, "KV/Range", timeout, **ends, limit=LISTED, keys_only=True, serializable=True)
+    key_range = {"key": f"{folder}/".encode(), "range_end": f"{folder}0".encode()}
+    answer = call_etcd(client, "KV/Range", timeout, **key_range, limit=LISTED, keys_only=True, serializable=True)
     keys = [pair.key.decode(errors="replace") for pair in sorted(answer.kvs, key=lambda pair: pair.mod_revision)]
     if len(keys) <= SAMPLED:
         return keys
@@ -30,10 +30,10 @@ def sample_keys(client: MultiEndpointEtcd3Client, folder: str, *, timeout: float
 
 
 def encrypted_head(client: MultiEndpointEtcd3Client, key: str, *, timeout: float) -> bytes | None:
-    """Return the beginning of an encrypted value; empty for a plain one, and None if the key does not exist.
+    """Read the first bytes of a key's encrypted value; empty if it is unencrypted, None if the key is missing.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
     pairs = call_etcd(client, "KV/Range", timeout, key=key.encode(), serializable=True).kvs
     if not pairs:

@@ -1,4 +1,4 @@
-"""Reads all keys of a running member in small pages, with pauses. It needs no quorum, and works under any alarm."""
+"""Reads all keys of a running member in small pages, with pauses. A scan needs no quorum, and works under any alarm."""
 
 from __future__ import annotations
 
@@ -20,37 +20,40 @@ if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
 PAUSE = 2
-"""After each answer, the member rests this many times as long as it worked. So a busy member is asked less often."""
+"""The pause after a response, as a multiple of the time that the member took. A busy member is asked less often."""
 LONGEST_PAUSE = 1.0
 ATTEMPTS = 5
-"""Compactions while one page is read. An API server compacts every five minutes."""
+"""The number of attempts to read a page if compactions interrupt it. An API server compacts every five minutes."""
 TOO_LARGE = r"RESOURCE_EXHAUSTED .*larger than max \((\d+) vs"
-"""gRPC takes answers of up to 4 MiB."""
+"""The pattern of gRPC's error for a response of more than 4 MiB. Its group captures the size of the response."""
 
 
 class Scan:
-    """The keys of a member at one revision. If a compaction removes that one, the rest is read at the newest.
+    """Iterates over all keys of a member at one revision.
+
+    If a compaction removes that revision, the remaining keys are read at the newest revision.
 
     Args:
-        client: `connection` of the plugin `etcd`; if authentication is on, its user may read all keys.
-        timeout: seconds for each request.
-        tell: called with the bytes that have been read.
+        client: the client of the connection plugin `etcd`; if authentication is on, its user must be allowed to read
+            all keys.
+        timeout: the time limit in seconds for each request.
+        tell: a callback that gets the number of bytes read so far.
 
     Attributes:
-        revision: at which the first keys are read.
-        last_revision: at which the last keys were read.
-        compact_revision: the oldest one that the member keeps; 0 if it was never compacted.
-        prefixes: those of API servers, for the keys that were yielded.
+        revision: the revision at which the first keys are read.
+        last_revision: the revision at which the latest keys were read.
+        compact_revision: the oldest revision that the member keeps; 0 if it was never compacted.
+        prefixes: the key prefixes of Kubernetes API servers, as recognised in the keys so far.
 
     Raises:
-        EtcdError: one of its subclasses.
+        EtcdError: a call failed; the subclass shows why.
     """
 
     def __init__(self, client: MultiEndpointEtcd3Client, *, timeout: float, tell: Callable[[int], None]) -> None:
         self._client = client
         self._timeout = timeout
-        self._tell = tell
-        self._round_trip = timeout
+        self._report_progress = tell
+        self._round_trip_seconds = timeout
         self.last_revision = 0
         self.prefixes = Prefixes()
         self._folder = b""
@@ -58,18 +61,18 @@ class Scan:
         self.revision = self.last_revision
 
     def __iter__(self) -> Iterator[StoredKey]:
-        """Yield the keys in order. A former revision is taken to be as large as the newest one."""
+        """Yield the keys in order. Each earlier revision of a key is assumed to be as large as its newest revision."""
         page: Page | None = Page()
-        done = 0
+        bytes_read = 0
         while page:
-            page, keys, count = self._read_again(page)
+            page, keys, count = self._read_with_retries(page)
             yield from keys
             size = sum(key[1] for key in keys)
-            done += size
-            self._tell(done)
+            bytes_read += size
+            self._report_progress(bytes_read)
             page = page.following([key[0] for key in keys], size, count)
 
-    def _read_again(self, page: Page) -> tuple[Page, list[StoredKey], int]:
+    def _read_with_retries(self, page: Page) -> tuple[Page, list[StoredKey], int]:
         for _ in range(ATTEMPTS):
             try:
                 return self._read(page)
@@ -84,7 +87,7 @@ class Scan:
         )
 
     def _read(self, page: Page) -> tuple[Page, list[StoredKey], int]:
-        """Return the page as it was read, its keys, and the number of keys in its range."""
+        """Read a page; return the page (with a limit of 1 if it was too large), its keys, and its range's key count."""
         request = {"key": page.key, "range_end": page.range_end, "limit": page.limit, "revision": self.last_revision}
         value_size = 0
         try:
@@ -94,11 +97,14 @@ class Scan:
                 raise
             if page.limit > 1:
                 return self._read(page._replace(limit=1))
-            answer = self._range(**request, keys_only=True)  # --max-request-bytes allows larger values
+            # With a high --max-request-bytes, a single value can exceed gRPC's message limit.
+            answer = self._range(**request, keys_only=True)
             value_size = int(too_large[1]) - answer.ByteSize()
         pairs = list(answer.kvs)
         oldest = self.compact_revision
-        versions = self._versions([pair.key for pair in pairs if pair.create_revision <= oldest < pair.mod_revision])
+        versions = self._read_old_versions(
+            [pair.key for pair in pairs if pair.create_revision <= oldest < pair.mod_revision]
+        )
         keys = []
         for pair in pairs:
             key = pair.key
@@ -106,23 +112,28 @@ class Scan:
             if (folder := key.rpartition(b"/")[0]) != self._folder:
                 self._folder = folder
                 self.prefixes.learn(key, pair.value[:SAMPLE_BYTES])
-            former = 0 if pair.mod_revision <= oldest else pair.version - versions.get(key, 1)
-            keys.append((key, size, former + 1, former * size, None if value_size else header_of(pair.value)))
+            old_revisions = 0 if pair.mod_revision <= oldest else pair.version - versions.get(key, 1)
+            keys.append(
+                (key, size, old_revisions + 1, old_revisions * size, None if value_size else header_of(pair.value))
+            )
         return page, keys, answer.count
 
-    def _versions(self, keys: Sequence[bytes]) -> dict[bytes, int]:
-        """Return how often keys had been written when etcd was compacted. All later revisions are kept."""
+    def _read_old_versions(self, keys: Sequence[bytes]) -> dict[bytes, int]:
+        """Read the version that each key had at the compacted revision. etcd still keeps all later versions."""
         versions: dict[bytes, int] = {}
         while keys:
-            ends = {"key": keys[0], "range_end": keys[-1] + b"\0"}
-            answer = self._range(**ends, limit=MOST_KEYS, revision=self.compact_revision, keys_only=True)
-            then = {pair.key: pair.version for pair in answer.kvs}
-            versions |= {key: then[key] for key in keys if key in then}
+            key_range = {"key": keys[0], "range_end": keys[-1] + b"\0"}
+            answer = self._range(**key_range, limit=MOST_KEYS, revision=self.compact_revision, keys_only=True)
+            at_compaction = {pair.key: pair.version for pair in answer.kvs}
+            versions |= {key: at_compaction[key] for key in keys if key in at_compaction}
             keys = [key for key in keys if answer.more and key > answer.kvs[-1].key]
         return versions
 
     def _find_revisions(self) -> None:
-        """Find the oldest revision, and one to read. HashKV would tell the oldest, but reads the whole database."""
+        """Find the compacted revision by bisection, and move `last_revision` to the newest if it is no longer kept.
+
+        HashKV would report the compacted revision, but it reads the whole database.
+        """
         newest = self._range(key=b"health", count_only=True).header.revision
         oldest = bisect_left(range(newest), True, lo=1, key=self._is_kept)
         self.compact_revision = oldest if oldest > 1 else 0
@@ -144,5 +155,6 @@ class Scan:
             return call_etcd(self._client, "KV/Range", self._timeout, serializable=True, **fields)
         finally:
             seconds = time.monotonic() - start
-            self._round_trip = min(self._round_trip, seconds)  # a distant member is not a busy one
-            time.sleep(min(LONGEST_PAUSE, PAUSE * (seconds - self._round_trip)))
+            # The fastest response approximates the network's latency, which must not count as load on the member.
+            self._round_trip_seconds = min(self._round_trip_seconds, seconds)
+            time.sleep(min(LONGEST_PAUSE, PAUSE * (seconds - self._round_trip_seconds)))

@@ -1,6 +1,6 @@
-"""Finds out whether a port that did not answer has the other scheme.
+"""Finds out whether a port failed because it uses TLS although plain HTTP was expected, or the reverse.
 
-This only explains an error. Nothing but /version is requested, and no call is ever repeated with the other scheme.
+The result only explains an error. Nothing but /version is requested, and no call is repeated with the other scheme.
 """
 
 from contextlib import suppress
@@ -10,18 +10,21 @@ from nornir_etcd.exceptions import NornirEtcdError
 
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _SETTINGS = b"\x04\0\0\0\0\0"
-"""Type, flags and stream of the frame with which a server answers that, after its length (RFC 9113, 3.4 and 4.1)."""
+"""The type, flags and stream ID of the SETTINGS frame that answers the HTTP/2 preface (RFC 9113, 3.4 and 4.1).
+
+They follow the three bytes of the frame's length.
+"""
 
 
 def serves_tls(address: str, port: int, *, timeout: float, dial: tls.Dial) -> bool:
-    """Whether a port answers a TLS handshake with a certificate."""
+    """Return whether a port answers a TLS handshake with a certificate."""
     with suppress(NornirEtcdError):
         return bool(tls.served_certificate(address, port, timeout=timeout, dial=dial))
     return False
 
 
 def is_plain_etcd(address: str, port: int, *, timeout: float, dial: tls.Dial) -> bool:
-    """Whether an etcd answers without TLS on a port: with HTTP, or as a port that has only gRPC."""
+    """Return whether etcd answers on a port without TLS, either over HTTP or as a gRPC-only port."""
     try:
         with https.plain_session(address, port, timeout=timeout, dial=dial) as session:
             return b'"etcdserver"' in session.get("/version").body

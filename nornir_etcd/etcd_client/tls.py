@@ -1,4 +1,4 @@
-"""Checks a port from outside: whether it is open, and which certificate it serves."""
+"""Opens TCP connections, builds TLS contexts, and checks whether a port is open and which certificate it serves."""
 
 import os
 import select
@@ -17,17 +17,19 @@ from nornir_etcd.exceptions import EtcdTlsError, EtcdUnreachable
 from nornir_etcd.pki.keys import load_key
 
 Dial = Callable[[str, int, float], socket.socket]
-"""Connects to an address and port within a number of seconds: `dial` from the controller, a tunnel's method from a
-host."""
+"""A function that takes an address, a port and a time limit in seconds, and returns a connected socket.
+
+`dial` connects from the controller, and `Tunnel.dial` connects from a host.
+"""
 
 
 def dial(address: str, port: int, timeout: float) -> socket.socket:
-    """Connect from the controller.
+    """Open a TCP connection directly from the controller.
 
     Args:
         address: IP address or name.
         port: TCP port.
-        timeout: seconds for the connection, and for each read from the socket.
+        timeout: the time limit in seconds for the connection, and for each read from the socket.
 
     Raises:
         ConnectionRefusedError: nothing listens there.
@@ -38,10 +40,10 @@ def dial(address: str, port: int, timeout: float) -> socket.socket:
     except ConnectionRefusedError:
         raise
     except TimeoutError as error:
-        raise _unreachable(address, port, f"no answer within {timeout:g} s") from error
+        raise _unreachable_error(address, port, f"no answer within {timeout:g} s") from error
     except OSError as error:
-        raise _unreachable(address, port, error.strerror or str(error)) from error
-    # Otherwise, the first request waits until the end of the handshake is acknowledged (RFC 896).
+        raise _unreachable_error(address, port, error.strerror or str(error)) from error
+    # With Nagle's algorithm (RFC 896), the first request would wait until the end of the handshake is acknowledged.
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return connection
 
@@ -52,11 +54,11 @@ def port_open(address: str, port: int, *, timeout: float, dial: Dial = dial) -> 
     Args:
         address: IP address or name.
         port: TCP port.
-        timeout: seconds.
-        dial: how to connect.
+        timeout: the time limit in seconds.
+        dial: the function that opens the TCP connection.
 
     Raises:
-        EtcdUnreachable: unknown, because of no answer in time, no route, or a name that cannot be resolved.
+        EtcdUnreachable: the port's state is unknown: no answer in time, no route, or an unresolvable name.
         NornirEtcdError: any other error of `dial`.
     """
     try:
@@ -75,8 +77,8 @@ def served_certificate(address: str, port: int, *, timeout: float, dial: Dial = 
     Args:
         address: IP address or name.
         port: TCP port.
-        timeout: seconds for the connection, and again for the handshake.
-        dial: how to connect.
+        timeout: the time limit in seconds for the connection, and again for the handshake.
+        dial: the function that opens the TCP connection.
 
     Returns:
         The leaf certificate as PEM.
@@ -89,22 +91,22 @@ def served_certificate(address: str, port: int, *, timeout: float, dial: Dial = 
     try:
         plain = dial(address, port, timeout)
     except ConnectionRefusedError as error:
-        raise _unreachable(address, port, "connection refused") from error
+        raise _unreachable_error(address, port, "connection refused") from error
     return certificate_on(plain, address, port, timeout=timeout)
 
 
 def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: float) -> bytes:
-    """Do the work of `served_certificate` on a new connection to its address and port, and close that."""
+    """Do a TLS handshake on a newly connected socket, close it, and return the server's certificate as PEM."""
     tls = SSL.Connection(without_certificate(), plain)
     failure = ""
     with plain:
         try:
             _shake_hands(tls, plain, time.monotonic() + timeout)
         except TimeoutError as error:
-            raise _unreachable(address, port, f"no TLS handshake within {timeout:g} s") from error
+            raise _unreachable_error(address, port, f"no TLS handshake within {timeout:g} s") from error
         except SSL.SysCallError as error:
             failure = os.strerror(error.args[0]) if error.args[0] > 0 else "the connection was closed"
-        except SSL.Error as error:  # with OpenSSL's errors, each as library, function and reason
+        except SSL.Error as error:  # The argument lists OpenSSL's errors, each as (library, function, reason).
             failure = error.args[0][0][-1] if error.args and error.args[0] else "the connection was closed"
     if not (chain := tls.get_peer_cert_chain()):
         name = f"port {url_host(address)}:{port}"
@@ -115,9 +117,10 @@ def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: fl
 
 @cache
 def without_certificate() -> SSL.Context:
-    """Return a context that only looks at certificates.
+    """Return a pyOpenSSL context that sends no client certificate, and accepts any server certificate.
 
-    Unlike the module ssl, pyOpenSSL shows them after a failed handshake. Its OpenSSL also takes half the time of 3.0.
+    Unlike the module ssl, pyOpenSSL exposes the server's certificates after a failed handshake. Its bundled OpenSSL
+    also takes half the time of OpenSSL 3.0.
     """
     context = SSL.Context(SSL.TLS_CLIENT_METHOD)
     context.set_min_proto_version(SSL.TLS1_2_VERSION)
@@ -138,7 +141,7 @@ def _shake_hands(tls: SSL.Connection, plain: socket.socket, deadline: float) -> 
 
 
 def unverified() -> ssl.SSLContext:
-    """Return a TLS context for servers whose certificate is not trusted, or not yet."""
+    """Return a TLS context that accepts any certificate, for servers that are not trusted, or not yet."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -147,7 +150,7 @@ def unverified() -> ssl.SSLContext:
 
 
 def use_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
-    """Let a TLS context use a client certificate.
+    """Load a client certificate and its key into a TLS context.
 
     Args:
         context: the TLS context.
@@ -155,15 +158,15 @@ def use_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> 
         key: PEM of its private key.
 
     Raises:
-        OSError: they are unreadable or do not match, or the key has a passphrase.
+        OSError: the certificate and the key are unreadable or do not match, or the key has a passphrase.
     """
-    with _as_file(certificate + key) as path:
+    with _temporary_path(certificate + key) as path:
         # An encrypted key must not prompt for its password on the terminal.
         context.load_cert_chain(path, password=lambda: "")
 
 
 def presenting(certificate: bytes, key: bytes) -> SSL.Context:
-    """Return a context of pyOpenSSL that sends a certificate, and accepts any. See `use_certificate`.
+    """Return a pyOpenSSL context that sends this PEM client certificate, and accepts any server certificate.
 
     Raises:
         SSL.Error: the certificate is unreadable, or does not match the key.
@@ -172,7 +175,7 @@ def presenting(certificate: bytes, key: bytes) -> SSL.Context:
     """
     context = SSL.Context(SSL.TLS_CLIENT_METHOD)
     context.set_min_proto_version(SSL.TLS1_2_VERSION)
-    with _as_file(certificate) as path:
+    with _temporary_path(certificate) as path:
         context.use_certificate_chain_file(path)
     context.use_privatekey(load_key(key, test_primes=False))
     context.check_privatekey()
@@ -180,8 +183,8 @@ def presenting(certificate: bytes, key: bytes) -> SSL.Context:
 
 
 @contextmanager
-def _as_file(content: bytes) -> Iterator[str]:
-    """Yield a path for OpenSSL, which reads keys from files. This one has no name, and ends with the block.
+def _temporary_path(content: bytes) -> Iterator[str]:
+    """Yield a path to an unnamed temporary file with this content, because OpenSSL reads keys from files.
 
     os.memfd_create is missing in Pythons that were built for old releases of Linux, such as those of uv.
     """
@@ -191,5 +194,5 @@ def _as_file(content: bytes) -> Iterator[str]:
         yield f"/proc/self/fd/{file.fileno()}"
 
 
-def _unreachable(address: str, port: int, reason: str) -> EtcdUnreachable:
+def _unreachable_error(address: str, port: int, reason: str) -> EtcdUnreachable:
     return EtcdUnreachable(f"port {url_host(address)}:{port}", found=reason, remedy="check address and firewall")

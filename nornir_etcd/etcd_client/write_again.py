@@ -1,4 +1,4 @@
-"""Makes the writes of a lost cluster again, if nobody has changed their keys since."""
+"""Replays the writes of a lost cluster on the new cluster, unless their keys have been changed since."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ if TYPE_CHECKING:
 
     from nornir_etcd.etcd.raft_log import KeyRange, Write
 
-# Compare.CompareResult and CompareTarget in etcd's api/etcdserverpb/rpc.proto
+# These numbers are from Compare.CompareResult and CompareTarget in etcd's api/etcdserverpb/rpc.proto.
 _EQUAL = 0
 _LESS = 2
 _MOD = 2
 
 
 class WriteOutcome(NamedTuple):
-    """What became of a write.
+    """The result of replaying one write.
 
     Attributes:
-        write: the write.
-        reason: why it was not made again; empty if it was.
+        write: the write from the lost cluster's Raft log.
+        reason: why the write was skipped; empty if it was replayed.
     """
 
     write: Write
@@ -35,17 +35,17 @@ class WriteOutcome(NamedTuple):
 def repeat_writes(
     client: MultiEndpointEtcd3Client, writes: Iterable[Write], *, since: int, timeout: float
 ) -> list[WriteOutcome]:
-    """Make writes again, in order, each in a transaction.
+    """Replay writes in order, each in its own transaction, and return their outcomes.
 
     Args:
-        client: `connection` of the plugin `etcd`.
-        writes: the writes.
-        since: the last revision of the lost cluster, or any up to the first one of the new cluster. A key that has
-            changed later is left as it is, unless a write before has changed it.
-        timeout: seconds for each transaction.
+        client: the client of the connection plugin `etcd`.
+        writes: the writes of the lost cluster.
+        since: any revision from the lost cluster's last to the new cluster's first. A key that changed after this
+            revision is skipped, unless an earlier write of this replay changed it.
+        timeout: the time limit in seconds for each transaction.
 
     Raises:
-        EtcdError: the member does not answer. Writes that were made are not made twice: run again.
+        EtcdError: the member does not answer. It is safe to run again, because no write is applied twice.
     """
     own_revisions: dict[bytes, int] = {}
     outcomes = []
@@ -54,7 +54,7 @@ def repeat_writes(
         if write.operation:
             try:
                 reason = _repeat_write(client, write, since, own_revisions, timeout)
-            except EtcdRefused as error:  # for example, its lease has ended
+            except EtcdRefused as error:  # For example, the key's lease has expired.
                 reason = f"etcd refuses it: {error.found}"
         outcomes.append(WriteOutcome(write, reason))
     return outcomes
@@ -63,10 +63,10 @@ def repeat_writes(
 def _repeat_write(
     client: MultiEndpointEtcd3Client, write: Write, since: int, own_revisions: dict[bytes, int], timeout: float
 ) -> str:
-    """Make a write. Return why it was not made; empty if it was, or if an earlier run has made it."""
+    """Replay one write. Return why it was skipped; empty if it was applied, now or by an earlier run."""
     operation = messages.RequestOp.FromString(write.operation)
     reads = [{"request_range": {"key": key_range.key, "range_end": key_range.end}} for key_range in write.keys]
-    unchanged = [_is_unchanged_condition(key_range, since, own_revisions) for key_range in write.keys]
+    unchanged = [_unchanged_condition(key_range, since, own_revisions) for key_range in write.keys]
     answer = call_etcd(client, "KV/Txn", timeout, compare=unchanged, success=[operation], failure=reads)
     if not answer.succeeded:
         return "" if _has_value(write, operation, answer) else "changed since"
@@ -76,14 +76,14 @@ def _repeat_write(
     return ""
 
 
-def _is_unchanged_condition(keys: KeyRange, since: int, own_revisions: dict[bytes, int]) -> dict[str, Any]:
-    """Return the condition that nobody else has changed the keys."""
+def _unchanged_condition(keys: KeyRange, since: int, own_revisions: dict[bytes, int]) -> dict[str, Any]:
+    """Return the transaction's comparison that holds if no other client has changed the keys."""
     if keys.key in own_revisions and not keys.end:
         return {"result": _EQUAL, "target": _MOD, "key": keys.key, "mod_revision": own_revisions[keys.key]}
     return {"result": _LESS, "target": _MOD, "key": keys.key, "range_end": keys.end, "mod_revision": since + 1}
 
 
 def _has_value(write: Write, operation: Any, answer: Any) -> bool:
-    """Whether the key has the value already, so that an earlier run has made the write."""
+    """Return whether the key already has the write's value, which means that an earlier run replayed the write."""
     current = answer.responses[0].response_range.kvs
     return write.kind == "put" and len(current) == 1 and current[0].value == operation.request_put.value

@@ -6,15 +6,15 @@ from typing import NamedTuple
 from nornir_etcd.exceptions import HostUnreachable
 from nornir_etcd.util.escape import harmless
 
-_EXTENSIONS = ("ext-info-", "kex-strict-")
-"""These names stand among the key exchanges, but only announce a feature (RFC 8308, 2.1)."""
-_WEAK = ("-cbc", "-md5", "-sha1")
-"""paramiko has such algorithms, but no remedy should suggest one."""
+_EXTENSION_PREFIXES = ("ext-info-", "kex-strict-")
+"""The prefixes of names that are listed as key exchanges, but only announce a feature (RFC 8308, 2.1)."""
+_WEAK_MARKERS = ("-cbc", "-md5", "-sha1")
+"""The substrings that mark weak algorithms. paramiko supports them, but a remedy must not suggest them."""
 _MAX_CHARACTERS = 400
 
 
 class Algorithms(NamedTuple):
-    """The names that one side offers, in the order of its preference (RFC 4253, 7.1)."""
+    """The algorithms that one side of an SSH connection offers, in order of preference (RFC 4253, 7.1)."""
 
     key_exchanges: Sequence[str]
     host_keys: Sequence[str]
@@ -28,24 +28,24 @@ _KINDS = {
     "cipher": "Ciphers",
     "MAC": "MACs",
 }
-"""What messages call each field of `Algorithms`, and its keywords in sshd_config(5)."""
+"""For each field of `Algorithms`, its name in messages and its keywords in sshd_config(5)."""
 
 
 def mismatch_error(problem: str, own: Algorithms, offered: Algorithms, *, has_disabled: bool) -> HostUnreachable | None:
-    """Return the error that names each kind of algorithm on which the sides cannot agree; None if there is none.
+    """Return an error that names each kind of algorithm without a match; None if controller and host agree.
 
     Args:
         problem: the start of the message.
-        own: what the controller offers.
-        offered: what the host offers.
-        has_disabled: whether the inventory turns some algorithms off.
+        own: the algorithms that the controller offers.
+        offered: the algorithms that the host offers.
+        has_disabled: whether the inventory disables some algorithms.
     """
     causes = {}
     for (kind, keyword), own_names, offered_names in zip(_KINDS.items(), own, offered, strict=True):
         if set(own_names).isdisjoint(offered_names):
-            strong = [name for name in own_names if not any(mark in name for mark in _WEAK)]
+            strong = [name for name in own_names if not any(mark in name for mark in _WEAK_MARKERS)]
             causes[keyword] = (
-                f"no common {kind} (the host has {_listed(offered_names)}; nornir-etcd has {_listed(strong)})"
+                f"no common {kind} (the host has {_join_names(offered_names)}; nornir-etcd has {_join_names(strong)})"
             )
     if not causes:
         return None
@@ -55,6 +55,6 @@ def mismatch_error(problem: str, own: Algorithms, offered: Algorithms, *, has_di
     return HostUnreachable(problem, found=", ".join(causes.values()), remedy=remedy)
 
 
-def _listed(names: Sequence[str]) -> str:
-    text = ", ".join(name for name in names if not name.startswith(_EXTENSIONS))
+def _join_names(names: Sequence[str]) -> str:
+    text = ", ".join(name for name in names if not name.startswith(_EXTENSION_PREFIXES))
     return harmless(text[:_MAX_CHARACTERS]) or "none"

@@ -1,4 +1,4 @@
-"""Checks the files that SSH sessions read, before the first session is opened."""
+"""Checks the private keys, known_hosts files and ssh configs on the controller before the first login."""
 
 import logging
 from collections.abc import Iterator
@@ -19,10 +19,10 @@ logger = logging.getLogger(__name__)
 
 
 def session_files(host: Host, config: Config) -> Iterator[tuple[Any, ...]]:
-    """Yield a check for each file that a host's session reads: a function and its arguments.
+    """Yield a check for each local file that a host's SSH session reads, as a tuple (function, *arguments).
 
-    The function returns the problem of the file, or an empty text. Hosts often share files, so the caller can omit
-    checks that are equal.
+    The function returns the file's problem, or an empty string. Hosts often share files, so the caller can skip
+    duplicate checks.
     """
     options = merged_options(host)
     extras = {"password": options.password, "ssh_config_file": config.ssh.config_file} | (options.extras or {})
@@ -45,7 +45,7 @@ def _key_problem(name: str, passphrase: str) -> str:
 def _known_hosts_problem(name: str) -> str:
     path = Path(name).expanduser()
     try:
-        damaged = damaged_lines(read_known_hosts(path))  # if it does not exist, it is a problem of the options
+        damaged = damaged_lines(read_known_hosts(path))  # A missing file is reported when the options are checked.
     except InventoryError as error:
         return str(error).replace(str(path), name)
     for number in damaged:
@@ -54,7 +54,7 @@ def _known_hosts_problem(name: str) -> str:
 
 
 def _config_problem(path: str) -> str:
-    """Return why ssh rejects its configuration. It parses the whole file for any host."""
+    """Return why ssh rejects a config file; empty if it is valid. ssh parses the whole file for any host name."""
     try:
         look_up_destination("localhost", None, None, path)
     except InventoryError as error:

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
-# Lets a script finish its work however it ends.
+# This file lets a script clean up, no matter how the script ends.
 
-# finally SCRIPT: runs a script when this one ends. If it fails, or if this one is killed with SIGKILL, a guard in a
-# session of its own runs it, each second until it succeeds, for at most an hour. The guard needs no space on a disk.
+# finally SCRIPT: runs SCRIPT when the calling script exits. If SCRIPT fails, or if the caller is killed with SIGKILL, a
+# detached guard process runs SCRIPT every second until it succeeds, for at most an hour. The guard needs no disk space.
 finally() {
     last=$1 detach=$(command -v setsid)
     # shellcheck disable=SC2016 # the guard expands it

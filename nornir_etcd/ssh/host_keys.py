@@ -19,11 +19,11 @@ KINDS = (
     ("ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521"),
     ("rsa-sha2-512", "rsa-sha2-256"),
 )
-"""Algorithms by type of key. A handshake shows only one key, so each type needs its own handshake."""
+"""The host key algorithms, grouped by key type. A handshake shows only one key, so each type needs its own."""
 
 
 class _KeySeen(Exception):
-    """Ends a session as soon as its key is known, before the login."""
+    """Aborts an SSH connection before the login, and carries the host key that the server has shown."""
 
     def __init__(self, key: HostKey, other_algorithms: set[str]) -> None:
         super().__init__(key, other_algorithms)
@@ -31,17 +31,17 @@ class _KeySeen(Exception):
         self.other_algorithms = other_algorithms
 
 
-class _Interrupt(HostKeyCheck):
-    """Accepts no host key, and ends the session as soon as it sees one."""
+class _CaptureHostKey(HostKeyCheck):
+    """A host key policy that accepts no key, and raises `_KeySeen` with the key that the server shows."""
 
     is_probe = True
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:
         transport = cast("Transport", client.get_transport())
         offered = transport.offered.host_keys if transport.offered else ()
-        used = next((kind for kind in KINDS if transport.host_key_type in kind), ())
-        others = set(offered).intersection(transport.own_algorithms.host_keys).difference(used)
-        raise _KeySeen(HostKey(hostname, key.get_name(), key.get_base64()), others)
+        used_algorithms = next((kind for kind in KINDS if transport.host_key_type in kind), ())
+        other_algorithms = set(offered).intersection(transport.own_algorithms.host_keys).difference(used_algorithms)
+        raise _KeySeen(HostKey(hostname, key.get_name(), key.get_base64()), other_algorithms)
 
 
 def fetch_keys(host: Host, config: Config) -> list[HostKey]:
@@ -61,21 +61,22 @@ def fetch_keys(host: Host, config: Config) -> list[HostKey]:
     first = _handshake(host.name, options, config, ())
     keys = [first.key]
     for kind in KINDS:
-        if first.other_algorithms.intersection(kind):  # sshd also counts a handshake that fails, see `penalties`
+        # Only offered key types are tried, because sshd also penalises a failed handshake (see `penalties`).
+        if first.other_algorithms.intersection(kind):
             excluded = [name for algorithms in KINDS if algorithms != kind for name in algorithms]
             keys.append(_handshake(host.name, options, config, excluded).key)
     return keys
 
 
 def _handshake(host: str, options: ConnectionOptions, config: Config, excluded: Sequence[str]) -> _KeySeen:
-    """Return the key that the host shows without these algorithms, and the algorithms of its other keys."""
+    """Do one handshake without the `excluded` algorithms; return the host key and the other keys' algorithms."""
     extras = dict(options.extras or {})
     disabled = extras.get("disabled_algorithms") or {}
     extras["disabled_algorithms"] = {**disabled, "keys": [*disabled.get("keys", ()), *excluded]}
     # The user's private key and the known_hosts file may not exist yet.
     extras |= {"key_file": None, "use_keys": False, "alt_key_file": None, "alt_host_keys": False}
     try:
-        open_session(host, ConnectionOptions(**(options.dict() | {"extras": extras})), config, _Interrupt(None))
+        open_session(host, ConnectionOptions(**(options.dict() | {"extras": extras})), config, _CaptureHostKey(None))
     except _KeySeen as offered:
         return offered
     raise AssertionError("a session without a key")  # paramiko calls its policy for every unknown key

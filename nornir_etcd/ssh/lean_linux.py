@@ -1,4 +1,4 @@
-"""A session on netmiko that checks host keys and opens no shell, and the reasons why it cannot be opened."""
+"""Opens a netmiko session that checks host keys and starts no shell, and explains why a login fails."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from nornir_etcd.ssh.sudo import Launcher
 
 
-_PAUSES = (0.5, 1.0, 2.0)  # seconds after a dropped connection
+_RETRY_PAUSES_SECONDS = (0.5, 1.0, 2.0)  # These are the pauses before each retry of a dropped connection.
 
 # Without a handler, paramiko's thread would print its tracebacks to stderr (logging.lastResort). The program's own
 # handlers still get them.
@@ -35,10 +35,10 @@ logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
 
 class ConnectionDropped(HostUnreachable):
-    """The host or a jump host closed the connection before the handshake, so no login was sent.
+    """The host or a jump host closed the connection before the handshake, so no login was attempted.
 
-    sshd does this at random if many log in at once (MaxStartups in sshd_config(5)), and for a while after failed
-    logins from the same address (PerSourcePenalties). The client cannot tell them apart.
+    sshd does this at random if many clients log in at once (MaxStartups in sshd_config(5)), and for a while after
+    failed logins from the same address (PerSourcePenalties). The client cannot tell the two causes apart.
     """
 
 
@@ -48,14 +48,14 @@ class LeanLinux(LinuxSSH):
     Scripts run on exec channels of `remote_conn_pre` (see `nornir_etcd.ssh.run`).
 
     Args:
-        destination: the destination. netmiko must not read the ssh config, because it would look up a ProxyCommand's
-            port in it.
+        destination: the resolved address, user, keys and proxy. netmiko must not read the ssh config itself,
+            because it would look up a ProxyCommand's port there.
         host_key_check: decides whether the session accepts a host key.
         options: netmiko's other arguments.
     """
 
     launcher: Launcher | RemoteError | None = None
-    """How scripts run as root here, or why they cannot; None until the first script runs."""
+    """The launcher that runs scripts as root, or the error that prevents it; None before the first script."""
 
     def __init__(self, destination: Destination, host_key_check: HostKeyCheck, **options: Any) -> None:
         self.destination = destination
@@ -70,7 +70,7 @@ class LeanLinux(LinuxSSH):
         if self.key_file and self.pkey is None:
             # Load the key here. paramiko would try each type of key in turn, and report only the last error.
             self.pkey = load_login_key(self.key_file, self.passphrase or self.password)
-        for pause in _PAUSES:
+        for pause in _RETRY_PAUSES_SECONDS:
             with suppress(ConnectionDropped):
                 self._connect()
                 break
@@ -81,7 +81,7 @@ class LeanLinux(LinuxSSH):
             self.transport.set_keepalive(int(self.keepalive))
 
     def _connect(self) -> None:
-        penalties.await_expiry(self._server, 0 if self.host_key_check.is_probe else penalties.ALLOWED_SECONDS)
+        penalties.await_expiry(self._server_id, 0 if self.host_key_check.is_probe else penalties.ALLOWED_SECONDS)
         client = self.remote_conn_pre = self._build_ssh_client()
         try:
             client.connect(**self._connect_params_dict())
@@ -95,14 +95,14 @@ class LeanLinux(LinuxSSH):
             raise
 
     def _abandon(self, penalty_seconds: float) -> None:
-        """Close a connection that has not logged in, and note what sshd counts for it."""
+        """Close a connection that has not logged in, and record the penalty that sshd gives the controller for it."""
         if transport := self.transport:
-            penalties.note_penalty(self._server, transport.remote_version, penalty_seconds)
+            penalties.note_penalty(self._server_id, transport.remote_version, penalty_seconds)
         self.paramiko_cleanup()
 
     @property
-    def _server(self) -> tuple[str, int, str]:
-        """What tells one sshd from another. Behind different jump hosts, two may have the same address."""
+    def _server_id(self) -> tuple[str, int, str]:
+        """The identity of the sshd. It includes the proxy, because hosts behind two jump hosts may share an address."""
         return self.host, self.port, self.destination.proxy_command
 
     @property
@@ -111,12 +111,12 @@ class LeanLinux(LinuxSSH):
         return cast("Transport | None", self.remote_conn_pre and self.remote_conn_pre.get_transport())
 
     def read_channel(self) -> str:
-        """Read from the shell. Opens it first if necessary."""
+        """Read from the interactive shell, which is opened on first use."""
         self._open_shell()
         return super().read_channel()
 
     def write_channel(self, out_data: str) -> None:
-        """Write to the shell. Opens it first if necessary."""
+        """Write to the interactive shell, which is opened on first use."""
         self._open_shell()
         super().write_channel(out_data)
 
@@ -129,12 +129,12 @@ class LeanLinux(LinuxSSH):
         try:
             self.session_preparation()
         except BaseException:
-            shell.close()  # close only the shell: scripts may be running in the session
+            shell.close()  # Close only the shell, because scripts may be running in the session.
             self.remote_conn = None
             raise
 
     def paramiko_cleanup(self) -> None:
-        """Close the transport, and end the proxies."""
+        """Close the transport, and end the ProxyCommand processes."""
         super().paramiko_cleanup()
         while self._proxies:
             self._proxies.pop().close()
@@ -145,10 +145,10 @@ class LeanLinux(LinuxSSH):
         return transport is not None and transport.is_active()
 
     def cleanup(self, command: str = "exit") -> None:
-        """Do nothing: a shell ends with its channel."""
+        """Skip netmiko's `exit` command, because a shell ends when its channel is closed."""
 
     def _key_check(self) -> bool:
-        return True  # load_key reports problems with the file
+        return True  # `load_login_key` reports problems with the key file.
 
     def _build_ssh_client(self) -> paramiko.SSHClient:
         client = Client()
@@ -161,12 +161,12 @@ class LeanLinux(LinuxSSH):
         algorithms = transport.get_security_options()
         names = {"rsa-sha2-512": "ssh-rsa", "rsa-sha2-256": "ssh-rsa"}
         algorithms.key_types = sorted(algorithms.key_types, key=lambda name: names.get(name, name) not in known_kinds)
-        # With other ciphers, paramiko compares the checksum of each packet byte by byte, in Python.
+        # Prefer GCM: with other ciphers, paramiko compares each packet's checksum byte by byte, in Python.
         algorithms.ciphers = sorted(algorithms.ciphers, key=lambda name: "-gcm@" not in name)
         return transport
 
     def _connect_params_dict(self) -> dict[str, Any]:
-        """Return paramiko's arguments for one connection. netmiko's file transfer connects separately with them."""
+        """Return the arguments for `SSHClient.connect`. netmiko's file transfer uses them for its own connection."""
         parameters: dict[str, Any] = super()._connect_params_dict()
         parameters["key_filename"] = None if self.pkey else self.destination.identity_files
         parameters["transport_factory"] = self._new_transport
@@ -182,16 +182,16 @@ class LeanLinux(LinuxSSH):
 
 
 def explain_session_error(cause: Exception, session: LeanLinux, proxy: Proxy | None) -> RemoteError:
-    """Return the error that explains `cause`."""
+    """Return the RemoteError, with a remedy, for an exception that was raised while connecting or logging in."""
     transport = session.transport
     output = proxy.errors() if proxy else ""
     if isinstance(cause, paramiko.AuthenticationException) or (transport and transport.initial_kex_done):
         error: RemoteError = _explain_authentication(cause, session)
     elif (
         transport
-        and session.sock is None  # a caller's own socket cannot be opened again
+        and session.sock is None  # A socket that the caller supplied cannot be reopened for a retry.
         and not transport.remote_version
-        and isinstance(cause.__context__ or cause, EOFError | ConnectionError)  # not a time-out
+        and isinstance(cause.__context__ or cause, EOFError | ConnectionError)  # This excludes time-outs.
         and (proxy is None or proxy.may_run_again(output))
     ):
         error = ConnectionDropped(
@@ -202,7 +202,8 @@ def explain_session_error(cause: Exception, session: LeanLinux, proxy: Proxy | N
         )
     else:
         error = _explain_connection(cause, session, output)
-    error.found += f" (proxy: {output})" if output else ""
+    if output:
+        error.found += f" (proxy: {output})"
     return error
 
 

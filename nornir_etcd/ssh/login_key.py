@@ -1,6 +1,7 @@
-"""The private keys with which sessions log in. Each is parsed once, however many hosts use it.
+"""Loads the private keys for SSH logins. Each key is parsed once, however many hosts use it.
 
-Parsing tests the primes of an RSA key (0.15 s for 3072 bits), and derives a cipher's key from a passphrase.
+Parsing is slow: it tests the primes of an RSA key (0.15 s for 3072 bits), and derives a decryption key from the
+passphrase.
 """
 
 import io
@@ -15,40 +16,45 @@ from nornir_etcd.exceptions import AuthenticationFailed, InventoryError
 from nornir_etcd.ssh.options import OPTIONS_NAME
 from nornir_etcd.util import textfile
 
-_CERTIFICATE = "-cert.pub"
-_PARSING = threading.Lock()  # with lru_cache alone, all threads that miss at the same time would parse
+_CERTIFICATE_SUFFIX = "-cert.pub"
+# With lru_cache alone, all threads that miss the cache at the same time would parse the key.
+_PARSE_LOCK = threading.Lock()
 
 
 class Client(paramiko.SSHClient):
-    """A client that shares the keys that paramiko reads by itself: those of `IdentityFile`, and those in ~/.ssh."""
+    """An SSHClient that also caches the keys that paramiko loads by itself, from `IdentityFile` and ~/.ssh."""
 
     def _key_from_filepath(self, filename: str, klass: type[paramiko.PKey], password: str | None) -> paramiko.PKey:
-        path = filename.removesuffix(_CERTIFICATE)  # paramiko takes a certificate's name for that of its key
+        # paramiko accepts the path of a certificate in place of the path of its key.
+        path = filename.removesuffix(_CERTIFICATE_SUFFIX)
         key = _private_key(klass, Path(path).read_text(encoding="utf-8"), password)
-        if Path(certificate := f"{path}{_CERTIFICATE}").is_file():
+        if Path(certificate := f"{path}{_CERTIFICATE_SUFFIX}").is_file():
             key.load_certificate(certificate)
         return key
 
 
 def _private_key(kind: type[paramiko.PKey], text: str, passphrase: str | None) -> paramiko.PKey:
-    """Return the key in a text, or raise paramiko's error. It is a copy, to which a certificate may be added."""
-    with _PARSING:
+    """Parse a private key, or raise paramiko's error. Return a copy, so that callers may add a certificate."""
+    with _PARSE_LOCK:
         outcome = copy(_parse(kind, text, passphrase))  # type: ignore[arg-type]  # a class is hashable
     if isinstance(outcome, Exception):
         raise outcome
     return outcome
 
 
-@lru_cache(maxsize=64)  # by content, so that a changed file is noticed
+@lru_cache(maxsize=64)  # The cache is keyed by content, so that a changed file is parsed again.
 def _parse(kind: type[paramiko.PKey], text: str, passphrase: str | None) -> paramiko.PKey | Exception:
-    """Return an error instead of raising it, so that it is kept too: a key is decrypted before its type is known."""
+    """Parse a private key as the given type, and return the key or the error.
+
+    The error is returned so that it is cached too. Trying a wrong type is slow, because the key is decrypted first.
+    """
     try:
         return kind.from_private_key(io.StringIO(text), passphrase)
     except (paramiko.SSHException, ValueError, IndexError) as error:
-        return copy(error)  # without its traceback
+        return copy(error)  # The copy has no traceback.
 
 
-def _key_text(path: str) -> str:
+def _read_key_text(path: str) -> str:
     return textfile.output_text(textfile.read_bytes(Path(path)), path)
 
 
@@ -56,14 +62,14 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
     """Return the private key in a file, with its certificate if there is one.
 
     Raises:
-        AuthenticationFailed: it cannot be used.
+        AuthenticationFailed: the key or its certificate cannot be used.
     """
     problem = (
         f"it has no private key of type Ed25519, ECDSA or RSA{', or the passphrase is wrong' if passphrase else ''}"
     )
     for kind in (paramiko.Ed25519Key, paramiko.ECDSAKey, paramiko.RSAKey):
         try:
-            key = _private_key(kind, _key_text(path), passphrase)
+            key = _private_key(kind, _read_key_text(path), passphrase)
         except OSError as cause:
             reason = cause.strerror or "unreadable"
             problem = reason[0].lower() + reason[1:]
@@ -73,9 +79,9 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
             break
         except (paramiko.SSHException, ValueError, IndexError, InventoryError):
             continue
-        if Path(certificate := f"{path}{_CERTIFICATE}").is_file():
+        if Path(certificate := f"{path}{_CERTIFICATE_SUFFIX}").is_file():
             try:
-                key.load_certificate(_key_text(certificate))
+                key.load_certificate(_read_key_text(certificate))
             except (OSError, ValueError, InventoryError):
                 problem = f"its certificate {certificate} cannot be read"
                 break

@@ -1,4 +1,4 @@
-"""The remedies for what keeps a file on a host from being written."""
+"""Suggests a remedy when a file on a host cannot be written."""
 
 import re
 
@@ -10,9 +10,9 @@ _REMEDIES = {
     "kubelet's folder": "put both on one file system: the kubelet must never see an incomplete manifest",
     "is not a regular file|is not a directory": "move it away",
 }
-"""By the words of obstacles.sh, and those of the C library."""
+"""The remedies, keyed by a pattern that matches the error messages of obstacles.sh and of the C library."""
 
 
 def remedy_for(cause: str) -> str:
-    """Return what to do about the cause of a failed write; empty if it is not known."""
-    return next((remedy for words, remedy in _REMEDIES.items() if re.search(words, cause, re.IGNORECASE)), "")
+    """Return the remedy for the error message of a failed write; empty if the message is not recognised."""
+    return next((remedy for pattern, remedy in _REMEDIES.items() if re.search(pattern, cause, re.IGNORECASE)), "")

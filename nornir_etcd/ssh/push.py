@@ -1,4 +1,25 @@
-"""Copies files to a host in one round trip. First stages and checks all of them, then renames them into place."""
+"""Writes files, directories and symlinks to a host with one script, in one round trip.
+
+etcd or a kubelet may read a file at any moment, and the connection may break or the disk may fill up during a write.
+Half a manifest, or a new certificate with the old key, would take a member down.
+
+The invariant: no file is replaced until all files have arrived and have been checked. The script has two phases. The
+stage phase writes each file under a temporary name on its target's file system. The commit phase renames the files into
+place, in order. An exit trap removes whatever is still staged. Each rename is atomic, but the sequence is not, so files
+that must change together use `SwitchDirectory`. Only a file that a container mounts directly is overwritten in place.
+
+Each item adds its calls of push.sh to both phases. The contents travel separately, as the script's input:
+
+>>> from nornir_etcd.ssh.push import WriteFile, build_script
+>>> files = [WriteFile("/etc/a", b"one", 0o600), WriteFile("/etc/b", b"two", 0o600)]
+>>> script, payload = build_script(files, "TOKEN")
+>>> print(script[script.index("committing=yes") :])
+committing=yes
+put /etc/.nornir-etcd-TOKEN-1 /etc/a
+put /etc/.nornir-etcd-TOKEN-2 /etc/b
+>>> payload
+b'onetwo'
+"""
 
 import hashlib
 import posixpath
@@ -20,23 +41,24 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PREFIX = ".nornir-etcd-"
-"""Names of staged files and links start with this. The next push removes what an interrupted one has left."""
+"""The name prefix of staged files and symlinks. A push removes such files if an interrupted push has left them."""
 
 
 @dataclass
-class _Script:
-    """The script that is being built: the lines of each phase, and the data that phase 1 reads."""
+class _PushScript:
+    """A push script under construction: the lines of each phase, and the file contents that the stage phase reads."""
 
     token: str
-    folders: list[str] = field(default_factory=list)  # folders with staged files
+    folders: list[str] = field(default_factory=list)  # These folders contain staged files.
     stage: list[str] = field(default_factory=list)
     commit: list[str] = field(default_factory=list)
-    undo: list[str] = field(default_factory=list)  # always runs, except for what is already in place
+    # These lines run at every exit, and remove only what has not been put in place.
+    undo: list[str] = field(default_factory=list)
     undo_uncommitted: list[str] = field(default_factory=list)
     payload: list[bytes] = field(default_factory=list)
     count: int = 0
 
-    def staged(self, folder: str) -> str:
+    def new_staged_path(self, folder: str) -> str:
         self.count += 1
         path = f"{folder}/{PREFIX}{self.token}-{self.count}"
         self.folders.append(folder)
@@ -56,24 +78,25 @@ class _Script:
         check_path(path)
         if not target or target.startswith("-") or not target.isprintable():
             raise ValueError(f"{path}: {target!r} cannot be the target of a link")
-        staged = self.staged(posixpath.dirname(path))
+        staged = self.new_staged_path(posixpath.dirname(path))
         self.stage.append(f"{shell_call('links_to', path, target)} || {shell_call('stage_link', path, staged, target)}")
         self.commit.append(shell_call("put_link", staged, path))
 
 
 @dataclass(frozen=True)
 class WriteFile:
-    """A regular file, put in place by one rename.
+    """A push item that writes a regular file, and puts it in place with one rename.
 
     Args:
-        path: absolute path; an existing link is replaced, not followed.
-        content: may be secret, so it is not in the repr.
-        mode: permission bits.
-        staging: folder on the same file system for the staged file. By default, this is the target's folder, with a
-            name that starts with a dot.
-        owner: user, or user and group as `etcd:etcd` or `998:997`; by default, root.
+        path: the absolute path. An existing symlink is replaced, not followed.
+        content: the file's content. It may be secret, so it is not in the repr.
+        mode: the permission bits.
+        staging: a folder on the same file system for the staged file. By default, the file is staged in the target's
+            folder, under a name that starts with a dot.
+        owner: a user, or a user and a group, such as `etcd:etcd` or `998:997`; by default, root.
         keeps_access: whether a file that is replaced keeps its mode and owner.
-        is_mounted: whether a container mounts this very file. It would not see a new one, so the content is replaced.
+        is_mounted: whether a container bind-mounts this file itself. The container would not see a renamed file, so the
+            content is overwritten in place.
     """
 
     path: str
@@ -84,11 +107,11 @@ class WriteFile:
     keeps_access: bool = False
     is_mounted: bool = False
 
-    def add_to(self, script: _Script) -> None:
+    def add_to(self, script: _PushScript) -> None:
         """Add this item's lines to the script."""
         folder = posixpath.dirname(self.path)
         staging = self.staging or folder
-        staged = script.staged(staging)
+        staged = script.new_staged_path(staging)
         script.stage.append(shell_call("file_can_stand", self.path, folder, staging))
         script.write(self.path, staged, self.content, self.mode, self.owner)
         if self.keeps_access:
@@ -98,19 +121,20 @@ class WriteFile:
 
 @dataclass(frozen=True)
 class RewriteFile:
-    """A file that starts or configures etcd, wherever it is. It is staged on its own file system, and renamed.
+    """A push item that replaces a file that starts or configures etcd. Unlike `WriteFile`, it follows symlinks.
 
-    A link stays, and the file that it leads to is replaced. Missing folders are created.
+    A symlink stays, and its target is replaced by a rename on the target's file system. Missing folders are created.
 
     Args:
-        path: absolute path.
-        content: may be secret, so it is not in the repr.
-        mode: permission bits.
+        path: the absolute path.
+        content: the file's content. It may be secret, so it is not in the repr.
+        mode: the permission bits.
         keeps_access: whether a file that is replaced keeps its mode and owner.
-        renews: whether it is also replaced if it has this content, so that its time changes.
+        renews: whether to replace the file even if its content is unchanged, so that its modification time changes.
         watched: a folder in which nothing is staged, because a kubelet reads it.
-        staging: the folder that is used instead.
-        kept: a copy of what was at the path before it was removed. Its link, mode and owner come back.
+        staging: the folder in which to stage a file that belongs in `watched`.
+        kept: the path of a copy that was saved before the file was removed. The symlink, or the mode and owner, are
+            restored from that copy.
     """
 
     path: str
@@ -129,11 +153,11 @@ class RewriteFile:
 
     @property
     def question(self) -> str:
-        """The call of obstacles.sh that prints why it could not be written."""
+        """The shell command that prints why this file could not be written, if at all. It needs obstacles.sh."""
         return shell_call("can_write", *self._arguments)
 
-    def add_to(self, script: _Script) -> None:
-        """Add this item's lines to the script. Only the host knows where the file really is."""
+    def add_to(self, script: _PushScript) -> None:
+        """Add this item's lines to the script. They use shell variables, because only the host can resolve symlinks."""
         check_path(self.path, self.mode)
         script.count += 1
         script.payload.append(self.content)
@@ -149,19 +173,20 @@ class RewriteFile:
 
 
 class MakeDirectory(NamedTuple):
-    """A directory. Missing parents are created with mode 0755. Its content is not changed.
+    """A push item that creates a directory, and missing parents with mode 0755. Existing content is kept.
 
     Args:
-        path: absolute path.
-        mode: permission bits, also set on an existing directory.
-        owner: see `WriteFile`; also set on an existing directory. By default, it stays, and a new one is root's.
+        path: the absolute path.
+        mode: the permission bits, which are also set on an existing directory.
+        owner: the owner, as for `WriteFile`, which is also set on an existing directory. By default, an existing
+            directory keeps its owner, and a new directory belongs to root.
     """
 
     path: str
     mode: int
     owner: str = ""
 
-    def add_to(self, script: _Script) -> None:
+    def add_to(self, script: _PushScript) -> None:
         """Add this item's lines to the script."""
         check_path(self.path, self.mode)
         for path in [*map(str, reversed(PurePosixPath(self.path).parents)), self.path][1:]:
@@ -178,15 +203,17 @@ class MakeDirectory(NamedTuple):
 
 
 class MakeUser(NamedTuple):
-    """A system user without a shell or a home directory. An existing user is not changed, and none is removed.
+    """A push item that creates a system user without a shell or a home directory.
+
+    An existing user is not changed, and a new user stays even if the push fails.
 
     Args:
-        path: name of the user.
+        path: the name of the user.
     """
 
     path: str
 
-    def add_to(self, script: _Script) -> None:
+    def add_to(self, script: _PushScript) -> None:
         """Add this item's lines to the script."""
         check_owner("user", self.path)
         script.stage.append(shell_call("make_user", self.path))
@@ -194,29 +221,29 @@ class MakeUser(NamedTuple):
 
 @dataclass(frozen=True)
 class SwitchDirectory:
-    """Files that change together, as with the kubelet's AtomicWriter.
+    """A push item that replaces several files of a directory atomically, like the kubelet's AtomicWriter.
 
-    `..data` is a link to a folder with the files, and is switched by one rename. `NAME` is a link to `..data/NAME`.
-    Unused folders are removed.
+    Each file `NAME` is a symlink to `..data/NAME`. `..data` is a symlink to the folder with the current files, and one
+    rename switches it to a new folder. The previous folders are then removed.
 
     Args:
-        path: absolute path of a directory that exists, or that the same push has created before.
-        files: name, content and mode of every file.
-        owner: of the files, see `WriteFile`.
+        path: the absolute path of a directory that exists, or that an earlier item of the push creates.
+        files: the name, content and mode of every file.
+        owner: the owner of the files, as for `WriteFile`.
     """
 
     path: str
     files: tuple[tuple[str, bytes, int], ...] = field(repr=False)
     owner: str = ""
 
-    def add_to(self, script: _Script) -> None:
+    def add_to(self, script: _PushScript) -> None:
         """Add this item's lines to the script."""
         check_path(self.path)
         name = f"..{script.token}"
         data = f"{self.path}/..data"
         folder = f"{self.path}/{name}"
         script.stage.append(shell_call("link_can_stand", data))
-        # 0755 as in the kubelet: the parent directory and each file's mode decide who can read them.
+        # The kubelet also uses 0755: the parent directory and each file's mode decide who can read the files.
         script.stage.append(shell_call("make_directory", folder, "755"))
         script.undo.append(f"{shell_call('links_to', data, name)} || {shell_call('rm -rf', folder)}")
         for file, content, mode in self.files:
@@ -231,30 +258,30 @@ class SwitchDirectory:
 
 
 class MakeLink(NamedTuple):
-    """A symbolic link, put in place by one rename.
+    """A push item that creates a symlink, and puts it in place with one rename.
 
     Args:
-        path: absolute path, which may be missing, a link, or a regular file. A file is copied to
+        path: the absolute path, which may be missing, a symlink or a regular file. A regular file is first copied to
             `path.nornir-etcd-TIMESTAMP`, which only root can read.
-        target: the link's target.
+        target: the symlink's target.
     """
 
     path: str
     target: str
 
-    def add_to(self, script: _Script) -> None:
+    def add_to(self, script: _PushScript) -> None:
         """Add this item's lines to the script."""
-        # Copy it instead of renaming it: a container may be using the file.
-        aside = f"{self.path}{PREFIX}{script.token}"
-        is_none = f"[ ! -f {quote(self.path)} ] || [ -L {quote(self.path)} ]"
-        script.stage.append(f"{is_none} || {shell_call('keep_copy', self.path, aside)}")
-        script.stage.append(f"{is_none} && {shell_call('link_can_stand', self.path)}")
-        script.undo_uncommitted.append(shell_call("rm -f", aside))
+        # An existing file is copied rather than renamed, because a container may be using it.
+        backup_path = f"{self.path}{PREFIX}{script.token}"
+        no_regular_file = f"[ ! -f {quote(self.path)} ] || [ -L {quote(self.path)} ]"
+        script.stage.append(f"{no_regular_file} || {shell_call('keep_copy', self.path, backup_path)}")
+        script.stage.append(f"{no_regular_file} && {shell_call('link_can_stand', self.path)}")
+        script.undo_uncommitted.append(shell_call("rm -f", backup_path))
         script.link(self.path, self.target)
 
 
 class RunScript(NamedTuple):
-    """A script that runs between the renames, in a shell of its own. If it fails, nothing after it is put in place.
+    """A push item that runs a script in a subshell between the renames. If it fails, later items are skipped.
 
     Args:
         script: POSIX sh; it cannot read stdin.
@@ -262,7 +289,7 @@ class RunScript(NamedTuple):
 
     script: str
 
-    def add_to(self, script: _Script) -> None:
+    def add_to(self, script: _PushScript) -> None:
         """Add this item's lines to the script."""
         script.commit.append(f"(\n:\n{self.script}\n) </dev/null || exit 1")
 
@@ -289,10 +316,10 @@ def check_path(path: str, mode: int = 0) -> None:
 
 
 def check_owner(path: str, owner: str) -> None:
-    """Reject an owner that chown could take for something else.
+    """Reject an owner that chown could misread, for example as an option.
 
     Raises:
-        ValueError: it is neither a user nor a user and a group.
+        ValueError: the owner is neither USER nor USER:GROUP.
     """
     if not re.fullmatch(r"[A-Za-z0-9_][\w.-]*(:[A-Za-z0-9_][\w.-]*)?", owner, re.ASCII):
         raise ValueError(f"{path}: {owner!r} is not the name or ID of a user, or USER:GROUP")
@@ -342,15 +369,16 @@ def build_script(items: Sequence[Item], token: str) -> tuple[str, bytes]:
         ValueError: two items have the same path, or a path, mode, file name or link target is ambiguous.
     """
     paths = [item.path for item in items if not isinstance(item, (MakeDirectory, MakeUser, RunScript))]
-    if twice := sorted({path for path in paths if paths.count(path) > 1}):
-        raise ValueError(f"pushed twice: {', '.join(twice)}")
-    script = _Script(token)
+    if duplicates := sorted({path for path in paths if paths.count(path) > 1}):
+        raise ValueError(f"pushed twice: {', '.join(duplicates)}")
+    script = _PushScript(token)
     for item in items:
         item.add_to(script)
     stale = [f"{quote(folder)}/{PREFIX}*" for folder in dict.fromkeys(script.folders)]
     undo = (*script.undo, '[ -n "$committing" ] || { :', *script.undo_uncommitted[::-1], "}")
     functions = load_scripts("ssh/failing.sh", "ssh/obstacles.sh", "ssh/push.sh", work="push")
     lines = [functions, "clean() {", *undo, "} 2>/dev/null"]
-    lines += [f"rm -f {' '.join(stale)}"] if stale else []
+    if stale:
+        lines.append(f"rm -f {' '.join(stale)}")
     lines += [*script.stage, "committing=yes", *script.commit]
     return "\n".join(lines), b"".join(script.payload)

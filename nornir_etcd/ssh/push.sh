@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Puts files, directories and links in place. push.py adds the function `clean` and a call for each step. The first step
-# checks and stages everything.
+# These functions put files, directories and symlinks in place. push.py appends the function `clean`, then the calls
+# that check and stage every item, and then the calls that rename the items into place.
 
 links_to() { [ -L "$1" ] && [ "$(readlink "$1")" = "$2" ]; }
 device() { stat -c %d "$1" 2>/dev/null; }
@@ -21,8 +21,8 @@ stage_file() {
     else [ "$(wc -c <"$2")" -eq "$3" ]; fi || fail "$1" 'its content arrived incomplete'
     attempt "$1" chmod "$5" "$2"
 }
-# stage_rewrite PATH BYTES UNCHANGED WATCHED STAGING KEPT NAME SHA256 MODE: stages a file under NAME, and stores its path
-# in `staged`. That is empty if the file has the digest UNCHANGED already. See obstacles.sh for `real` and `link`.
+# stage_rewrite PATH BYTES UNCHANGED WATCHED STAGING KEPT NAME SHA256 MODE: stages a file under NAME, and sets `staged`
+# to its path. `staged` is empty if PATH already has the digest UNCHANGED. See obstacles.sh for `real` and `link`.
 # shellcheck disable=SC2154 # obstacles.sh sets them
 stage_rewrite() {
     staged=
@@ -32,17 +32,18 @@ stage_rewrite() {
     why=$(obstacle "$real" "$2")
     [ -z "$why" ] || fail "$1" "cannot be written: $why"
     (umask 022; attempt "$1" mkdir -p "${real%/*}/") || exit 1
-    # What an interrupted push has left there has another token.
+    # Remove the files that an interrupted push has left. Their names have a different token.
     for left in "$folder"/.nornir-etcd-*; do case ${left##*/} in "${7%-*}"-*) ;; *) rm -f "$left" ;; esac; done
     staged=$folder/$7
     stage_file "$1" "$staged" "$2" "$8" "$9"
 }
-# keep_access PATH KEPT: for the file that `stage_rewrite` has just staged.
+# keep_access PATH KEPT: gives the file that `stage_rewrite` has just staged the owner and mode of the existing file, or
+# else of its saved copy KEPT.
 keep_access() {
     [ -n "$staged" ] || return 0
     if [ -e "$real" ]; then give_access "$real" "$staged"; elif [ ! -L "$2" ]; then give_access "$2" "$staged"; fi
 }
-# put_rewritten PATH STAGED REAL LINK
+# put_rewritten PATH STAGED REAL LINK: renames STAGED to REAL, and recreates PATH as a symlink if LINK is set.
 put_rewritten() {
     [ -z "$2" ] || put "$2" "$3"
     [ -z "$4" ] || attempt "$1" ln -s "$4" "$1"

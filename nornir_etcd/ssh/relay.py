@@ -11,10 +11,13 @@ _START_SECONDS = 30.0
 
 
 class RelayingTunnel(Tunnel):
-    """A tunnel that uses a script if sshd refuses a connection. The client must speak first, as with TLS."""
+    """A tunnel that relays through bash or nc on the host if sshd refuses to forward a port.
+
+    The client must send data first, as it does in TLS.
+    """
 
     def channel(self, address: str, port: int, timeout: float) -> paramiko.Channel:
-        """Return a forwarded channel, or else that of a script which is connected to the port."""
+        """Open a forwarded channel to the port. If that fails, start relay.sh on the host and return its channel."""
         try:
             return super().channel(address, port, timeout)
         except RemoteError:

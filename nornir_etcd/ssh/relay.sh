@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Prints an empty line, and then connects stdin and stdout to a port, until one side closes.
+# This script prints an empty line, and then connects stdin and stdout to a TCP port until one side closes.
 : "${address?}" "${port?}"
 
 if ! command -v bash >/dev/null && command -v nc >/dev/null; then

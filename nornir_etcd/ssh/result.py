@@ -11,23 +11,24 @@ from nornir_etcd.util.escape import printable
 NOT_FOUND = 127
 """A shell's exit status for a command that it cannot find (POSIX, Shell Command Language 2.8.2)."""
 
+# Each shell reports a missing command differently:
 # dash: `sh: 2: eval: crictl: not found`; busybox: `sh: eval: line 1: crictl: not found`;
-# bash: `sh: line 2: crictl: command not found`, or `...: No such file or directory` for a path
-_MISSING = r"(?:^|[ :])(?P<command>[^\s:]+): (?:command )?(?:not found|No such file or directory)$"
-_LAST_LINES = 5
-_LINE_LENGTH = 300
+# bash: `sh: line 2: crictl: command not found`, or `...: No such file or directory` for a path.
+_MISSING_COMMAND_PATTERN = r"(?:^|[ :])(?P<command>[^\s:]+): (?:command )?(?:not found|No such file or directory)$"
+_MAX_LINES = 5
+_MAX_LINE_CHARACTERS = 300
 
 
 @dataclass(frozen=True)
 class Completed:
-    """A script that has ended.
+    """The exit status, output and duration of a script that ran on a host.
 
     Args:
-        exit_status: 0 to 255, or -1 if a signal ended it.
-        stdout: not in the repr, because it may contain secrets.
-        stderr: not in the repr either.
-        seconds: duration, including opening its channel.
-        sudo_seconds: how long sudo usually takes there, which is a part of it; 0 without sudo.
+        exit_status: 0 to 255, or -1 if a signal ended the script.
+        stdout: the standard output. It may contain secrets, so it is not in the repr.
+        stderr: the standard error, which is not in the repr either.
+        seconds: the duration, including the time to open the channel.
+        sudo_seconds: the part of `seconds` that sudo usually takes on this host; 0 without sudo.
     """
 
     exit_status: int
@@ -38,7 +39,7 @@ class Completed:
 
 
 def last_lines(stderr: bytes) -> str:
-    """Return the last five lines as one printable line.
+    """Return the last five lines of stderr as one printable line.
 
     Args:
         stderr: the command's stderr.
@@ -47,15 +48,15 @@ def last_lines(stderr: bytes) -> str:
         The lines joined by ` | `, without control characters, each cut at 300 characters.
     """
     text = "\n".join(printable(line, " ") for line in stderr.decode(errors="replace").split("\n"))
-    lines = [line.strip()[:_LINE_LENGTH] for line in text.split("\n") if line.strip()]
-    return " | ".join(lines[-_LAST_LINES:])
+    lines = [line.strip()[:_MAX_LINE_CHARACTERS] for line in text.split("\n") if line.strip()]
+    return " | ".join(lines[-_MAX_LINES:])
 
 
 def script_error(completed: Completed, host: str, purpose: str) -> CommandFailed | CommandMissing | None:
     """Return the error for a script that failed, or None if its exit status is 0.
 
     Args:
-        completed: the script.
+        completed: the script's result.
         host: inventory name of the host.
         purpose: what the script does, as the end of "failed to ...".
 
@@ -65,7 +66,7 @@ def script_error(completed: Completed, host: str, purpose: str) -> CommandFailed
     if completed.exit_status == 0:
         return None
     lines = last_lines(completed.stderr)
-    if completed.exit_status == NOT_FOUND and (missing := re.search(_MISSING, lines)):
+    if completed.exit_status == NOT_FOUND and (missing := re.search(_MISSING_COMMAND_PATTERN, lines)):
         return missing_command(missing["command"], host, purpose, lines)
     status = "killed by a signal" if completed.exit_status < 0 else f"exit status {completed.exit_status}"
     return CommandFailed(f"failed to {purpose}", host=host, found=f"{status}: {lines or 'nothing on stderr'}")
@@ -80,7 +81,7 @@ def missing_command(command: str, host: str, purpose: str, stderr: str = "") -> 
 
 @contextmanager
 def host_in_errors(host: str) -> Iterator[None]:
-    """Add a host's inventory name to every RemoteError."""
+    """Add a host's inventory name to any RemoteError that is raised in the block."""
     try:
         yield
     except RemoteError as error:

@@ -39,36 +39,36 @@ BEGUN_LOGIN = "etcd_ssh_login"
 """A host stores a login that has begun under this name, among its connections."""
 
 _CONNECTING: dict[int, Future[LeanLinux]] = {}
-"""The calls of `connect` that are running, by the identity of their host. A run has copies of the caller's hosts."""
+"""The running calls of `connect`, keyed by `id(host)`, because a run works on copies of the caller's hosts."""
 
-_ANSWER_SECONDS = 2.0  # a slower session is replaced by a new one
+_ANSWER_SECONDS = 2.0  # A session that takes longer to open a channel is replaced.
 
 
 def open_session(
     name: str, options: ConnectionOptions, configuration: Config | None, host_key_check: HostKeyCheck | None = None
 ) -> LeanLinux:
-    """Return an open session with these options.
+    """Log in to a host with these options, and return the new SSH session.
 
     Args:
         name: the host's name, for errors.
         options: the merged options.
         configuration: Nornir's configuration, which has the path of the ssh config.
-        host_key_check: decides about host keys. By default, this depends on the options.
+        host_key_check: the policy for host keys. By default, it is built from the options.
 
     Raises:
         InventoryError: an option is invalid.
-        RemoteError: the subclass for the problem.
+        RemoteError: the connection or the login failed; the subclass shows why.
     """
     try:
         destination, extras = resolve_options(name, options, configuration.ssh.config_file if configuration else None)
         with host_in_errors(name):
             return LeanLinux(destination, host_key_check or host_key_check_of(extras), **extras)
-    except (TypeError, ValueError, OSError) as cause:  # OSError: session_log cannot be written
+    except (TypeError, ValueError, OSError) as cause:  # OSError means that session_log cannot be written.
         raise InventoryError(f"{options.hostname}: connection_options.{OPTIONS_NAME}: {cause}") from cause
 
 
 class EtcdSsh(Netmiko):  # type: ignore[misc]  # nornir-netmiko ships no types
-    """Nornir connection plugin. `connection` is a `LeanLinux`, and `connection.remote_conn_pre` is its SSHClient."""
+    """The Nornir connection plugin `etcd_ssh`. `connection.remote_conn_pre` is the session's paramiko SSHClient."""
 
     connection: LeanLinux
 
@@ -86,14 +86,14 @@ class EtcdSsh(Netmiko):  # type: ignore[misc]  # nornir-netmiko ships no types
 
         Raises:
             InventoryError: an option is invalid.
-            RemoteError: the subclass for the problem.
+            RemoteError: the connection or the login failed; the subclass shows why.
         """
         connection_options = ConnectionOptions(**options)
         self.connection = open_session(str(connection_options.hostname), connection_options, configuration)
 
 
 def connect(host: Host, config: Config) -> LeanLinux:
-    """Return the host's SSH session. Opens a new one if there is none, or if the last one has died.
+    """Return the host's SSH session. Log in if there is none, or if the last session has died.
 
     It also becomes the host's connection `netmiko`, unless there already is one, so that nornir-netmiko's tasks use it.
 
@@ -114,7 +114,7 @@ def connect(host: Host, config: Config) -> LeanLinux:
 
     Raises:
         InventoryError: an option is invalid.
-        RemoteError: the subclass for the problem.
+        RemoteError: the connection or the login failed; the subclass shows why.
     """
     own_call: Future[LeanLinux] = Future()
     running_call = _CONNECTING.setdefault(id(host), own_call)
@@ -123,7 +123,7 @@ def connect(host: Host, config: Config) -> LeanLinux:
     try:
         session = _live_session(host, config)
     except BaseException as error:
-        del _CONNECTING[id(host)]  # first, so that a thread that has got the error can try again
+        del _CONNECTING[id(host)]  # Remove the entry first, so that a thread that gets the error can try again.
         own_call.set_exception(error)
         raise
     del _CONNECTING[id(host)]
@@ -175,9 +175,9 @@ def _live_session(host: Host, config: Config) -> LeanLinux:
 
 
 def usable_session(host: Host) -> ConnectionPlugin | None:
-    """Return the host's SSH session, if it has one that still answers and that sudo has not refused.
+    """Return the host's SSH connection plugin if its session still answers and sudo has not failed; else None.
 
-    A session looks alive until it is used, also if its host was switched off or has restarted since.
+    A channel is opened as a test, because an idle session looks alive even if its host was switched off or restarted.
     """
     plugin = host.connections.get(CONNECTION_NAME)
     if plugin is None or not plugin.connection.is_alive() or isinstance(plugin.connection.launcher, RemoteError):

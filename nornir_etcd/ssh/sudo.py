@@ -1,6 +1,6 @@
-"""Determines how a script runs as root on a host: as root, with sudo, or with sudo and a password.
+"""Determines how to run scripts as root on a host: directly, with sudo, or with sudo and a password.
 
-For any user other than root, a probe (`PROBE`) first checks what sudo allows; `read_probe` reads its output.
+For any user other than root, `PROBE_SCRIPT` first checks what sudo allows, and `read_probe` interprets its output.
 """
 
 import re
@@ -11,16 +11,16 @@ from nornir_etcd.exceptions import AuthenticationFailed, CommandFailed, CommandM
 from nornir_etcd.ssh.result import last_lines
 
 VARIABLE = "etcd_sudo_password_env"
-"""The inventory variable with the name of an environment variable on the controller."""
+"""The inventory variable that names the controller's environment variable with the sudo password."""
 
 _SHELL = """sh -c 'IFS= read -r boot; eval "$boot"'"""
-# If sudo needs no password, its line stays on stdin, so everything before the token is dropped.
+# If sudo does not ask for the password, the password stays on stdin. So this shell discards all lines up to the token.
 _SHELL_AFTER_LEAD = (
     """sh -c 'while IFS= read -r boot; do [ "$boot" = {token} ] && """
     """IFS= read -r boot && {{ eval "$boot"; exit; }}; done'"""
 )
 
-_SOURCES = (
+_PASSWORD_REMEDY = (
     f"set netmiko's secret in connection_options.netmiko.extras, or {VARIABLE} to the name of an environment variable, "
     "or pass --ask-sudo-password"
 )
@@ -31,12 +31,12 @@ class Launcher:
     """The command that starts a script on a host.
 
     Args:
-        command: the whole command line for the login shell. `read` reads exactly one line from stdin (POSIX). That line
-            reads the script, and the script reads the rest. So nothing is visible in argv, and the login shell (bash,
-            dash, zsh, fish, tcsh) does not have to quote or expand anything.
-        lead: text for stdin before that line; it may contain a password.
+        command: the whole command line for the login shell. It reads exactly one bootstrap line from stdin (POSIX
+            `read`). That line reads the script, and the script reads the rest of stdin. So nothing is visible in argv,
+            and the login shell (bash, dash, zsh, fish, tcsh) does not have to quote or expand anything.
+        lead: the bytes to send on stdin before the bootstrap line; they may contain a password.
         by_sudo: whether sudo runs the script.
-        seconds: how long sudo needs to start one.
+        seconds: the time that sudo needs to start a script.
     """
 
     command: str
@@ -46,7 +46,7 @@ class Launcher:
 
 
 AS_LOGIN = Launcher(_SHELL)
-"""Runs scripts as the user that logs in."""
+"""The launcher that runs scripts as the login user, without sudo."""
 
 PROBE = """\
 [ "$(id -u)" -ne 0 ] || { echo root; exit; }
@@ -54,18 +54,18 @@ command -v sudo >/dev/null || { echo missing; exit; }
 why=$(sudo -n sh -c : 2>&1 </dev/null) && { echo free; exit; }
 echo asked; printf '%s\\n' "$why"
 """
-"""Prints whether a script can run as root without a password. From the second line on, this is sudo's own output."""
+"""A script that prints whether the user can become root without a password, followed by sudo's own output."""
 
 PROBE_PASSWORD = f"""{PROBE}
 echo =tried=
 why=$(sudo -k -S -p '' sh -c : 2>&1) && echo taken
 printf '%s\\n' "$why"
 """
-"""The same, but with the password in its payload: as one line, so that a wrong password is tried only once."""
+"""`PROBE_SCRIPT`, followed by an attempt with the password. stdin has one line, so a wrong password is tried once."""
 
-_ASKED = r"a password is required|interactive authentication is required"
-# Messages of sudo in the C locale, and of sudo-rs (src/common/error.rs, src/pam/error.rs) if they differ. The first
-# match counts, because the message about a locked account also ends with "a password is required".
+_NEEDS_AUTHENTICATION = r"a password is required|interactive authentication is required"
+# The patterns match sudo's messages in the C locale, and those of sudo-rs (src/common/error.rs, src/pam/error.rs). The
+# first match counts, because the message about a locked account also ends with "a password is required".
 _REFUSALS = (
     (r"must have a tty", "sudo requires a terminal", "set `Defaults:{user} !requiretty`"),
     (
@@ -88,7 +88,11 @@ _REFUSALS = (
         "sudo refused the password of {user}",
         "correct the password (netmiko's secret, or its source); the host has counted one failed attempt",
     ),
-    (_ASKED, "sudo requires a password and none is set", f"{_SOURCES}, or use NOPASSWD in sudoers"),
+    (
+        _NEEDS_AUTHENTICATION,
+        "sudo requires a password and none is set",
+        f"{_PASSWORD_REMEDY}, or use NOPASSWD in sudoers",
+    ),
 )
 
 
@@ -96,8 +100,8 @@ def by_sudo(password: str | None, token: str) -> Launcher:
     """Return the command that runs scripts with sudo.
 
     Args:
-        password: the sudo password; None if it needs none.
-        token: random letters and digits.
+        password: the sudo password; None if sudo needs none.
+        token: random letters and digits, which mark the end of the password on stdin.
 
     Raises:
         ValueError: the password contains a line break.
@@ -106,13 +110,13 @@ def by_sudo(password: str | None, token: str) -> Launcher:
         return Launcher(f"sudo -n {_SHELL}", by_sudo=True)
     if not set(password).isdisjoint("\r\n\0"):
         raise ValueError("it must be a single line")
-    # -k: if sudo remembers a password, it would not always read ours.
+    # -k ignores cached credentials, with which sudo would not always read the password from stdin.
     command = f"sudo -k -S -p '' {_SHELL_AFTER_LEAD.format(token=token)}"
     return Launcher(command, f"{password}\n{token}\n".encode(), by_sudo=True)
 
 
 def read_probe(user: str, answer: bytes, password: str | None, variable: str | None) -> Launcher | RemoteError:
-    """Return how scripts run as root, or why they cannot, from the output of a probe.
+    """Parse the sudo probe's output; return the launcher that runs scripts as root, or the error that prevents it.
 
     Args:
         user: the user that logged in.
@@ -123,20 +127,20 @@ def read_probe(user: str, answer: bytes, password: str | None, variable: str | N
     Raises:
         ValueError: the password contains a line break.
     """
-    first, _, sudo_output = answer.partition(b"\n")
+    first_line, _, sudo_output = answer.partition(b"\n")
     without_password, separator, with_password = sudo_output.partition(b"=tried=\n")
-    if first == b"root":
+    if first_line == b"root":
         return AS_LOGIN
-    if first == b"missing":
+    if first_line == b"missing":
         return CommandMissing(
             "sudo is not on the host, or not in the PATH of a non-interactive shell",
             found=f"the user {user} needs it to become root",
             remedy="install sudo, or log in as root",
         )
-    if first == b"free" or with_password.startswith(b"taken\n"):
-        return by_sudo(None if first == b"free" else password, secrets.token_hex(16))
-    if separator and re.search(_ASKED, without_password.decode(errors="replace")):
-        return explain_sudo_refusal(user, with_password)  # one that was tried
+    if first_line == b"free" or with_password.startswith(b"taken\n"):
+        return by_sudo(None if first_line == b"free" else password, secrets.token_hex(16))
+    if separator and re.search(_NEEDS_AUTHENTICATION, without_password.decode(errors="replace")):
+        return explain_sudo_refusal(user, with_password)  # The password was tried, so that attempt shows the reason.
     return explain_sudo_refusal(user, without_password, unset=None if password else variable)
 
 
@@ -149,7 +153,7 @@ def explain_sudo_refusal(user: str, sudo_output: bytes, unset: str | None = None
         unset: the environment variable that should have the password but is not set.
     """
     text = sudo_output.decode(errors="replace")
-    if unset and re.search(_ASKED, text):
+    if unset and re.search(_NEEDS_AUTHENTICATION, text):
         return AuthenticationFailed(
             f"sudo requires a password, but the environment variable {unset} ({VARIABLE}) is empty or not set",
             remedy="export it before the run",

@@ -1,4 +1,4 @@
-"""The remedy for a host that is read too slowly."""
+"""Adds a remedy to the error of a script that timed out on a host."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -8,7 +8,7 @@ from nornir_etcd.exceptions import CommandTimeout
 
 @contextmanager
 def naming_timeout(setting: str = "etcd_host_timeout") -> Iterator[None]:
-    """If a script in this block exceeds its deadline, name the setting from which that deadline comes."""
+    """If a script in this block times out, add the advice to raise `setting` to the error's remedy."""
     try:
         yield
     except CommandTimeout as error:

@@ -1,7 +1,7 @@
 """Copies large files to and from a host in chunks, each with a separate script. Interrupted copies are resumed.
 
-The file must not change meanwhile. On the host, an upload's temporary name is its SHA-256, in a folder that only root
-can access. It is used once it is complete and matches.
+A file must not change while it is copied. On the host, an upload is named after its SHA-256, in a folder that only root
+can access. The upload is used only when it is complete and has that SHA-256.
 """
 
 import gzip
@@ -21,32 +21,32 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 FOLDER = "/var/lib/nornir-etcd-images"
-"""Folder for incomplete uploads. Other users cannot write to it, and it usually has enough space."""
+"""The folder on a host for incomplete uploads. Other users cannot write to it, and it usually has enough space."""
 STALE_DAYS = 7
-"""The next upload removes files that have not grown for this many days."""
+"""The number of days without growth after which the next upload removes an incomplete file."""
 DOWNLOAD_CHUNK = 8 * 1024 * 1024
-"""Bytes that one script prints: half of what `run_script` accepts."""
+"""The size of one downloaded chunk, which is half of the output that `run_script` accepts."""
 UPLOAD_CHUNK = 4 * 1024 * 1024
-"""Bytes for the stdin of one script."""
+"""The size of one uploaded chunk, which a script reads from stdin."""
 CHUNK_DEADLINE = 300.0
-"""Seconds for one chunk: 28 KB/s are enough."""
+"""The time limit for copying one chunk. A link of 28 KB/s is fast enough to meet it."""
 CHECKSUM_DEADLINE = 120.0
-"""Seconds for a host to compute the SHA-256 of its part of a file."""
+"""The time limit for a host to compute the SHA-256 of an incomplete upload."""
 TRIES = 4
-"""Maximum number of broken sessions in a row without progress."""
+"""The number of consecutive broken SSH sessions without progress after which a copy fails."""
 
-_PIECE = 'piece() { { tail -c +"$(($2 + 1))" | head -c "$3"; } <"$1"; }'
+_PIECE_FUNCTION = 'piece() { { tail -c +"$(($2 + 1))" | head -c "$3"; } <"$1"; }'
 _PART_STATE = rb"([0-9]{1,18}) ([0-9]{1,18}) (\S*)\n"
-"""The host's part of a file: its size in bytes, the free KiB in the folder, and the part's SHA-256 if there is one."""
+"""The output of `prepare` in upload.sh: the bytes uploaded so far, the free KiB, and the SHA-256 of these bytes."""
 
 
 class RemoteFile(NamedTuple):
-    """A file on a host.
+    """A file to download from a host.
 
     Attributes:
-        path: its path.
-        size: in bytes.
-        sha256: its SHA-256, in hexadecimal; empty if it is unknown.
+        path: the path on the host.
+        size: the expected size in bytes.
+        sha256: the expected SHA-256, in hexadecimal; empty if it is unknown.
     """
 
     path: str
@@ -68,42 +68,42 @@ def download(host: Host, config: Config, file: RemoteFile, *, purpose: str) -> I
         RemoteError: see `run_script`.
     """
     read = partial(read_part, host, config, file.path, purpose=purpose)
-    changed = partial(
+    changed_error = partial(
         CommandFailed, f"failed to {purpose}: {file.path} has changed", host=host.name, remedy="run again"
     )
     digest = hashlib.sha256()
-    done = 0
-    while done < file.size:
-        size = min(DOWNLOAD_CHUNK, file.size - done)
-        chunk = read(done, size)
-        done += len(chunk)
+    offset = 0
+    while offset < file.size:
+        size = min(DOWNLOAD_CHUNK, file.size - offset)
+        chunk = read(offset, size)
+        offset += len(chunk)
         if len(chunk) != size:
-            raise changed(expected=f"{file.size} bytes", found=f"{done} bytes")
+            raise changed_error(expected=f"{file.size} bytes", found=f"{offset} bytes")
         digest.update(chunk)
         yield chunk
     if file.sha256 and digest.hexdigest() != file.sha256:
-        raise changed(expected=f"SHA-256 {file.sha256}", found=digest.hexdigest())
+        raise changed_error(expected=f"SHA-256 {file.sha256}", found=digest.hexdigest())
 
 
 def read_part(  # noqa: PLR0913 - host, part of a file, and how
     host: Host, config: Config, path: str, start: int, size: int, *, purpose: str, packed: bool = False
 ) -> bytes:
-    """Return a part of a file on a host, of at most DOWNLOAD_CHUNK bytes; less at its end.
+    """Read a byte range of a file on a host. The result is shorter if the file ends first.
 
     Args:
         host: a host of the inventory.
         config: Nornir's configuration.
-        path: the file.
-        start: the first byte.
-        size: in bytes.
+        path: the file's path on the host.
+        start: the offset of the first byte.
+        size: the number of bytes, at most `DOWNLOAD_CHUNK_BYTES`.
         purpose: a short description, for errors.
-        packed: compress it on the host. It pays for files that are mostly empty.
+        packed: whether to compress the bytes for the transfer, which helps with files that are mostly empty.
 
     Raises:
         RemoteError: see `run_script`.
     """
     run = partial(run_script, host, config, deadline=CHUNK_DEADLINE, purpose=purpose)
-    script = f"{_PIECE}\n{shell_call('piece', path, str(start), str(size))}{' | gzip -1' if packed else ''}"
+    script = f"{_PIECE_FUNCTION}\n{shell_call('piece', path, str(start), str(size))}{' | gzip -1' if packed else ''}"
     for _ in range(TRIES - 1):
         with suppress(ConnectionLost):
             content = run(script).stdout
@@ -114,15 +114,15 @@ def read_part(  # noqa: PLR0913 - host, part of a file, and how
 
 
 class UploadSource(Protocol):
-    """The content to upload. It must always have the same bytes."""
+    """The content to upload. Every read must return the same bytes."""
 
     @property
     def size(self) -> int:
-        """Size in bytes."""
+        """The size of the content in bytes."""
 
     @property
     def sha256(self) -> str:
-        """Its SHA-256, in hexadecimal."""
+        """The SHA-256 of the whole content, in hexadecimal."""
 
     def sha256_to(self, stop: int) -> str:
         """Return the SHA-256 of the bytes before `stop`, in hexadecimal."""
@@ -132,14 +132,14 @@ class UploadSource(Protocol):
 
 
 def upload_path(sha256: str) -> str:
-    """Return the path of an incomplete file."""
+    """Return the path on a host to which the file with this SHA-256 is uploaded."""
     return f"{FOLDER}/{sha256}.part"
 
 
 def upload(  # noqa: PLR0913 - host, content, free space and progress
     host: Host, config: Config, source: UploadSource, *, room: int, purpose: str, tell: Callable[[int], None]
 ) -> str:
-    """Upload a file to a host, or the rest of it. If a session breaks, a new one is opened.
+    """Upload a file to a host, or resume an earlier upload. If the SSH session breaks, a new one is opened.
 
     Args:
         host: a host of the inventory.
@@ -147,7 +147,7 @@ def upload(  # noqa: PLR0913 - host, content, free space and progress
         source: the file.
         room: required free space in bytes, including the part that the host already has.
         purpose: a short description, for errors.
-        tell: called with the number of bytes that the host has.
+        tell: a callback that gets the number of bytes uploaded so far.
 
     Returns:
         The path of the complete file. `use_upload` checks its SHA-256.
@@ -158,18 +158,18 @@ def upload(  # noqa: PLR0913 - host, content, free space and progress
     """
     run = partial(run_script, host, config, purpose=purpose)
     failures = 0
-    best = -1
+    highest_offset = -1
     while True:
         try:
-            done = _prepare_upload(host.name, run, source, room, purpose)
+            offset = _prepare_upload(host.name, run, source, room, purpose)
             while True:
-                if done > best:
+                if offset > highest_offset:
                     failures = 0
-                    best = done
-                tell(done)
-                if done == source.size:
+                    highest_offset = offset
+                tell(offset)
+                if offset == source.size:
                     return upload_path(source.sha256)
-                done = _append_chunk(run, source, done)
+                offset = _append_chunk(run, source, offset)
         except ConnectionLost:  # noqa: PERF203 - a retry
             failures += 1
             if failures >= TRIES:
@@ -179,7 +179,7 @@ def upload(  # noqa: PLR0913 - host, content, free space and progress
 def use_upload(  # noqa: PLR0913 - host, file, script and its limits
     host: Host, config: Config, sha256: str, script: str, *, deadline: float, purpose: str
 ) -> Completed:
-    """Run a script that uses an uploaded file, and remove the file. Return its output.
+    """Run a script that uses an uploaded file, remove the file, and return the script's result.
 
     Args:
         host: a host of the inventory.
@@ -197,7 +197,7 @@ def use_upload(  # noqa: PLR0913 - host, file, script and its limits
 
 
 def _prepare_upload(host: str, run: Callable[..., Completed], source: UploadSource, room: int, purpose: str) -> int:
-    """Return the number of bytes after which the upload can be resumed."""
+    """Create the upload folder, check its free space, and return the offset at which to resume the upload."""
     answer = run(_build_script(source.sha256, "prepare", STALE_DAYS), deadline=CHECKSUM_DEADLINE).stdout
     if (state := re.fullmatch(_PART_STATE, answer)) is None:
         problem = f"failed to {purpose}: unexpected output instead of the sizes in {FOLDER}"
@@ -216,14 +216,14 @@ def _prepare_upload(host: str, run: Callable[..., Completed], source: UploadSour
 
 
 def megabytes(size: int) -> str:
-    """Return a size in MB, rounded up."""
+    """Format a number of bytes as MB, rounded up."""
     return f"{-(-size // 1_000_000)} MB"
 
 
-def _append_chunk(run: Callable[..., Completed], source: UploadSource, done: int) -> int:
-    stop = min(done + UPLOAD_CHUNK, source.size)
-    script = _build_script(source.sha256, "append", done, stop - done, stop)
-    run(script, payload=b"".join(source.pieces(done, stop)), deadline=CHUNK_DEADLINE)
+def _append_chunk(run: Callable[..., Completed], source: UploadSource, offset: int) -> int:
+    stop = min(offset + UPLOAD_CHUNK, source.size)
+    script = _build_script(source.sha256, "append", offset, stop - offset, stop)
+    run(script, payload=b"".join(source.pieces(offset, stop)), deadline=CHUNK_DEADLINE)
     return stop
 
 

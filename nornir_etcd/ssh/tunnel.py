@@ -1,4 +1,19 @@
-"""Connects to etcd through its host's SSH session, on direct-tcpip channels."""
+"""Forwards connections to a host's ports through its SSH session, like `ssh -L`.
+
+A firewall may keep the controller away from etcd's ports. sshd can connect to them from the host, on a direct-tcpip
+channel. But gRPC and the module ssl need real sockets, and cannot use a paramiko channel. So `Tunnel.dial` returns one
+end of a socket pair, and `Tunnel.listen` offers a Unix socket to gRPC, which opens its connections itself.
+
+The invariant: each local connection has exactly one channel, and closing either closes the other. The bytes are copied
+unchanged, so TLS still runs from the client to etcd. No TCP port is opened on the controller, so its other users cannot
+use the tunnel.
+
+For example, `tunnel.listen("192.0.2.1", 2379)` returns a gRPC target `unix:FOLDER/192.0.2.1:2379`, which leads to etcd:
+
+    gRPC -> TunnelSocket -> ForwardedConnection -> SSH channel -> sshd -> 192.0.2.1:2379
+
+If etcd is down, sshd refuses the channel. gRPC only sees a closed connection, and `Tunnel.last_error` has the reason.
+"""
 
 from __future__ import annotations
 
@@ -25,23 +40,23 @@ from nornir_etcd.ssh.session import LeanLinux, connect
 from nornir_etcd.ssh.transport import ChannelRefused
 
 CONNECTION_NAME = "etcd_tunnel"
-"""A host stores its tunnel under this name, so that it is closed with the host's connections."""
+"""The key of the tunnel in `host.connections`, so that Nornir closes the tunnel with the host's other connections."""
 DIAL_TIMEOUT = 2.0
-"""Seconds to connect from the host to its etcd. A longer time would exceed gRPC's own attempt."""
+"""The time limit for connecting from the host to its etcd. A longer limit would outlast gRPC's connection attempt."""
 
 _CLOSE_SECONDS = 2.0
-_ACCEPT_SECONDS = 4.0  # for a socket that is being accepted when the listener closes
+_ACCEPT_SECONDS = 4.0  # A closing listener waits this long for a connection that it is still accepting.
 _BACKLOG = 16
-_FOLDERS: set[str] = set()
-_PROHIBITED = 1  # SSH_OPEN_ADMINISTRATIVELY_PROHIBITED, RFC 4254, 5.1
+_SOCKET_FOLDERS: set[str] = set()
+_PROHIBITED = 1  # This is SSH_OPEN_ADMINISTRATIVELY_PROHIBITED (RFC 4254, 5.1).
 
 
 class Tunnel:
-    """Connections to one host's own ports through its SSH session.
+    """Forwards connections to one host's ports through its SSH session.
 
     All connections are channels in the session that scripts also use. So there is no second handshake, and sshd's
     MaxSessions does not apply, because it limits only shells and commands (sshd_config(5)). Nothing is buffered here:
-    SSH's windows and the sockets' buffers limit the flow. Thread-safe.
+    SSH's windows and the sockets' buffers limit the flow. The class is thread-safe.
 
     Args:
         host: a host of the inventory.
@@ -56,27 +71,27 @@ class Tunnel:
         self._listener: TunnelSocket | None = None
         self._closed = False
         self.address = ""
-        """The address on which etcd listens on the host, from its manifest; empty to use the inventory's."""
+        """The address on which etcd listens, according to its definition; empty to use the inventory's address."""
 
     @property
     def connection(self) -> Tunnel:
-        """The tunnel itself: Nornir reads the established connection from here."""
+        """The tunnel itself, because Nornir's `get_connection` returns this attribute of a plugin."""
         return self
 
     def aim(self, address: str) -> None:
-        """Set the address on which etcd now listens. If a target has another address, it is closed."""
+        """Set the address on which etcd now listens. If it has changed, close the Unix socket for the old address."""
         if address != self.address and self._listener is not None:
             self._listener.close()
             self._listener = None
         self.address = address
 
     def dial(self, address: str, port: int, timeout: float) -> socket.socket:
-        """Connect from the host. Opens a new session if there is none, or if the last one has died.
+        """Open a TCP connection from the host. Log in first if the host has no live SSH session.
 
         Args:
             address: IP address or name, as seen from the host.
             port: TCP port.
-            timeout: seconds for the connection, and for each read from the socket.
+            timeout: the time limit in seconds for the connection, and for each read from the socket.
 
         Returns:
             A socket that is connected to the channel.
@@ -87,25 +102,28 @@ class Tunnel:
                 port is open.
         """
         connect(self._host, self._config)
-        near, far_end = socket.socketpair()
+        client_end, tunnel_end = socket.socketpair()
         try:
-            self._forward(far_end, address, port, timeout)
+            self._forward(tunnel_end, address, port, timeout)
         except BaseException:
-            near.close()
-            far_end.close()
+            client_end.close()
+            tunnel_end.close()
             raise
-        near.settimeout(timeout)
-        return near
+        client_end.settimeout(timeout)
+        return client_end
 
     def channel(self, address: str, port: int, timeout: float) -> paramiko.Channel:
-        """Like `dial` in an open session, but return the channel itself: it needs no threads. The caller closes it."""
+        """Open a channel to a port in the existing SSH session. The caller closes the channel.
+
+        Unlike the socket from `dial`, a bare channel needs no threads.
+        """
         with host_in_errors(self._host.name):
             return self._open_channel(address, port, timeout)
 
     def listen(self, address: str, port: int) -> str:
         """Return a gRPC target that connects to this port on the host.
 
-        It is a Unix socket that only this user can open. If there is no session, it is opened now. If the session dies,
+        The target is a Unix socket that only this user can open. The SSH session is opened if necessary. If it dies,
         new connections are closed until `connect` opens the next session. Further calls return the same target.
 
         Args:
@@ -117,20 +135,20 @@ class Tunnel:
         """
         connect(self._host, self._config)
         if self._listener is None:
-            name = f"{address}:{port}"  # gRPC's errors contain the target, and so this address
+            name = f"{address}:{port}"  # gRPC's errors quote the socket's path, so they show this address.
             self._listener = TunnelSocket(name, lambda accepted: self._forward(accepted, address, port, DIAL_TIMEOUT))
         return self._listener.target
 
     def trouble(self) -> NornirEtcdError | None:
-        """Return why the last connection to the target failed; None if it did not.
+        """Return why the last connection through the socket of `listen` failed; None if it succeeded.
 
-        gRPC itself only notices that its connection was closed. Returns an EtcdUnreachable if nothing listens,
-        otherwise a RemoteError.
+        gRPC itself only notices that its connection was closed. The error is an EtcdUnreachable if nothing listens on
+        the port, and otherwise a RemoteError.
         """
         return self._listener.trouble if self._listener else None
 
     def close(self) -> None:
-        """Close every connection and the target; the SSH session stays."""
+        """Close the Unix socket and every forwarded connection. The SSH session stays open."""
         if self._listener is not None:
             self._listener.close()
         with self._lock:
@@ -142,7 +160,7 @@ class Tunnel:
             link.join(_CLOSE_SECONDS)
 
     def _forward(self, local: socket.socket, address: str, port: int, timeout: float) -> None:
-        """Transfer data between a socket and a new channel.
+        """Open a channel to the port, and start the threads that copy data between it and the local socket.
 
         Raises:
             ConnectionRefusedError: nothing listens on the port.
@@ -152,7 +170,7 @@ class Tunnel:
         with self._lock:
             self._links.add(link)
             link.start()
-            if self._closed:  # while the channel was opened
+            if self._closed:  # The tunnel was closed while the channel was being opened.
                 link.close()
 
     def _open_channel(self, address: str, port: int, timeout: float) -> paramiko.Channel:
@@ -169,11 +187,11 @@ class Tunnel:
         except (paramiko.SSHException, EOFError, OSError) as cause:
             if not transport.is_active():
                 raise lost from cause
-            raise _unreachable(name, f"no answer within {timeout:g} s") from cause
+            raise _unreachable_error(name, f"no answer within {timeout:g} s") from cause
 
 
 def open_tunnel(host: Host, config: Config) -> Tunnel:
-    """Return the host's tunnel; creates one if there is none. It is closed with the host's connections.
+    """Return the host's tunnel, which is created on first use and closed with the host's connections.
 
     This does not connect yet.
 
@@ -182,7 +200,7 @@ def open_tunnel(host: Host, config: Config) -> Tunnel:
         config: Nornir's configuration.
     """
     tunnel = Tunnel(host, config)
-    # Add it manually: Nornir's own open_connection creates plugins without their host, but this one needs it.
+    # The tunnel is registered directly, because it needs its host, which Nornir's `open_connection` does not pass.
     return cast("Tunnel", host.connections.setdefault(CONNECTION_NAME, cast("ConnectionPlugin", tunnel)))
 
 
@@ -202,10 +220,10 @@ def _channel_error(port: str, cause: ChannelRefused) -> Exception:
         )
     if "connection refused" in cause.message.lower():
         return ConnectionRefusedError(cause.message)
-    return _unreachable(port, (cause.message or cause.text).lower())
+    return _unreachable_error(port, (cause.message or cause.text).lower())
 
 
-def _unreachable(port: str, reason: str) -> RemoteError:
+def _unreachable_error(port: str, reason: str) -> RemoteError:
     return RemoteError(
         f"port {port} could not be checked through SSH, because the host itself cannot connect to it",
         found=reason,
@@ -213,49 +231,49 @@ def _unreachable(port: str, reason: str) -> RemoteError:
     )
 
 
-_CHUNK = 32 * 1024
+_CHUNK_BYTES = 32 * 1024
 GONE = (OSError, EOFError, paramiko.SSHException)
-"""One end is closed. paramiko raises any of these, also if a channel is closed."""
+"""The exceptions that a socket or a paramiko channel may raise when either end has been closed."""
 
 
 class ForwardedConnection(threading.Thread):
-    """One connection: a local socket, a channel, and a thread for each direction. It ends when either end closes.
+    """Copies data between a local socket and an SSH channel, with a thread for each direction, until either closes.
 
     Nothing is buffered: if the reader stops, the sender stops too.
 
     Args:
-        near: the socket; closed with the link.
-        far: the channel; closed with the link.
-        forget: called with the link after it has ended.
+        near: the local socket, which is closed with this connection.
+        far: the SSH channel, which is closed with this connection.
+        forget: a callback that gets this connection after it has ended.
     """
 
     def __init__(
         self, near: socket.socket, far: paramiko.Channel, forget: Callable[[ForwardedConnection], None]
     ) -> None:
         super().__init__(daemon=True, name="tunnel-down")
-        self._near = near
-        self._far = far
+        self._socket = near
+        self._channel = far
         self._forget = forget
-        self._up = threading.Thread(target=self._carry, args=(near.recv, far.sendall), daemon=True, name="tunnel-up")
+        self._sender = threading.Thread(target=self._copy, args=(near.recv, far.sendall), daemon=True, name="tunnel-up")
 
     def run(self) -> None:
         """Transfer data in both directions until both have ended."""
-        self._up.start()
-        self._carry(self._far.recv, self._near.sendall)
-        self._up.join()
-        self._near.close()
+        self._sender.start()
+        self._copy(self._channel.recv, self._socket.sendall)
+        self._sender.join()
+        self._socket.close()
         self._forget(self)
 
     def close(self) -> None:
-        """End both directions. This wakes up threads that wait for either end."""
-        with contextlib.suppress(*GONE):  # the session has died
-            self._far.close()
-        with contextlib.suppress(OSError):  # the other end is already closed
-            self._near.shutdown(socket.SHUT_RDWR)
+        """Shut down the channel and the socket, which wakes up the threads that are blocked on them."""
+        with contextlib.suppress(*GONE):  # The SSH session may have died.
+            self._channel.close()
+        with contextlib.suppress(OSError):  # The other end may already be closed.
+            self._socket.shutdown(socket.SHUT_RDWR)
 
-    def _carry(self, receive: Callable[[int], bytes], send: Callable[[bytes], object]) -> None:
+    def _copy(self, receive: Callable[[int], bytes], send: Callable[[bytes], object]) -> None:
         with contextlib.suppress(*GONE):
-            while data := receive(_CHUNK):
+            while data := receive(_CHUNK_BYTES):
                 send(data)
         self.close()
 
@@ -265,14 +283,14 @@ class TunnelSocket:
 
     Args:
         name: name of the socket: the address and port that it connects to.
-        forward: connects an accepted socket; raises ConnectionRefusedError or RemoteError.
+        forward: a function that forwards an accepted socket, or raises ConnectionRefusedError or RemoteError.
 
     Raises:
         RemoteError: the socket cannot be created.
     """
 
     trouble: NornirEtcdError | None = None
-    """Why the last accepted socket could not be connected; None if it could."""
+    """The error that kept the last accepted connection from being forwarded; None if it was forwarded."""
 
     def __init__(self, name: str, forward: Callable[[socket.socket], None]) -> None:
         self._name = name
@@ -280,8 +298,8 @@ class TunnelSocket:
         self._folder = ""
         self._socket = socket.socket(socket.AF_UNIX)
         try:
-            self._folder = tempfile.mkdtemp(prefix="nornir-etcd-")  # 0700
-            _FOLDERS.add(self._folder)
+            self._folder = tempfile.mkdtemp(prefix="nornir-etcd-")  # mkdtemp sets the mode 0700.
+            _SOCKET_FOLDERS.add(self._folder)
             self._path = str(Path(self._folder, name))
             self._socket.bind(self._path)
         except OSError as cause:
@@ -300,19 +318,19 @@ class TunnelSocket:
         self._thread.start()
 
     def close(self) -> None:
-        """Stop accepting, and remove socket and folder."""
+        """Stop accepting connections, and remove the socket and its folder."""
         self._closing.set()
         # Closing the socket does not wake a thread that waits in accept, but a connection does.
-        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as bell:
-            bell.settimeout(_ACCEPT_SECONDS)
-            bell.connect(self._path)
+        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as wakeup:
+            wakeup.settimeout(_ACCEPT_SECONDS)
+            wakeup.connect(self._path)
         self._thread.join(_ACCEPT_SECONDS)
         self._remove()
 
     def _remove(self) -> None:
         self._socket.close()
         shutil.rmtree(self._folder, ignore_errors=True)
-        _FOLDERS.discard(self._folder)
+        _SOCKET_FOLDERS.discard(self._folder)
 
     def _serve(self) -> None:
         while not self._closing.is_set():
@@ -326,19 +344,19 @@ class TunnelSocket:
             except (ConnectionRefusedError, NornirEtcdError) as error:
                 refused = "connection refused on the host"
                 remedy = "check that etcd runs and listens there"
-                other = EtcdUnreachable(f"etcd at {self._name}", found=refused, remedy=remedy)
-                self.trouble = error if isinstance(error, NornirEtcdError) else other
+                unreachable = EtcdUnreachable(f"etcd at {self._name}", found=refused, remedy=remedy)
+                self.trouble = error if isinstance(error, NornirEtcdError) else unreachable
                 accepted.close()
 
 
 def remove_folders() -> None:
-    """Remove the folders of all listeners, if a program ends without closing them."""
-    for folder in list(_FOLDERS):
+    """Remove the temporary folders of all tunnel sockets, for a program that exits without closing them."""
+    for folder in list(_SOCKET_FOLDERS):
         shutil.rmtree(folder, ignore_errors=True)
 
 
 def _is_closed(connection: socket.socket) -> bool:
-    """Whether the other end has closed: gRPC cancels an attempt after some seconds."""
+    """Return whether the client has already hung up, as gRPC does if a connection attempt takes some seconds."""
     poller = select.poll()
     poller.register(connection, 0)
     return bool(poller.poll(0))

@@ -1,9 +1,10 @@
 # shellcheck shell=sh
-# A file that grows on the host. `part` is its path in `folder`, and `sha256` is the SHA-256 of the complete file.
+# These functions receive a file in chunks. `part` is the path of the incomplete file in `folder`, and `sha256` is the
+# SHA-256 of the complete file.
 : "${folder?}" "${part?}" "${sha256?}"
 
-# prepare DAYS: removes files that have not grown for this many days. Prints the size of the part in bytes, the free KiB
-# in the folder, and the part's SHA-256 if there is one.
+# prepare DAYS: creates the folder, and removes uploads that have not grown for this many days. It prints the size of
+# `part` in bytes, the free KiB in the folder, and the SHA-256 of `part` if that file exists.
 prepare() {
     [ ! -L "$folder" ] || fail "$folder" 'is a link, but must be a directory that root owns'
     [ -d "$folder" ] || attempt "$folder" mkdir "$folder"
@@ -17,7 +18,7 @@ prepare() {
     echo "$((have)) $4 ${sum%% *}"
 }
 
-# append OFFSET SIZE STOP: reads the bytes from OFFSET to STOP from stdin.
+# append OFFSET SIZE STOP: appends SIZE bytes from stdin to `part`, which must grow from OFFSET to STOP bytes.
 append() {
     [ "$1" -ne 0 ] || : >"$part"
     have=$(wc -c <"$part") || exit
@@ -26,7 +27,7 @@ append() {
     [ "$(wc -c <"$part")" -eq "$3" ] || fail "$part" 'arrived incomplete'
 }
 
-# use SCRIPT: runs a script that uses the complete file, and removes the file.
+# use SCRIPT: checks the SHA-256 of the complete file, runs SCRIPT, and removes the file if SCRIPT succeeds.
 use() {
     sum=$(sha256sum <"$part") || exit
     [ "${sum%% *}" = "$sha256" ] || { rm -f "$part"; fail "$part" 'had the wrong SHA-256 and was removed: run again'; }
