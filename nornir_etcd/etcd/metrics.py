@@ -8,9 +8,12 @@ import math
 import re
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
-from functools import lru_cache
-from itertools import pairwise
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import islice, pairwise
+
+from prometheus_client.parser import text_string_to_metric_families
+from prometheus_client.samples import Sample
 
 from nornir_etcd.etcd.answers import SLOWEST, Buckets, Median, Metrics, Quantile, Scrape
 from nornir_etcd.unknown import Maybe, Unknown
@@ -28,6 +31,8 @@ WATCHERS = "etcd_debugging_mvcc_watcher_total"
 SLOW_WATCHERS = "etcd_debugging_mvcc_slow_watcher_total"
 WATCH_STREAMS = "etcd_debugging_mvcc_watch_stream_total"
 MEMORY = "process_resident_memory_bytes"
+CLUSTER_VERSION = "etcd_cluster_version"
+SERVER_ID = "etcd_server_id"
 
 QUANTILE = 0.99
 MIN_SAMPLES = 10
@@ -48,14 +53,9 @@ LINE = 1024
 _HISTOGRAMS = (WAL_FSYNC, BACKEND_COMMIT, ROUND_TRIP)
 _SINGLES = (LEADER_CHANGES, STARTED_AT, QUOTA, COMPACTED_AT, COMPACTIONS, f"{WAL_FSYNC}_sum", f"{BACKEND_COMMIT}_sum")
 _RELEVANT = (*(f"{name}_bucket" for name in _HISTOGRAMS), *_SINGLES)
-_RELEVANT_LINE = rf"\n((?:{'|'.join(_RELEVANT)})\b.*)".encode()
 _GAUGES = (WATCHERS, SLOW_WATCHERS, WATCH_STREAMS, MEMORY)
-_USED_LINE = rf"\n(?:{'|'.join((*_RELEVANT, *_GAUGES, ACTIVE_PEERS))}).*".encode()
-# https://prometheus.io/docs/instrumenting/exposition_formats/. The parser of prometheus_client takes 3 ms for the lines
-# of one member, and 20 ms to import.
-_LABEL = r'(\w+)="((?:[^"\\]|\\.)*)"'
-_NUMBER = r"[-+]?(?:[0-9]+(?:\.[0-9]*)?(?:[eE][-+]?[0-9]+)?|Inf|NaN)"
-_SAMPLE = rf"(?P<name>\w+)(?:\{{(?P<labels>(?:{_LABEL},?)*)\}})?\s+(?P<value>{_NUMBER})(?:\s+-?[0-9]+)?\s*"
+_MEMBER_ID = r"[0-9a-f]{1,16}"
+_MINOR_VERSION = r"[0-9]{1,5}\.[0-9]{1,5}"
 _LIMIT = 2.0**63
 """No count is higher. A quota may be the highest signed number, which equals this as a float."""
 
@@ -67,39 +67,37 @@ def parse_metrics(body: bytes, at: float = 0.0) -> Maybe[Scrape]:
         body: text in Prometheus' format, or anything else.
         at: when it arrived, in seconds since the epoch.
     """
-    used = b"".join(re.findall(_USED_LINE, b"\n" + body))  # most lines are not, so search them only once
     try:
-        return _build_scrape(used)._replace(at=at, connected=connected_peers(used), gauges=_gauges(used))
+        return _build_scrape(body)._replace(at=at, connected=connected_peers(body), gauges=_gauges(body))
     except ValueError as error:
         return Unknown(f"/metrics is not in the format of etcd: {error}")
 
 
 def connected_peers(body: bytes) -> Maybe[frozenset[int]]:
     """Return the IDs of the peers that a member is connected to. It lists none to which it never was."""
-    pattern = rf'\n{ACTIVE_PEERS}\{{Local="\w{{1,16}}",Remote="([0-9a-f]{{1,16}})"\}} (\d)'.encode()
-    samples = re.findall(pattern, b"\n" + body)
-    if not samples:
+    peers = _values_by_label(body, ACTIVE_PEERS, "Remote", _MEMBER_ID)
+    if not peers:
         return Unknown(f"/metrics has no {ACTIVE_PEERS}")
-    return frozenset(int(peer, 16) for peer, count in samples if count != b"0")
+    return frozenset(int(peer, 16) for peer, count in peers if count >= 1)
 
 
 def _gauges(body: bytes) -> dict[str, int]:
     """Return watchers and memory. No check depends on them, so an impossible value, such as -1, is only left out."""
-    pattern = rf"\n({'|'.join(_GAUGES)}) ({_NUMBER})(?!\S)".encode()
-    values = {name.decode(): float(value) for name, value in re.findall(pattern, b"\n" + body)}
+    values = {sample.name: sample.value for sample in _optional_samples(body, _GAUGES) if not sample.labels}
     return {name: int(value) for name, value in values.items() if 0 <= value <= _LIMIT}
 
 
 def cluster_version_in(body: bytes) -> str:
     """Return the cluster's version in a member's metrics, as /version has it; empty unless they show exactly one."""
-    versions = re.findall(rb'\netcd_cluster_version\{cluster_version="(\d{1,5}\.\d{1,5})"\} 1', b"\n" + body)
-    return f"{versions[0].decode()}.0" if len(versions) == 1 else ""
+    versions = _values_by_label(body, CLUSTER_VERSION, "cluster_version", _MINOR_VERSION)
+    current = [version for version, value in versions if value == 1]
+    return f"{current[0]}.0" if len(current) == 1 else ""
 
 
 def server_id(body: bytes) -> int | None:
     """Return the ID of the member whose metrics these are; None if they do not show it."""
-    sample = re.search(rb'\netcd_server_id\{server_id="([0-9a-f]{1,16})"\} 1', b"\n" + body)
-    return int(sample[1], 16) if sample else None
+    ids = _values_by_label(body, SERVER_ID, "server_id", _MEMBER_ID)
+    return next((int(member_id, 16) for member_id, value in ids if value == 1), None)
 
 
 def _build_scrape(body: bytes) -> Scrape:
@@ -253,26 +251,51 @@ def _read_samples(body: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]
     Raises:
         ValueError: the text is invalid; the message has one line.
     """
-    lines = [line.decode(errors="replace") for line in re.findall(_RELEVANT_LINE, b"\n" + body)]
+    lines = list(_lines_of(body, _RELEVANT))
     if len(lines) > LINES:
         raise ValueError(f"{len(lines)} lines of etcd's own metrics")
     if any(len(line) > LINE for line in lines):
         raise ValueError(f"a line of more than {LINE} characters")
-    return map(_read_sample, lines)
+    for sample in map(_parse_line, lines):
+        lowest = -1 if sample.name == QUOTA else 0
+        if not lowest <= sample.value <= _LIMIT:
+            raise ValueError(f"{sample.name} is {sample.value:g}")
+        yield sample.name, sample.labels, sample.value
 
 
-@lru_cache(maxsize=4096)  # most counts are the same in the next scrape
-def _read_sample(line: str) -> tuple[str, Mapping[str, str], float]:
-    if not (sample := re.fullmatch(_SAMPLE, line)):
-        raise ValueError("a line that cannot be read")
-    name = sample["name"]
-    value = float(sample["value"])
-    if not (-1 if name == QUOTA else 0) <= value <= _LIMIT:
-        raise ValueError(f"{name} is {value:g}")
-    labels = re.findall(_LABEL, sample["labels"] or "")
-    if len(dict(labels)) < len(labels):
-        raise ValueError(f"a label of {name} more than once")
-    return name, dict(labels), value
+def _values_by_label(body: bytes, name: str, label: str, pattern: str) -> list[tuple[str, float]]:
+    """Return a label's text and the value of each sample of a metric, if the text matches the pattern."""
+    pairs = [(sample.labels.get(label, ""), sample.value) for sample in _optional_samples(body, [name])]
+    return [(text, value) for text, value in pairs if re.fullmatch(pattern, text) and 0 <= value <= _LIMIT]
+
+
+def _optional_samples(body: bytes, names: Sequence[str]) -> Iterator[Sample]:
+    """Yield the samples of these metrics. An invalid line is skipped, so that it does not make the others unknown."""
+    for line in islice(_lines_of(body, names), LINES):
+        if len(line) <= LINE:
+            with suppress(ValueError):
+                yield _parse_line(line)
+
+
+def _lines_of(body: bytes, names: Sequence[str]) -> Iterator[str]:
+    """Yield the lines that begin with the name of one of these metrics."""
+    pattern = rf"\n((?:{'|'.join(names)})\b.*)"
+    for line in re.finditer(pattern.encode(), b"\n" + body):
+        yield line[1].decode(errors="replace")
+
+
+def _parse_line(line: str) -> Sample:
+    """Return the sample in a line, with its value as a float.
+
+    Raises:
+        ValueError: the line is invalid. The message does not quote it, because a member may send anything.
+    """
+    with suppress(ValueError, IndexError, OverflowError):
+        (family,) = text_string_to_metric_families(line)
+        (sample,) = family.samples
+        if re.fullmatch(r"\w+", sample.name):  # prometheus_client takes any text before the labels for a name
+            return sample._replace(value=float(sample.value))
+    raise ValueError("a line that cannot be read")
 
 
 def _read_count(scrape: Scrape, name: str) -> Maybe[int]:
