@@ -1,6 +1,7 @@
 """Completion in bash, zsh and fish: what can follow on a command line, and how a shell learns to ask for it.
 
-Typer's own completion loads rich for each item in zsh and fish, and rewrites the shell's configuration file.
+Typer's own completion is not used, because it rewrites the shell's configuration file and is slow in zsh and fish,
+where it loads rich. The scripts beside this module call the program with the words so far; `complete_words` answers.
 """
 
 import os
@@ -11,7 +12,7 @@ from typing import Any
 
 import typer
 from shellingham import ShellDetectionFailure, detect_shell
-from typer._click.shell_completion import _resolve_context, _resolve_incomplete
+from typer.core import TyperArgument, TyperGroup, TyperOption
 from typer.main import get_command
 
 from nornir_etcd import textfile
@@ -20,7 +21,7 @@ from nornir_etcd.texts.harmless import harmless
 
 SHELLS = ("bash", "zsh", "fish")
 FILES = 3
-"""Exit code of `offer` if the shell should offer file names."""
+"""Exit code of `complete_words` if the shell should offer file names."""
 
 
 def complete_words(app: typer.Typer, words: Sequence[str]) -> int:
@@ -37,8 +38,11 @@ def complete_words(app: typer.Typer, words: Sequence[str]) -> int:
     # bash splits --option=value into three words. Other shells expect the option in the answer.
     option = last[: last.index("=") + 1] if last.startswith("-") and "=" in last else ""
     complete = [word for word in before if word != "="]
-    context = _resolve_context(get_command(app), {}, "nornir-etcd", complete)
-    parameter, start = _resolve_incomplete(context, complete, last)
+    context = _innermost_context(get_command(app), complete)
+    start = "" if last == "=" else last.removeprefix(option)
+    if option:
+        complete.append(option.removesuffix("="))
+    parameter = _parameter_at_cursor(context, complete, start) or context.command
     items = parameter.shell_complete(context, start)
     proposals = [(str(item.value), item.help or "") for item in items if item.type != "file"]
     kind = str(getattr(parameter, "metavar", None) or "")
@@ -49,6 +53,36 @@ def complete_words(app: typer.Typer, words: Sequence[str]) -> int:
     for value, text in proposals:
         print(f"{option}{value}\t{harmless(text)}")  # noqa: T201 - the shell reads it
     return 0 if proposals or kind not in {"DIR", "FILE", "PATH", ""} else FILES
+
+
+def _innermost_context(command: Any, words: Sequence[str]) -> Any:
+    """Parse the words without running anything, and return the context of the last command that they name."""
+    context = command.make_context("nornir-etcd", list(words), resilient_parsing=True)
+    while isinstance(command, TyperGroup):
+        _, after_options, _ = command.make_parser(context).parse_args(list(words))
+        if not after_options:
+            break
+        name, command, words = command.resolve_command(context, after_options)
+        if command is not None:
+            context = command.make_context(name, list(words), parent=context, resilient_parsing=True)
+    return context
+
+
+def _parameter_at_cursor(context: Any, before: Sequence[str], start: str) -> TyperOption | TyperArgument | None:
+    """Return the option or argument whose value is being typed; None if the word names an option or a command."""
+    if start.startswith("-") and "--" not in before:
+        return None
+    parameters = context.command.get_params(context)
+    previous = before[-1] if before else ""
+    for option in parameters:
+        if isinstance(option, TyperOption) and previous in option.opts and not (option.is_flag or option.count):
+            return option
+    for argument in parameters:
+        source = context.get_parameter_source(argument.name)
+        is_given = source is not None and source.name == "COMMANDLINE"
+        if isinstance(argument, TyperArgument) and (argument.nargs == -1 or not is_given):
+            return argument
+    return None
 
 
 def _hosts(config: Path, start: str) -> list[str]:
