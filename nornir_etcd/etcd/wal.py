@@ -31,10 +31,10 @@ class Frame(NamedTuple):
 
 @cache
 def wal_message(name: str) -> Any:
-    """Return the class of a message in wal.proto."""
+    """Return the class of a message in wal.txtpb."""
     from nornir_etcd.etcd.protobuf import message_class  # noqa: PLC0415 - 40 ms of CPU, only needed if a host has data
 
-    return message_class(Path(__file__).with_name("wal.proto"), name)
+    return message_class(Path(__file__).with_name("wal.txtpb"), name)
 
 
 def frame_at(wal: bytes, position: int) -> Frame | None:

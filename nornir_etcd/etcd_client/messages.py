@@ -10,7 +10,7 @@ from typing import Any
 
 from nornir_etcd.etcd.protobuf import message_class
 
-_DEFINITIONS = Path(__file__).with_name("rpc.proto")
+_DEFINITIONS = Path(__file__).with_name("rpc.txtpb")
 
 
 def __getattr__(name: str) -> Any:

@@ -19,7 +19,7 @@ from nornir_etcd.notation.times import time_in
 from nornir_etcd.plan.objects.finished import has_finished, is_run
 
 LEASES = "leases"
-_PROTO = Path(__file__).with_suffix(".proto")
+_PROTO = Path(__file__).with_suffix(".txtpb")
 _PROTOBUF_MAGIC = b"k8s\0"
 _UNINSTALLING = {"owner": "helm", "status": "uninstalling"}
 """Helm gives the record of a release these labels before it deletes anything (pkg/action/uninstall.go)."""

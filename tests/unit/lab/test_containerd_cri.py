@@ -5,25 +5,13 @@ from pathlib import Path
 import pytest
 from google.protobuf import descriptor_pool, json_format, message_factory
 
-from nornir_etcd.lab.host import containerd_cri
 from nornir_etcd.lab.host.containerd_cri import ContainerdCri, file_descriptor
 from nornir_etcd.lab.host.cri_client import RuntimeCallError
-
-TEXT = Path(containerd_cri.__file__).with_name("cri.proto").read_text(encoding="utf-8")
-
-
-def test_every_declaration_of_the_file_is_read() -> None:
-    file = file_descriptor(TEXT)
-    assert TEXT.count("\nmessage ") == len(file.message_type)
-    assert TEXT.count("\nenum ") == len(file.enum_type)
-    declared = sum(line.startswith("  ") for line in TEXT.splitlines())
-    fields = sum(len(message.field) for message in file.message_type)
-    assert declared == fields + sum(len(enum.value) for enum in file.enum_type)
 
 
 def test_messages_carry_numbers_maps_and_enums() -> None:
     pool = descriptor_pool.DescriptorPool()
-    pool.Add(file_descriptor(TEXT))
+    pool.Add(file_descriptor())
     container = message_factory.GetMessageClass(pool.FindMessageTypeByName("runtime.v1.Container"))
     data = {"id": "a", "state": "CONTAINER_EXITED", "labels": {"k": "v"}, "metadata": {"name": "etcd", "attempt": 3}}
     packed = json_format.ParseDict(data, container()).SerializeToString()
