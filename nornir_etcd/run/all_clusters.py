@@ -23,7 +23,7 @@ from nornir_etcd.run.backup_ages import IdleStores
 from nornir_etcd.run.checks_list import added_kinds
 from nornir_etcd.run.command import Command
 from nornir_etcd.run.context import RunContext, tool
-from nornir_etcd.run.fleet import QUEUED, Fleet, Threads, Workers, schedule_as_batch, side_by_side, threads_for
+from nornir_etcd.run.fleet import QUEUED, Fleet, Threads, Workers, side_by_side, threads_for
 from nornir_etcd.run.interruption import RunInterrupted, interruptible
 from nornir_etcd.run.inventory import check_selection, clusters_in, host_names, whole_inventory
 from nornir_etcd.run.machines import shared_machines
@@ -159,8 +159,7 @@ def _results(  # noqa: PLR0913, PLR0917 - what runs, and where
         at_once = QUEUED
     with ExitStack() as stack:
         if executor is None:
-            initializer = schedule_as_batch if len(clusters) > 1 else None
-            executor = ThreadPool(max(at_once, rollout.batch), "cluster", initializer)
+            executor = ThreadPool(max(at_once, rollout.batch), "cluster")
             stack.callback(executor.shutdown, wait=False)
         workers: Workers = Threads(executor, command, nr, inventory, run)
         if not _is_here(fleet):

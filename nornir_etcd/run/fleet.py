@@ -1,10 +1,8 @@
 """Runs clusters side by side, in threads or on an executor, and yields their reports as they finish."""
 
-import os
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Executor, Future, wait
-from contextlib import suppress
 from itertools import islice
 from typing import Any, NamedTuple, Protocol
 
@@ -83,17 +81,6 @@ class Threads(NamedTuple):
 def threads_for(clusters: Sequence[Cluster]) -> int:
     """Return how many clusters one process runs at the same time."""
     return max(1, MAX_SESSIONS // max(len(cluster.members) for cluster in clusters))
-
-
-def schedule_as_batch() -> None:
-    """Keep this thread, and those that it starts, from preempting others when they wake up (SCHED_BATCH in sched(7)).
-
-    With hundreds of threads on busy cores, one that is woken to take Python's lock would push aside its holder. This
-    saves a third of the switches between threads. Their share of the CPU stays, and so does a policy that a user set.
-    """
-    with suppress(AttributeError, OSError):  # only Linux has it, and a sandbox may forbid it
-        if os.sched_getscheduler(0) == os.SCHED_OTHER:
-            os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
 
 
 def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order

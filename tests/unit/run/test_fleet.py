@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import pickle
 import re
 import sys
@@ -392,22 +391,3 @@ def test_each_of_a_thousand_clusters_gets_its_own_result(tmp_path: Path) -> None
     report = from_json((tmp_path / "all.jsonl").read_text())
     assert (done.code, done.err) == (1, "")
     assert sorted(cluster.name for cluster in report.clusters) == sorted(f"c{number}" for number in range(1000))
-
-
-@pytest.mark.costly
-def test_only_the_threads_of_several_clusters_are_scheduled_as_a_batch(
-    nr: Nornir, clusters: Clusters, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    policies = set()
-
-    def recording(*arguments: Any) -> ClusterReport:
-        policies.add(os.sched_getscheduler(0))
-        return clusters.run(*arguments)
-
-    monkeypatch.setattr(one_cluster, "run_cluster", recording)
-    verify(nr, hosts="h0")
-    assert policies == {os.SCHED_OTHER}
-    policies.clear()
-    verify(nr)
-    assert policies == {os.SCHED_BATCH}
-    assert os.sched_getscheduler(0) == os.SCHED_OTHER
