@@ -15,10 +15,8 @@ import shlex
 import shutil
 import socket
 import subprocess
-import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple, get_args
 
@@ -29,7 +27,6 @@ from nornir_etcd.context.memo import remembered
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.notation.quantities import seconds_in
 from nornir_etcd.ssh.known_hosts import OWN, HostKeyCheck
-from nornir_etcd.ssh.uniform_config import Version, is_plain_host, uniform_version
 
 OPTIONS_NAME = "netmiko"
 DEVICE_TYPES = ("linux", "linux_ssh")
@@ -201,7 +198,6 @@ DEFAULT_SSH_CONFIG = str(Path("~/.ssh/config").expanduser())
 SYSTEM_CONFIG = Path("/etc/ssh/ssh_config")
 SSH_PORT = 22
 _SECONDS = 30  # `Match exec` runs commands, and CanonicalizeHostname uses the resolver
-_ASKING = threading.Lock()  # with lru_cache alone, all threads that miss at the same time would start ssh
 _JUMP = r"(?:(?P<user>.+)@)?(?:\[(?P<address>.+)\]|(?P<name>[^:]+))(?::(?P<port>\d+))?"
 """A jump host in the output of `ssh -G`."""
 
@@ -250,14 +246,8 @@ def look_up_destination(host: str, port: int | None, user: str | None, config: s
     command = ["ssh", "-G", "-T", *options, "-o", "IdentityFile=none"]  # otherwise ssh lists its default keys
     command += ["-p", str(port)] if port else []
     command += ["-l", user] if user else []
-    files = (Path(config or "").expanduser(), *([] if options else [SYSTEM_CONFIG]))
-    version = uniform_version(files) if is_plain_host(host) else None
     try:
-        if version is None:
-            return _read_destination(host, _ask_ssh(command, host), options)
-        with _ASKING:
-            answer = _ask_ssh_once(tuple(command), version)
-        return _read_destination(host, answer, options)._replace(hostname=host)
+        return _read_destination(host, _ask_ssh(command, host), options)
     except FileNotFoundError:
         problem = (
             "the program ssh is needed to read this file, but is not installed; install OpenSSH's client, "
@@ -274,12 +264,6 @@ def _ask_ssh(command: Sequence[str], host: str) -> subprocess.CompletedProcess[s
     return subprocess.run(  # noqa: S603 - ssh, without a shell
         [*command, "--", host], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_SECONDS, check=False
     )
-
-
-@lru_cache(maxsize=16)
-def _ask_ssh_once(command: tuple[str, ...], _version: Version) -> subprocess.CompletedProcess[str]:
-    """Return the answer for any host, for one version of a config that treats all hosts alike."""
-    return _ask_ssh(command, "localhost")
 
 
 @remembered

@@ -129,38 +129,6 @@ def test_the_keys_that_the_configuration_names_are_taken_and_no_others(folder: P
     assert look_up_destination("m2", None, None, str(folder / "config")).identity_files == ()
 
 
-@pytest.mark.costly
-@pytest.mark.parametrize(
-    ("text", "is_uniform"),
-    [
-        ("# Match\nHost *\n  User bob\n  Port=2201\n  HostKeyAlias all\n  ProxyCommand nc gate 22\n", True),
-        ("Include {folder}/all-*\n", True),
-        ("Include {folder}/some-*\n", False),
-        ("Include {folder}/all-1 {folder}/some-1\n", False),
-        ("HOST=m1\n  User bob\n", False),
-        ('"Host" m1\n  User bob\n', False),
-        ("Host * !m1\n  User bob\n", False),
-        ("Match host m1\n  User bob\n", False),
-        ("HostName gate\n", False),
-        ("ProxyJump gate\n", False),
-        ("ProxyCommand nc %h %p\n", False),
-    ],
-)
-def test_one_answer_serves_all_hosts_only_if_ssh_gives_them_the_same(
-    tmp_path: Path, text: str, *, is_uniform: bool
-) -> None:
-    config = tmp_path / "config"
-    config.write_text(text.format(folder=tmp_path))
-    (tmp_path / "all-1").write_text("User carol\n")
-    (tmp_path / "some-1").write_text("Host m1\n  User carol\n")
-    options = ["-F", str(config)]
-    ssh_config._ask_ssh_once.cache_clear()
-    for host in ("m1", "m2.example.com", "192.0.2.1", "M1", "192.0.2.010", "2001:DB8:0::1", "dave@m1"):
-        answer = ssh_config._ask_ssh(["ssh", "-G", "-T", *options, "-o", "IdentityFile=none"], host)
-        assert look_up_destination(host, None, None, str(config)) == ssh_config._read_destination(host, answer, options)
-    assert ssh_config._ask_ssh_once.cache_info()[:2] == ((2, 1) if is_uniform else (0, 0))
-
-
 def test_a_changed_configuration_is_noticed(tmp_path: Path) -> None:
     config = tmp_path / "config"
     config.write_text(f"Include {tmp_path}/*.conf\nPort 1\n")
