@@ -12,7 +12,6 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.plugins.connections import ConnectionPlugin
 
-from nornir_etcd.context.memo import remembered
 from nornir_etcd.etcd.http_ports import HttpPort
 from nornir_etcd.etcd.transport import WITH_FILES
 from nornir_etcd.etcd_client import https, tls
@@ -226,7 +225,6 @@ def connection_extras(host: Host, member: Member) -> Mapping[str, Any]:
     return {**extras, **_stored_files(member.settings.generate_certs_dir, is_mutual=client_tls == "mutual")}
 
 
-@remembered
 def _stored_files(directory: str, *, is_mutual: bool) -> Mapping[str, str]:
     store = CertificateStore(Path(directory))
     return store.client_files() if is_mutual else {"cacert": str(store.cacert())}

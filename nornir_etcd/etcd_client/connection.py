@@ -14,7 +14,6 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
 from nornir_etcd import textfile
-from nornir_etcd.context.memo import remembered
 from nornir_etcd.etcd.transport import WITH_FILES, Tls
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.exceptions import InventoryError, PkiError
@@ -209,11 +208,6 @@ def usable_private_key(text: bytes) -> bytes:
     return key
 
 
-@remembered
-def _content(path: str) -> bytes:
-    return textfile.read_bytes(Path(path).expanduser())
-
-
 def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
     """Return what `load` takes from the PEM in a file.
 
@@ -221,7 +215,7 @@ def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
         PkiError: the file is missing or unreadable, or `load` refuses its content.
     """
     try:
-        content = _content(path)
+        content = textfile.read_bytes(Path(path).expanduser())
         return load(pem.text(content, path))
     except OSError as error:
         reason = error.strerror or str(error)

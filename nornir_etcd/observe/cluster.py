@@ -11,7 +11,6 @@ from nornir.core import Nornir
 
 from nornir_etcd.connect.http import forget_flags, note_flags
 from nornir_etcd.connect.route import KeptSession, reroute
-from nornir_etcd.context.memo import remembering
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd.http_ports import NoHttp
@@ -91,7 +90,7 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
     scrapes = dict(earlier or {})
     for host in nr.inventory.hosts.values():
         forget_flags(host)
-    with remembering(), ExitStack() as opened:
+    with ExitStack() as opened:
         kept = {name: opened.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
         with ThreadPool(max_workers=1) as pool:
             reading = pool.submit(read_hosts, nr.inventory.hosts)

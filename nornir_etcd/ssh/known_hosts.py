@@ -19,7 +19,6 @@ from typing import ClassVar, Literal
 import paramiko
 
 from nornir_etcd import textfile
-from nornir_etcd.context.memo import remembered
 from nornir_etcd.exceptions import HostKeyChanged, HostKeyUnknown, InventoryError
 from nornir_etcd.pki import keys as private_keys
 
@@ -219,7 +218,7 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
 
     def kinds(self, name: str) -> set[str]:
         """Return the types of the keys that are known for a host. Like ssh, a session asks for them first."""
-        entries = entries_of(self._read(self.path), name) if self.path else ()
+        entries = entries_of(read_known_hosts(self.path), name) if self.path else ()
         return {entry.kind for entry in entries if not entry.marker}
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:  # noqa: ARG002 - paramiko's interface
@@ -231,7 +230,7 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
         """
         if self.path is None:
             return
-        text = self._read(self.path)
+        text = read_known_hosts(self.path)
         offered = HostKey(hostname, key.get_name(), key.get_base64())
         entries = entries_of(text, hostname)
         if compare_host_keys("", [offered], entries, self.path)[offered] == "known":
@@ -253,10 +252,6 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
             found=f"{self.path} has no key of {hostname}, which offers {description}",
             remedy="compare it with `ssh-keygen -lf` on the host, then add it with `nornir-etcd hosts trust`",
         )
-
-    def _read(self, path: Path) -> str:
-        """Return the file's text. Unless the check is strict, an earlier session may just have added a key."""
-        return remembered(read_known_hosts)(path) if self.is_strict else read_known_hosts(path)
 
 
 def read_known_hosts(path: Path) -> str:

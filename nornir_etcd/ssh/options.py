@@ -23,7 +23,6 @@ from typing import Any, NamedTuple, get_args
 from netmiko.base_connection import BaseConnection
 from nornir.core.inventory import ConnectionOptions, Defaults, Host
 
-from nornir_etcd.context.memo import remembered
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.notation.quantities import seconds_in
 from nornir_etcd.ssh.known_hosts import OWN, HostKeyCheck
@@ -266,7 +265,6 @@ def _ask_ssh(command: Sequence[str], host: str) -> subprocess.CompletedProcess[s
     )
 
 
-@remembered
 def _config_options(config: str) -> list[str] | None:
     """Return the options that make ssh read a file; None if there is nothing to read."""
     path = Path(config).expanduser()

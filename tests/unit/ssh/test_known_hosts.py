@@ -13,6 +13,7 @@ import pytest
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError
 from nornir_etcd.ssh.known_hosts import (
     HostKey,
+    HostKeyCheck,
     KnownHost,
     add_host_keys,
     compare_host_keys,
@@ -193,3 +194,10 @@ def test_a_file_that_is_none_is_named(tmp_path: Path) -> None:
         read_known_hosts(tmp_path)
     with pytest.raises(InventoryError, match="known_hosts: cannot be written"):
         add_host_keys(tmp_path / "nowhere/known_hosts", [key()])
+
+
+def test_a_host_key_that_was_just_accepted_may_not_change(tmp_path: Path) -> None:
+    check = HostKeyCheck(tmp_path / "known_hosts", is_strict=False, adds_keys=True)
+    check.missing_host_key(None, "node-1", paramiko.ECDSAKey.generate())
+    with pytest.raises(HostKeyChanged):
+        check.missing_host_key(None, "node-1", paramiko.ECDSAKey.generate())
