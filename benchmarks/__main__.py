@@ -156,6 +156,7 @@ def _redraw() -> None:
         _draw()
     _write_imports()
     _write_usage()
+    _write("optimizations", tables.optimizations(read("optimizations", RESULTS)))
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from statistics import median
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from benchmarks.figures import CASES, FIRST, FLEET, IMPORTS, MODES, OURS, PROGRAMS, RSA, Figures
 
@@ -36,6 +36,20 @@ def comparison(figures: Figures) -> str:
         markdown(columns, (_row(figures, case, who) for case, who in _measured(figures))),
     )
     return "\n\n".join(parts)
+
+
+def optimizations(saved: dict[str, Any]) -> str:
+    """Return how much longer `verify` takes without each optimization."""
+    rows = [[row["name"], _percent(row["50 ms"]), _percent(row["30 hosts"]), row["used"]] for row in saved["effects"]]
+    table = markdown(["optimization", "without it: at 50 ms, %", "on 30 hosts, %", "in use"], rows)
+    return f"{saved['setting']}.\n\n{table}"
+
+
+def _percent(effect: Sequence[float] | None) -> str:
+    if effect is None:
+        return ""
+    estimate, margin = effect
+    return f"{estimate:+.1f} ± {margin:.1f}"
 
 
 def distance(figures: Figures) -> str:

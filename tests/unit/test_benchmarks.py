@@ -21,6 +21,7 @@ from benchmarks.figures import (
     Cost,
     Figures,
     load,
+    read,
     save,
 )
 from benchmarks.page import with_block
@@ -97,6 +98,7 @@ def test_the_page_has_the_saved_figures() -> None:
     page = PAGE.read_text(encoding="utf-8")
     saved = [*map(tables.comparison, load("compare", RESULTS)), tables.scale(load("scale", RESULTS))]
     saved += map(tables.distance, load("distance", RESULTS))
+    saved.append(tables.optimizations(read("optimizations", RESULTS)))
     assert [table for table in saved if table not in page] == []
 
 
