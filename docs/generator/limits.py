@@ -18,7 +18,7 @@ from nornir_etcd.etcd import database
 from nornir_etcd.images import archive, blob
 from nornir_etcd.model import encryption_config
 from nornir_etcd.report import document
-from nornir_etcd.settings import inline
+from nornir_etcd.settings import values
 from nornir_etcd.settings.layers import _MAX_REFERENCES
 from nornir_etcd.settings.values import _MAX_PATH
 from nornir_etcd.signers.passphrase import _MAX_BYTES as MAX_PASSPHRASE
@@ -64,7 +64,7 @@ def _sizes() -> dict[str, str]:
         ),
         "etcd's `--config-file` on a host": f"{config_file.MOST_VALUES:,} values, {yaml_text.DEEPEST} open brackets",
         "the variables in the command of a unit": f"{unit.MOST_EXPANDED:,} characters",
-        "YAML in a variable or in `--set`": f"{inline.MAX_LENGTH:,} characters, no aliases",
+        "YAML in a variable or in `--set`": f"{values.MAX_LENGTH:,} characters, no aliases",
         "a number, size or duration": f"{quantities.MAX_LENGTH} characters",
         "a path in a variable": f"{_MAX_PATH:,} characters",
         "the passphrase of a CA": _size(MAX_PASSPHRASE),
@@ -75,7 +75,7 @@ def _nesting() -> dict[str, str]:
     return {
         "lists and mappings in a YAML file": f"{yaml_limits.MAX_DEPTH} levels",
         "lists and mappings in a report": f"{document.MAX_DEPTH} levels",
-        "lists and mappings in a variable or in `--set`": f"{inline.MAX_DEPTH} levels",
+        "lists and mappings in a variable or in `--set`": f"{values.MAX_DEPTH} levels",
         "variables that refer to each other": f"a chain of {_MAX_REFERENCES}",
         "nested groups": f"a chain of {groups.MAX_CHAIN}, no cycle",
         "groups from which a host inherits, counted once for each path to them": f"{groups.MAX_PATHS:,}",

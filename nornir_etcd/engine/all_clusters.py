@@ -167,8 +167,7 @@ def _run_on_executor(
         at_once = QUEUED
     with ExitStack() as stack:
         if executor is None:
-            initializer = schedule_as_batch if len(clusters) > 1 else None
-            executor = ThreadPool(max(at_once, rollout.batch), "cluster", initializer)
+            executor = ThreadPool(max(at_once, rollout.batch), "cluster")
             stack.callback(executor.shutdown, wait=False)
         workers: Workers = Threads(executor, command, nr, inventory, run)
         if not _runs_in_process(fleet):

@@ -209,11 +209,6 @@ def usable_private_key(text: bytes) -> bytes:
     return key
 
 
-@remembered
-def _content(path: str) -> bytes:
-    return textfile.read_bytes(Path(path).expanduser())
-
-
 def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
     """Return what `load` takes from the PEM in a file.
 
@@ -221,7 +216,7 @@ def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
         PkiError: the file is missing or unreadable, or `load` refuses its content.
     """
     try:
-        content = _content(path)
+        content = textfile.read_bytes(Path(path).expanduser())
         return load(pem.text(content, path))
     except OSError as error:
         reason = error.strerror or str(error)

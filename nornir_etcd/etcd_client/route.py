@@ -226,7 +226,6 @@ def connection_extras(host: Host, member: Member) -> Mapping[str, Any]:
     return {**extras, **_stored_files(member.settings.generate_certs_dir, is_mutual=client_tls == "mutual")}
 
 
-@remembered
 def _stored_files(directory: str, *, is_mutual: bool) -> Mapping[str, str]:
     store = CertificateStore(Path(directory))
     return store.client_files() if is_mutual else {"cacert": str(store.cacert())}

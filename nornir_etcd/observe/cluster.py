@@ -105,7 +105,7 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
     scrapes = dict(earlier or {})
     for host in nr.inventory.hosts.values():
         forget_flags(host)
-    with remembering(), ExitStack() as stack:
+    with ExitStack() as stack:
         kept = {name: stack.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
         with ThreadPool(max_workers=1) as pool:
             reading = pool.submit(read_hosts, nr.inventory.hosts)

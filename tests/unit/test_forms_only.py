@@ -56,15 +56,15 @@ def test_no_other_folder_asks_which_form_a_member_has() -> None:
     [
         ("settings.etcd_deploy_mode == 'systemd'", True),
         ("host.get('etcd_deploy_mode') not in {'docker', 'process'}", True),
-        ("'manifest' != member.form.other_mode", True),
-        ("member.form.mode == Service.mode", True),
-        ("isinstance(member.form, systemd.Service | StaticPod)", True),
+        ("'manifest' != member.deploy_mode.other_mode", True),
+        ("member.deploy_mode.mode == Service.mode", True),
+        ("isinstance(member.deploy_mode, systemd.Service | StaticPod)", True),
         ("reader_of(text) is StaticPod", True),
         ("match form.mode:\n case 'process': pass", True),
         ("'etcd_deploy_mode' in member.set_variables", False),
         ("file.mode != 0o600", False),
         ("action.touches == 'manifest'", False),
-        ("isinstance(member.form, reader_of(former))", False),
+        ("isinstance(member.deploy_mode, reader_of(former))", False),
     ],
 )
 def test_the_guard_knows_a_question(source: str, *, is_question: bool) -> None:

@@ -78,7 +78,7 @@ class Scene:
     def survey(self) -> Survey:
         member, *others = self.world.cluster.members
         peers = [other.address for other in others]
-        return Survey(layout(member.settings), member.form.runtime, TOKEN, member.address, peers, host_details=True)
+        return Survey(layout(member.settings), member.deploy_mode.runtime, TOKEN, member.address, peers, host_details=True)
 
     @property
     def definition(self) -> str:

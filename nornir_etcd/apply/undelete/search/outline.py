@@ -19,7 +19,7 @@ from nornir_etcd.plan.undelete.finished import has_finished, is_run
 from nornir_etcd.util.times import time_in
 
 LEASES = "leases"
-_PROTO = Path(__file__).with_suffix(".proto")
+_PROTO = Path(__file__).with_suffix(".txtpb")
 _PROTOBUF_MAGIC = b"k8s\0"
 _UNINSTALLING = {"owner": "helm", "status": "uninstalling"}
 """Helm gives the record of a release these labels before it deletes anything (pkg/action/uninstall.go)."""
