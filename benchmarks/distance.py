@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from benchmarks.cost import PATIENCE, RunFailed
 from nornir_etcd.lab.machine import attempts
-from nornir_etcd.lab.node import SSH
+from nornir_etcd.lab.node import SSH_PORT
 from tests.lab import controller
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ def far_from(lab: Lab) -> Iterator[float]:
 
 def _connect_ms(address: str) -> float:
     started = time.monotonic()
-    with socket.create_connection((address, SSH), timeout=PATIENCE):
+    with socket.create_connection((address, SSH_PORT), timeout=PATIENCE):
         return 1000 * (time.monotonic() - started)
 
 

@@ -9,7 +9,7 @@ _OPTIONS: ContextVar[Mapping[str, str]] = ContextVar("options", default=MappingP
 
 
 @contextmanager
-def spelled_as_options(options: Mapping[str, str]) -> Iterator[None]:
+def use_option_names(options: Mapping[str, str]) -> Iterator[None]:
     """Make messages in the `with` block name command-line options instead of Python arguments.
 
     Args:

@@ -23,7 +23,7 @@ NOT_ASKED = "not asked"
 """The start of `MemberReport.ssh` if a host was deliberately not read. Stored reports have it, so it cannot change."""
 
 
-def maybe(read: Callable[[], Maybe[T]]) -> Maybe[T]:
+def read_or_unknown(read: Callable[[], Maybe[T]]) -> Maybe[T]:
     """Call `read` and return its result, or an `Unknown` with the message if it raises a NornirEtcdError."""
     try:
         return read()

@@ -17,7 +17,7 @@ from nornir_etcd.util import textfile
 PARTS = ("config.yaml", "inventory", "notebooks", "runbooks", "schedule", "templates")
 """The files and folders that are copied into a new workspace."""
 
-SECRET = ("backups", "certs")
+SECRET_FOLDERS = ("backups", "certs")
 """Folders in a workspace with private keys and Kubernetes Secrets. Git ignores them."""
 
 _PACKAGE = Path(__file__).resolve().parent
@@ -25,7 +25,7 @@ _SHIPPED = _PACKAGE / "_workspace"  # Only a wheel has this folder. In a source 
 _RELEASED = _PACKAGE / "released_files.txt"
 
 
-class Offer(NamedTuple):
+class WorkspaceUpdate(NamedTuple):
     """The changes that would bring an existing workspace up to this release, by path in the workspace.
 
     Attributes:
@@ -61,7 +61,7 @@ def templates(workspace: Path | None = None) -> dict[str, str]:
 
 
 @contextmanager
-def working_in(folder: Path) -> Iterator[None]:
+def change_directory(folder: Path) -> Iterator[None]:
     """Change the working directory for a `with` block, since paths in a configuration are relative to its folder."""
     previous_folder = os.open(".", os.O_PATH)
     try:
@@ -73,7 +73,7 @@ def working_in(folder: Path) -> Iterator[None]:
         os.close(previous_folder)
 
 
-def lay_out(directory: Path, files: Mapping[str, str] | None = None) -> None:
+def create_workspace(directory: Path, files: Mapping[str, str] | None = None) -> None:
     """Create a workspace from the package's files, completely or not at all. No file is ever overwritten.
 
     Args:
@@ -91,7 +91,7 @@ def is_workspace(directory: Path) -> bool:
     return (directory / "config.yaml").is_file() and (directory / "inventory").is_dir()
 
 
-def offer(directory: Path) -> Offer:
+def plan_update(directory: Path) -> WorkspaceUpdate:
     """Return the changes that would update a workspace to this release. Files that the user deleted stay deleted."""
     files = _shipped_files()
     present = {name: _read_normalized(directory / name) for name in files if (directory / name).is_file()}
@@ -101,7 +101,7 @@ def offer(directory: Path) -> Offer:
     unchanged = {name: release for release, digest, name in reversed(released) if digests.get(name) == digest}
     newest = next((release for release, _, _ in reversed(released) if release in unchanged.values()), None)
     removed = {name for release, _, name in released if release == newest} - present.keys()
-    return Offer(
+    return WorkspaceUpdate(
         new={
             name: content
             for name, content in files.items()
@@ -120,7 +120,7 @@ def _read_normalized(path: Path) -> bytes:
         return b"\0"  # This content matches no released file.
 
 
-def accept(directory: Path, update: Offer) -> None:
+def apply_update(directory: Path, update: WorkspaceUpdate) -> None:
     """Update a workspace: add the new files, and replace the files that the user has not edited.
 
     Raises:
@@ -169,4 +169,4 @@ def _shipped_files() -> dict[str, bytes]:
     )
     files_in_root = sorted(path for path in paths if path.is_file() and path.suffix != ".pyc")
     files = {str(path.relative_to(root)): path.read_bytes() for path in files_in_root}
-    return files | {f"{name}/{GIT_IGNORE}": IGNORE_ALL for name in SECRET}
+    return files | {f"{name}/{GIT_IGNORE}": IGNORE_ALL for name in SECRET_FOLDERS}

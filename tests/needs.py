@@ -23,13 +23,13 @@ def cannot_run(reason: str) -> NoReturn:
 
 def archive_folder() -> Path | None:
     """Return the folder with further releases of etcd, if the user has named one."""
-    return _folder(archives.VARIABLE)
+    return _folder(archives.FOLDER_VARIABLE)
 
 
-def kubernetes_programs() -> programs.Programs:
+def kubernetes_programs() -> programs.KubernetesBinaries:
     """Return the real programs of Kubernetes."""
     try:
-        return programs.find_programs(_folder(programs.VARIABLE))
+        return programs.find_programs(_folder(programs.FOLDER_VARIABLE))
     except LabError as error:
         cannot_run(str(error))
 

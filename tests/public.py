@@ -168,7 +168,7 @@ def public(words: Container[str] | None = None) -> dict[str, dict[str, list[str]
         "variables": {"of an inventory": sorted(Settings.model_fields)},
         "events": {"fields": fields(Event), "kinds": list(get_args(Boundary))},
         "report": report_models(),
-        "outputs": {"suffixes": sorted(outputs.FORMS)},
+        "outputs": {"suffixes": sorted(outputs.RENDERERS)},
         "metrics": metrics(),
         "checks": {"codes": sorted(one.code for one in catalogue())},
         "plugins": plugins | {"groups for other packages": [CHECKS_GROUP, outputs.GROUP]},

@@ -7,12 +7,19 @@ from typing import Any, Final
 
 from docs.generator.commands import all_commands
 from docs.generator.markdown import blocks, codes, paragraph, table
-from nornir_etcd.report.exit_codes import DAMAGED
-from nornir_etcd.report.exit_codes import REFUSED, UNREACHED
 from nornir_etcd.cli.report import WORSE
-from nornir_etcd.report.exit_codes import INTERRUPTED, NAGIOS_UNKNOWN, NOT_CHECKED, USAGE, exit_code
+from nornir_etcd.report.exit_codes import (
+    DAMAGED,
+    INTERRUPTED,
+    NAGIOS_UNKNOWN,
+    NOT_CHECKED,
+    REFUSED,
+    UNREACHED,
+    USAGE,
+    exit_code,
+)
 from nornir_etcd.report.model import Report
-from nornir_etcd.report.parts import PROOF
+from nornir_etcd.report.parts import TEST_RESTORE_STEP
 from nornir_etcd.runbooks import catalogue
 
 INTRODUCTION: Final = f"""
@@ -71,7 +78,7 @@ CASES: Final[dict[str, dict[str, Any]]] = {
     "There are warnings.": _findings("warning"),
     "There are critical findings.": _findings("critical"),
     "A check could not run, for example because a host was not reached.": _findings("unknown"),
-    "A step failed.": {"outcome": "failed", "plan": [PROOF.model_dump() | {"status": "failed"}]},
+    "A step failed.": {"outcome": "failed", "plan": [TEST_RESTORE_STEP.model_dump() | {"status": "failed"}]},
     "The run was [refused](refusals.md), for example because the cluster is locked.": {"outcome": "refused"},
     "A cluster failed without a failed step, for example because the run left it worse off.": {"outcome": "failed"},
     "A cluster was skipped, because another cluster failed or was unhealthy.": {"outcome": "skipped"},

@@ -12,16 +12,16 @@ from docs.generator.settings import default_settings
 from nornir_etcd.apply.data.diversion import TABLE
 from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.locks.etcd import KEY
-from nornir_etcd.apply.temporary_etcd.host_scripts import IN_MEMORY
-from nornir_etcd.deployment.modes.systemd import PROGRAM
+from nornir_etcd.apply.temporary_etcd.host_scripts import MEMORY_FOLDER_PREFIX
+from nornir_etcd.deployment.modes.systemd import ETCD_BINARY
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
-from nornir_etcd.deployment.runtimes.systemd import PROGRAMS
+from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
 from nornir_etcd.images.programs import KEPT_DAYS
 from nornir_etcd.model import paths
 from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import transfer
-from nornir_etcd.ssh.push import PREFIX
+from nornir_etcd.ssh.push import STAGED_PREFIX
 
 INTRODUCTION: Final = """
 # Files on hosts and on the controller
@@ -54,11 +54,16 @@ def _certificates() -> list[Row]:
             (path, None, f"Link to `{target}`, at the Ansible role's path.", CLEARED)
             for path, target in POD.links.items()
         ),
-        (f"{POD.ca_dir}/NAME{PREFIX}*", paths.KEY_MODE, "Copy of a file that such a link has replaced.", BY_YOU),
+        (f"{POD.ca_dir}/NAME{STAGED_PREFIX}*", paths.KEY_MODE, "Copy of a file that such a link has replaced.", BY_YOU),
         (POD.ca, paths.CERTIFICATE_MODE, "The cluster's CA, if the host lacks it and etcd uses it.", BY_YOU),
         (POD.apiserver_certificate, paths.CERTIFICATE_MODE, apiserver, BY_YOU),
         (POD.apiserver_key, paths.KEY_MODE, "Its private key.", BY_YOU),
-        (f"{POD.etcd}{paths.REMOVED}TIME", paths.DIRECTORY_MODE, "Another tool's keys, from a cleared host.", BY_YOU),
+        (
+            f"{POD.etcd}{paths.REMOVED_INFIX}TIME",
+            paths.DIRECTORY_MODE,
+            "Another tool's keys, from a cleared host.",
+            BY_YOU,
+        ),
     ]
 
 
@@ -77,7 +82,7 @@ def _manifests() -> list[Row]:
         (POD.cleared, None, "Another tool's manifest from a cleared host, for its owner and mode.", BY_YOU),
         (POD.roles_manifest, mode, "The manifest of the Ansible role, which `deploy` has replaced.", BY_YOU),
         (POD.apiserver_manifest, None, "Edited: the API server's etcd endpoints and certificate files.", "never"),
-        (f"{POD.staging}/{apiserver}{PREFIX}TIME", mode, "The API server's manifest before each edit.", BY_YOU),
+        (f"{POD.staging}/{apiserver}{STAGED_PREFIX}TIME", mode, "The API server's manifest before each edit.", BY_YOU),
         (POD.apiserver_stopped, None, "The API server's manifest, during `restore` or `recover`.", "when that ends"),
         (f"{POD.apiserver_stopped}-TIME", None, "That manifest, if another one has taken its place.", BY_YOU),
     ]
@@ -92,8 +97,13 @@ def _service() -> list[Row]:
         (SERVICE.unit, SERVICE.definition_mode, "The unit. It is enabled.", CLEARED),
         (SERVICE.former, paths.MANIFEST_MODE, kept, f"{CLEARED}, if it is ours"),
         (SERVICE.condition, paths.UNIT_MODE, "Keeps the service from starting beside the Pod.", "when the move ends"),
-        (PROGRAM, 0o755, "etcd. `etcdctl` and `etcdutl` are beside it.", BY_YOU),
-        (f"{PROGRAMS}/RELEASE", None, "The programs of each release, so that a member can be rolled back.", BY_YOU),
+        (ETCD_BINARY, 0o755, "etcd. `etcdctl` and `etcdutl` are beside it.", BY_YOU),
+        (
+            f"{RELEASES_FOLDER}/RELEASE",
+            None,
+            "The programs of each release, so that a member can be rolled back.",
+            BY_YOU,
+        ),
     ]
 
 
@@ -103,14 +113,19 @@ def _data() -> list[Row]:
     return [
         (POD.data, paths.DIRECTORY_MODE, "The data directory.", f"renamed {CLEARED}"),
         (POD.guard, paths.DIRECTORY_MODE, "etcd's data. The member cannot start without it.", "only with `--purge`"),
-        (f"{POD.data}{paths.REMOVED}TIME", None, removed, BY_YOU),
-        (f"{POD.guard}{paths.REMOVED}TIME", None, replaced, BY_YOU),
-        (f"{POD.guard}{paths.PURGED}TIME", None, "Data that `--purge` is deleting.", AFTER_STEP),
+        (f"{POD.data}{paths.REMOVED_INFIX}TIME", None, removed, BY_YOU),
+        (f"{POD.guard}{paths.REMOVED_INFIX}TIME", None, replaced, BY_YOU),
+        (f"{POD.guard}{paths.PURGED_INFIX}TIME", None, "Data that `--purge` is deleting.", AFTER_STEP),
         (f"{POD.data}/.restoring-*", None, "A snapshot that is being restored.", AFTER_STEP),
-        (f"{POD.guard}{paths.RESTORED}*", None, "Restored data that is not in use yet.", "renamed to `member`"),
-        (f"{POD.guard}{paths.REPLACED}*", None, "The former data, during a restore.", "renamed when that ends"),
+        (f"{POD.guard}{paths.RESTORED_INFIX}*", None, "Restored data that is not in use yet.", "renamed to `member`"),
+        (f"{POD.guard}{paths.REPLACED_INFIX}*", None, "The former data, during a restore.", "renamed when that ends"),
         (f"{POD.data}/.replay-*", None, "A copy of the data, on which `recover` replays the WAL.", AFTER_STEP),
-        (f"{POD.data}/{paths.REHEARSAL}*", None, "A copy of the data, on which an upgrade is rehearsed.", AFTER_STEP),
+        (
+            f"{POD.data}/{paths.REHEARSAL_PREFIX}*",
+            None,
+            "A copy of the data, on which an upgrade is rehearsed.",
+            AFTER_STEP,
+        ),
         (
             POD.defragmenting,
             None,
@@ -129,12 +144,22 @@ def _temporary() -> list[Row]:
             "The host's lock (`flock`). It names the run that holds it.",
             "by a reboot",
         ),
-        (f"{transfer.FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
-        (f"{transfer.FOLDER}/decoder-*", 0o700, "The temporary etcd and API server of `undelete`.", "after reading"),
-        (f"{transfer.FOLDER}/rehearsal-*", 0o711, "A test restore on `etcd_rehearsal_host`.", "when that ends"),
-        (f"{IN_MEMORY}-*", 0o711, "A test restore. Only the member's user can read it.", "when that ends"),
+        (f"{transfer.UPLOAD_FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
+        (
+            f"{transfer.UPLOAD_FOLDER}/decoder-*",
+            0o700,
+            "The temporary etcd and API server of `undelete`.",
+            "after reading",
+        ),
+        (f"{transfer.UPLOAD_FOLDER}/rehearsal-*", 0o711, "A test restore on `etcd_rehearsal_host`.", "when that ends"),
+        (f"{MEMORY_FOLDER_PREFIX}-*", 0o711, "A test restore. Only the member's user can read it.", "when that ends"),
         (f"/run/{TRIAL_PREFIX}*", 0o700, "The settings and the log of a trial start.", "when that ends"),
-        (f"{PREFIX}*", None, "A file that is being written, near its target.", "when it is renamed to the target"),
+        (
+            f"{STAGED_PREFIX}*",
+            None,
+            "A file that is being written, near its target.",
+            "when it is renamed to the target",
+        ),
         ("*.nornir-etcd-copy", None, "A file that is being moved to another file system.", "when it is renamed"),
         (
             "/run/nornir-etcd-v2store.*",

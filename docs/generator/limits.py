@@ -8,7 +8,7 @@ from docs.generator.markdown import blocks, table
 from nornir_etcd.ansible import ask, playbook
 from nornir_etcd.apply.undelete.search import all_sources, listing, one_source, reader
 from nornir_etcd.backups import containers, files, snapshot, stream
-from nornir_etcd.backups.containers import _MOST_PADDING, _MOST_ZIP_DIRECTORY
+from nornir_etcd.backups.containers import _MAX_PADDING_BYTES, _MAX_ZIP_DIRECTORY_BYTES
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
 from nornir_etcd.cli import saved_report
 from nornir_etcd.deployment.files import config_file, pod, unit
@@ -20,11 +20,11 @@ from nornir_etcd.model import encryption_config
 from nornir_etcd.report import document
 from nornir_etcd.settings import values
 from nornir_etcd.settings.layers import _MAX_REFERENCES
-from nornir_etcd.settings.values import _MAX_PATH
+from nornir_etcd.settings.values import _MAX_PATH_LENGTH
 from nornir_etcd.signers.passphrase import _MAX_BYTES as MAX_PASSPHRASE
 from nornir_etcd.ssh import known_hosts
 from nornir_etcd.util import quantities, textfile, yaml_limits, yaml_text
-from nornir_etcd.util.yaml_text import _MOST_NODES
+from nornir_etcd.util.yaml_text import _MAX_NODES
 
 INTRODUCTION: Final = """
 # Limits
@@ -51,22 +51,22 @@ def _size(count: int) -> str:
 def _sizes() -> dict[str, str]:
     return {
         "a configuration, inventory, playbook, template, certificate or key": _size(textfile.MAX_BYTES),
-        "the manifest of a backup": _size(files.SMALL),
+        "the manifest of a backup": _size(files.MAX_SMALL_FILE_BYTES),
         "`known_hosts`": _size(known_hosts.MAX_BYTES),
         "a saved report": _size(saved_report.MAX_BYTES),
         "a YAML file, with its aliases expanded": f"{yaml_limits.MAX_VALUES:,} values and "
         f"{yaml_limits.MAX_CHARACTERS:,} characters",
-        "the manifest of a static Pod, rendered or on a host": f"{_size(pod.SIZE_LIMIT)}, {_MOST_NODES:,} values, "
+        "the manifest of a static Pod, rendered or on a host": f"{_size(pod.MAX_FILE_BYTES)}, {_MAX_NODES:,} values, "
         f"{_MAX_BRACKETS:,} brackets, no aliases",
         "an API server's encryption configuration": (
-            f"{_size(encryption_config.MAX_BYTES)}, {encryption_config.MOST_KEYS:,} keys of all resources together, "
-            f"{yaml_text.DEEPEST} open brackets"
+            f"{_size(encryption_config.MAX_BYTES)}, {encryption_config.MAX_KEYS:,} keys of all resources together, "
+            f"{yaml_text.MAX_NESTING} open brackets"
         ),
-        "etcd's `--config-file` on a host": f"{config_file.MOST_VALUES:,} values, {yaml_text.DEEPEST} open brackets",
-        "the variables in the command of a unit": f"{unit.MOST_EXPANDED:,} characters",
-        "YAML in a variable or in `--set`": f"{values.MAX_LENGTH:,} characters, no aliases",
-        "a number, size or duration": f"{quantities.MAX_LENGTH} characters",
-        "a path in a variable": f"{_MAX_PATH:,} characters",
+        "etcd's `--config-file` on a host": f"{config_file.MAX_VALUES:,} values, {yaml_text.MAX_NESTING} open brackets",
+        "the variables in the command of a unit": f"{unit.MAX_EXPANDED_CHARS:,} characters",
+        "YAML in a variable or in `--set`": f"{values.MAX_INLINE_CHARACTERS:,} characters, no aliases",
+        "a number, size or duration": f"{quantities.MAX_CHARACTERS} characters",
+        "a path in a variable": f"{_MAX_PATH_LENGTH:,} characters",
         "the passphrase of a CA": _size(MAX_PASSPHRASE),
     }
 
@@ -75,9 +75,9 @@ def _nesting() -> dict[str, str]:
     return {
         "lists and mappings in a YAML file": f"{yaml_limits.MAX_DEPTH} levels",
         "lists and mappings in a report": f"{document.MAX_DEPTH} levels",
-        "lists and mappings in a variable or in `--set`": f"{values.MAX_DEPTH} levels",
+        "lists and mappings in a variable or in `--set`": f"{values.MAX_INLINE_DEPTH} levels",
         "variables that refer to each other": f"a chain of {_MAX_REFERENCES}",
-        "nested groups": f"a chain of {groups.MAX_CHAIN}, no cycle",
+        "nested groups": f"a chain of {groups.MAX_GROUP_DEPTH}, no cycle",
         "groups from which a host inherits, counted once for each path to them": f"{groups.MAX_PATHS:,}",
         "`import_playbook`": f"{playbook.MAX_IMPORTS} levels",
     }
@@ -86,27 +86,27 @@ def _nesting() -> dict[str, str]:
 def _archives() -> dict[str, str]:
     return {
         "a database that is not packed": "none",
-        "a packed database": f"{_size(snapshot.MOST_BYTES)}, and {_size(_SPARE_BYTES)} after its last page",
-        "a page of a database, with its large values": _size(database.MOST_PAGE_BYTES),
+        "a packed database": f"{_size(snapshot.MAX_DATABASE_BYTES)}, and {_size(_SPARE_BYTES)} after its last page",
+        "a page of a database, with its large values": _size(database.MAX_PAGE_BYTES),
         "what is unpacked into `TMPDIR`": f"{stream.USABLE_PERCENT} % of its free space",
-        "other files in a tar; a zip inside another file": _size(snapshot.MOST_OTHER_BYTES),
-        "files in a folder, or in its archives": f"{containers.MOST_FILES:,}",
-        "all headers of a tar": _size(containers.MOST_TAR_HEADERS),
-        "data after the end of a tar": _size(_MOST_PADDING),
-        "the directory of a zip": _size(_MOST_ZIP_DIRECTORY),
-        "layers of compression, encryption and archives": f"{snapshot.MOST_LAYERS}",
-        "an archive of images": f"{blob.MEMBERS:,} files, {_size(blob.HEADERS)} of headers, "
-        f"{_size(archive.LIMIT)} for each manifest, {archive.DEPTH} levels of indexes",
+        "other files in a tar; a zip inside another file": _size(snapshot.MAX_OTHER_BYTES),
+        "files in a folder, or in its archives": f"{containers.MAX_FILES:,}",
+        "all headers of a tar": _size(containers.MAX_TAR_HEADER_BYTES),
+        "data after the end of a tar": _size(_MAX_PADDING_BYTES),
+        "the directory of a zip": _size(_MAX_ZIP_DIRECTORY_BYTES),
+        "layers of compression, encryption and archives": f"{snapshot.MAX_LAYERS}",
+        "an archive of images": f"{blob.MAX_FILES:,} files, {_size(blob.MAX_HEADER_BYTES)} of headers, "
+        f"{_size(archive.MAX_DOCUMENT_BYTES)} for each manifest, {archive.MAX_INDEX_DEPTH} levels of indexes",
     }
 
 
 def _objects() -> dict[str, str]:
     return {
-        "objects of a namespace or a definition": f"{one_source.MOST_OBJECTS:,}",
-        "all objects that a run reads": _size(reader.MOST_BYTES),
-        "backups that are searched without `--from`": f"the newest {all_sources.MOST_BACKUPS}",
-        "nearby deletions that the report lists": f"the first {all_sources.MOST_NEARBY:,}",
-        "deleted objects that are listed": f"the first {listing.MOST_LISTED:,}",
+        "objects of a namespace or a definition": f"{one_source.MAX_OBJECTS:,}",
+        "all objects that a run reads": _size(reader.MAX_TOTAL_BYTES),
+        "backups that are searched without `--from`": f"the newest {all_sources.MAX_BACKUPS}",
+        "nearby deletions that the report lists": f"the first {all_sources.MAX_NEARBY_DELETIONS:,}",
+        "deleted objects that are listed": f"the first {listing.MAX_LISTED_OBJECTS:,}",
     }
 
 
@@ -120,7 +120,7 @@ def page() -> str:
         "## Nesting",
         table(HEADER, _nesting().items()),
         "Ansible reads its inventories itself. It fails at some hundred levels of groups or values, so keep to "
-        f"{ask.DEEPEST} there too.",
+        f"{ask.MAX_NESTING_DEPTH} there too.",
         "## Snapshots and archives",
         table(HEADER, _archives().items()),
         "A database has its size in its first page, so one that is too large is refused before it is unpacked.",

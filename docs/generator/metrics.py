@@ -11,7 +11,7 @@ from docs.generator.markdown import blocks, code, codes, table
 from nornir_etcd.report.model import MemberReport, Report
 from nornir_etcd.report.prometheus import to_prometheus
 from nornir_etcd.report.usage.model import MemberUsage
-from nornir_etcd.report.usage.tally import NAMESPACES, RESOURCES
+from nornir_etcd.report.usage.tally import MAX_LISTED_NAMESPACES, MAX_LISTED_RESOURCES
 
 INTRODUCTION: Final = """
 # Metrics
@@ -36,7 +36,7 @@ No two commands write the same series. Give each command only one file for a clu
 | any other | The series for which the command has data, with the command's name as a label, such as `runbook="backup create"`. |
 """  # noqa: E501 - rows of tables
 USAGE: Final = f"""
-`usage` writes these for the {RESOURCES} largest resources and the {NAMESPACES} largest namespaces. With `--from`, they
+`usage` writes these for the {MAX_LISTED_RESOURCES} largest resources and the {MAX_LISTED_NAMESPACES} largest namespaces. With `--from`, they
 have the label `source="backup"`, and those of members are missing. `estimated` is `true` if a running member was
 counted. If `maintain` or `nightly` has counted a full database, its file has them too, with the label `runbook`.
 """

@@ -12,11 +12,11 @@ from pydantic import BaseModel
 from docs.generator.markdown import blocks, code, codes, table
 from docs.generator.source import Docstring, covering, sentence, type_cell
 from nornir_etcd.report import outputs
-from nornir_etcd.report.json_text import DERIVED
+from nornir_etcd.report.json_text import DERIVED_FIELDS
 from nornir_etcd.report.model import Outcome, Report, Severity, StepStatus
 from nornir_etcd.report.tables import TABLES
 from nornir_etcd.report.usage.model import OTHER
-from nornir_etcd.report.usage.tally import KEYS, NAMESPACES, RESOURCES
+from nornir_etcd.report.usage.tally import MAX_LISTED_KEYS, MAX_LISTED_NAMESPACES, MAX_LISTED_RESOURCES
 
 INTRODUCTION: Final = f"""
 # Report
@@ -24,7 +24,7 @@ INTRODUCTION: Final = f"""
 Commands print a report, `--output` writes it to files, and their [functions](python.md) return it. In Python, a report
 and its parts are immutable pydantic models. An empty text or `None` (`null` in JSON) means that a value is unknown.
 
-JSON has the fields of the models, and at the top also {codes(DERIVED)}.
+JSON has the fields of the models, and at the top also {codes(DERIVED_FIELDS)}.
 Other computed attributes exist only in Python. `nornir-etcd report schema` prints the JSON Schema. Later releases add
 fields, so ignore those that you do not know.
 
@@ -64,14 +64,14 @@ MEANINGS: Final = {
     "UsageReport.compact_revision": "The oldest revision that is kept; 0 if etcd was never compacted",
     "UsageReport.db_size_in_use": "Bytes of the database without its free pages; only live",
     "UsageReport.total": "The share of all keys",
-    "UsageReport.resources": f"The {RESOURCES} largest resources. Lists of shares end with `{OTHER}` for the rest",
-    "UsageReport.namespaces": f"The {NAMESPACES} largest namespaces, over all resources",
-    "UsageReport.largest": f"The {KEYS} keys with the largest newest revision",
-    "UsageReport.most_revised": f"The {KEYS} keys with the most revisions",
+    "UsageReport.resources": f"The {MAX_LISTED_RESOURCES} largest resources. Lists of shares end with `{OTHER}` for the rest",
+    "UsageReport.namespaces": f"The {MAX_LISTED_NAMESPACES} largest namespaces, over all resources",
+    "UsageReport.largest": f"The {MAX_LISTED_KEYS} keys with the largest newest revision",
+    "UsageReport.most_revised": f"The {MAX_LISTED_KEYS} keys with the most revisions",
     "UsageReport.since": "`taken_at` of the report that was passed as `last=` or `--since`",
     "UsageReport.is_lease_count_estimated": "Whether the list of leases was too long for one answer of the member",
     "UsageReport.members": "Watchers and memory of each member; only live",
-    "ResourceUsage.namespaces": f"Its {NAMESPACES} largest namespaces; for other keys, their second segments",
+    "ResourceUsage.namespaces": f"Its {MAX_LISTED_NAMESPACES} largest namespaces; for other keys, their second segments",
     "Share.added_keys": "Growth of `key_count` since the earlier report; null if it is unknown",
     "Share.added_size": "Growth of `size` since the earlier report; null if it is unknown",
     "Share.former_size": "Bytes of the former revisions; live: estimated",
@@ -188,7 +188,7 @@ def _parts() -> Iterator[str]:
 
 def page() -> str:
     """Return the page."""
-    shipped = [suffix for suffix, form in outputs.FORMS.items() if form.__module__ == outputs.__name__]
+    shipped = [suffix for suffix, form in outputs.RENDERERS.items() if form.__module__ == outputs.__name__]
     columns = [(code(name), codes(["cluster", *layout.columns])) for name, layout in TABLES.items()]
     return blocks(
         INTRODUCTION,

@@ -14,14 +14,14 @@ from pydantic import BeforeValidator
 from docs.generator.markdown import blocks, code, codes, table
 from docs.generator.source import Docstring, attribute_docstrings, covering, sentence
 from nornir_etcd.ansible_inventory import AnsibleInventory
-from nornir_etcd.backups.files import ABANDONED
+from nornir_etcd.backups.files import ABANDONED_SECONDS
 from nornir_etcd.earlier_names import VARIABLES
 from nornir_etcd.engine.workers import WORKSPACE_VARIABLE
 from nornir_etcd.etcd.urls import CLIENT_PORT
-from nornir_etcd.etcd_client.connection import CONNECT_TIMEOUT, DEFAULT_TIMEOUT, EXTRAS
+from nornir_etcd.etcd_client.connection import CONNECT_TIMEOUT_SECONDS, DEFAULT_TIMEOUT_SECONDS, EXTRAS
 from nornir_etcd.lab import archives, debian
 from nornir_etcd.lab.kubernetes import programs
-from nornir_etcd.model.cluster import EQUAL
+from nornir_etcd.model.cluster import CLUSTER_WIDE_VARIABLES
 from nornir_etcd.settings import HostVariables, Settings, addresses, backups, load_settings, values, waivers
 from nornir_etcd.settings.load import WORKSPACE
 
@@ -47,7 +47,7 @@ backup. `backup prune` deletes them without saving one, and `backup prune --dry-
 - The newest backup always stays, and so does the newest one that has passed a test restore.
 - If a new [lineage of backups](../how-to/backup.md#the-line-of-backups) has begun, each lineage is counted separately
   until you accept the new one.
-- A backup with a damaged manifest stays. Files of an incomplete backup are deleted after {ABANDONED / 3600:.0f} hours.
+- A backup with a damaged manifest stays. Files of an incomplete backup are deleted after {ABANDONED_SECONDS / 3600:.0f} hours.
 
 The hourly rule counts the last hours that have a backup, however long ago. So with one backup each night, the default
 of {HOURLY} keeps {HOURLY} nights. To keep a backup for good, copy its files out of the store.
@@ -96,7 +96,7 @@ TYPES: Final[dict[object, str]] = {
     backups.store_url: "URL",
     backups.recipients: "list",
     backups.identity: "path on the controller",
-    waivers.waivers: "list of mappings",
+    waivers.parse_waivers: "list of mappings",
 }
 """What each validator accepts."""
 
@@ -136,12 +136,12 @@ one in `generate_certs_dir`, or to open that connection yourself.
 ETCD_OPTIONS: Final = {
     "cacert": "The file with the CA certificates that verify the members.",
     "cert": "The client certificate. Set both `cert` and `key`, or neither.",
-    "connect_timeout": f"Seconds for one attempt to connect. Default: {CONNECT_TIMEOUT:g}.",
+    "connect_timeout": f"Seconds for one attempt to connect. Default: {CONNECT_TIMEOUT_SECONDS:g}.",
     "key": "The private key of the client certificate.",
     "port": f"The client port. Default: {CLIENT_PORT}.",
     "server_name": "The name that the member's certificate must contain, if it is not the address.",
     "target": "A gRPC target to connect to instead of address and port, such as `unix:/run/tunnel.sock`.",
-    "timeout": f"Seconds for a call of the client's own methods. Default: {DEFAULT_TIMEOUT:g}.",
+    "timeout": f"Seconds for a call of the client's own methods. Default: {DEFAULT_TIMEOUT_SECONDS:g}.",
     "tls": "As `etcd_client_tls`. `none` and `auto` take no files; the others require `cacert`.",
 }
 ANSIBLE: Final = """
@@ -165,9 +165,9 @@ ENVIRONMENT: Final = {
     "ZDOTDIR": "The folder of the `.zshrc` that `--install-completion` extends.",
     "CI": "If it is `true`, runs ask no questions, as without a terminal. Confirm with options instead.",
     "COLUMNS": "The width of the printed report.",
-    "GRPC_VERBOSITY": "The log level of gRPC. Default: `NONE`.",
-    programs.VARIABLE: "For `lab up`: the same as `--kubernetes-from`.",
-    archives.VARIABLE: "For `lab up`: the same as `--etcd-archives`.",
+    "GRPC_VERBOSITY": "The log level of gRPC. Default: `NO_HOSTS`.",
+    programs.FOLDER_VARIABLE: "For `lab up`: the same as `--kubernetes-from`.",
+    archives.FOLDER_VARIABLE: "For `lab up`: the same as `--etcd-archives`.",
     debian.MIRROR_VARIABLE: "For `lab up`: the URL of a Debian mirror. Default: the one in apt's sources.",
 }
 
@@ -231,7 +231,12 @@ def _variables() -> Iterator[str]:
     meanings = attribute_docstrings(Settings)
     for heading, names in _grouped().items():
         rows = [
-            (code(name) + " †" * (name in EQUAL), _type(name), _default(name), _with_code(meanings[name]))
+            (
+                code(name) + " †" * (name in CLUSTER_WIDE_VARIABLES),
+                _type(name),
+                _default(name),
+                _with_code(meanings[name]),
+            )
             for name in names
         ]
         yield from (f"## {heading}", NOTES.get(heading, ""), table(["variable", "type", "default", "meaning"], rows))

@@ -11,7 +11,7 @@ from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS
 from nornir_etcd.plan.actions import Action, Disturbance, Touches
 from nornir_etcd.plan.gate.dangers import ALL, DANGERS
 from nornir_etcd.report.data.step import REBOOT, TASK
-from nornir_etcd.report.parts import PROOF
+from nornir_etcd.report.parts import TEST_RESTORE_STEP
 
 INTRODUCTION: Final = """
 # Steps
@@ -63,7 +63,7 @@ SUMMARIES: Final = {
 }
 """Actions that share their function, whose docstring describes both."""
 OTHERS: Final = {
-    PROOF.action: f"In `nightly`: {PROOF.reason}. Proof: {PROOF.proof}.",
+    TEST_RESTORE_STEP.action: f"In `nightly`: {TEST_RESTORE_STEP.reason}. Proof: {TEST_RESTORE_STEP.proof}.",
     TASK: "A task of [your own runbook](../python/runbooks.md). Its reason is the task's name or command.",
     REBOOT: "In your own runbook: reboots the host, and waits until it and its members are back.",
 }

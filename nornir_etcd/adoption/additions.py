@@ -17,25 +17,25 @@ from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
 from nornir_etcd.adoption.members import ClusterMember, by_host_name, check_urls, name_and_address
-from nornir_etcd.adoption.reading import TIMEOUT
-from nornir_etcd.adoption.search import AnsibleHost, hosts_of, read_hosts
+from nornir_etcd.adoption.reading import TIMEOUT_SECONDS
+from nornir_etcd.adoption.search import AnsibleHost, read_hosts, read_member_hosts
 from nornir_etcd.adoption.session import Sessions, Trust, general_proxy
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import AnsibleMember
 from nornir_etcd.ansible.nornir_inventory import common_items, ssh_config
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd_client.membership_rpc import live_members
+from nornir_etcd.etcd_client.membership_rpc import read_current_members
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, InventoryError, NornirEtcdError, RemoteError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.unlisted import is_joining, unlisted_remedy
-from nornir_etcd.ssh.known_hosts import OWN
+from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS
 from nornir_etcd.ssh.options import OPTIONS_NAME, look_up_destination, merged_options
-from nornir_etcd.ssh.sudo import VARIABLE
+from nornir_etcd.ssh.sudo import SUDO_ENV_SETTING
 from nornir_etcd.util import textfile, yaml_writer
 
-OF_ONE_HOST = {"etcd_address", "etcd_extra_sans", "etcd_member", "etcd_name"}
+PER_HOST_VARIABLES = {"etcd_address", "etcd_extra_sans", "etcd_member", "etcd_name"}
 """The variables that are specific to one host, and so are not copied from the existing hosts to a new one."""
 
 
@@ -69,7 +69,9 @@ def has_member(nr: Nornir, connections: Mapping[str, Connection]) -> bool:
         members = {member.address for member in cluster.hosts}
         members |= {str(nr.inventory.hosts[member.name].hostname) for member in cluster.hosts}
         with suppress(NornirEtcdError):  # If the cluster does not answer, only the addresses in the inventory count.
-            members |= {str(urlsplit(url).hostname) for info in _live(nr, cluster) for url in info.peer_urls}
+            members |= {
+                str(urlsplit(url).hostname) for info in _query_member_list(nr, cluster) for url in info.peer_urls
+            }
         if addresses & members:
             return True
     return False
@@ -104,7 +106,7 @@ def find_additions(  # noqa: PLR0913 - one for each option of adopt
     notes = list[str]()
     unread = list[str]()
     for cluster in clusters_in(nr.inventory)[0]:
-        infos, differences = _compare_with_inventory(cluster, _live(nr, cluster))
+        infos, differences = _compare_with_inventory(cluster, _query_member_list(nr, cluster))
         notes += differences
         if not infos:
             continue
@@ -115,14 +117,14 @@ def find_additions(  # noqa: PLR0913 - one for each option of adopt
             TemporaryDirectory(prefix="nornir-etcd-") as folder,
             closing(Sessions(Path(folder), trust, timeout)) as sessions,
         ):
-            members = hosts_of(
+            members = read_member_hosts(
                 sessions, infos, read_hosts(sessions, connections), ansible_hosts, _reusable_connection(first)
             )
             keys = sessions.known_hosts.read_text(encoding="utf-8")
         unread += [f"{member.info.label}: not added: {member.problem}" for member in members if member.problem]
         new_hosts = by_host_name([member for member in members if not member.problem], {*nr.inventory.hosts, *hosts})
         hosts |= new_hosts
-        known_hosts = Path((merged_options(first).extras or {}).get("alt_key_file") or OWN).expanduser()
+        known_hosts = Path((merged_options(first).extras or {}).get("alt_key_file") or USER_KNOWN_HOSTS).expanduser()
         for path, text in (_texts_to_append(new_hosts, cluster, first, file) | {known_hosts: keys}).items():
             texts[path] = texts.get(path, "") + text
     names = {member.session for member in hosts.values()} | {host.hostname for host in nr.inventory.hosts.values()}
@@ -138,7 +140,7 @@ def append_hosts(additions: Additions) -> None:
         InventoryError: a file cannot be written, or has a form that a host cannot be appended to.
     """
     for path, text in reversed([*additions.texts.items()]):
-        with textfile.errors_named(path):
+        with textfile.convert_read_errors(path):
             present = textfile.read_bytes(path) if path.exists() else b""
         separator = b"" if present[-1:] in {b"", b"\n"} else b"\n"
         content = present + separator + text.encode()
@@ -162,7 +164,7 @@ def _adds_only(present: bytes, content: bytes, new_hosts: Mapping[str, ClusterMe
     return bool({**hosts, **present_hosts} == hosts and hosts.keys() - present_hosts.keys() == new_hosts.keys())
 
 
-def _live(nr: Nornir, cluster: Cluster) -> Sequence[MemberInfo]:
+def _query_member_list(nr: Nornir, cluster: Cluster) -> Sequence[MemberInfo]:
     """Return a cluster's member list, from the first member that answers.
 
     Raises:
@@ -171,7 +173,7 @@ def _live(nr: Nornir, cluster: Cluster) -> Sequence[MemberInfo]:
     for member in cluster.members:
         host = nr.inventory.hosts[member.name]
         try:
-            return live_members(etcd_client(host, nr.config, member), timeout=TIMEOUT).members
+            return read_current_members(etcd_client(host, nr.config, member), timeout=TIMEOUT_SECONDS).members
         except (EtcdError, RemoteError) as error:
             failure = error
         finally:
@@ -206,7 +208,7 @@ def _reusable_connection(host: Host) -> Connection:
     options = merged_options(host)
     extras = dict(options.extras or {})
     proxy = ""
-    if variable := host.get(VARIABLE):
+    if variable := host.get(SUDO_ENV_SETTING):
         extras.setdefault("secret", os.environ.get(variable, ""))
     # The name is an alias in the ssh config, which has no entry for a new host yet.
     if options.hostname != host.hostname:
@@ -221,7 +223,7 @@ def _texts_to_append(
     """Return the text to append, by path: to the inventory and, if there is a jump host, to the ssh config."""
     present: dict[str, Any] = textfile.read_yaml(host_file)
     shared = common_items([present[member.name].get("data") or {} for member in cluster.members])
-    shared = {name: value for name, value in shared.items() if name not in OF_ONE_HOST}
+    shared = {name: value for name, value in shared.items() if name not in PER_HOST_VARIABLES}
     entries = {}
     config = ""
     for name, member in members.items():

@@ -10,21 +10,21 @@ from typing import NamedTuple
 
 from nornir_etcd.adoption.members import ClusterMember, adoption_notes, check_name, inventory_of
 from nornir_etcd.adoption.origin import Origin
-from nornir_etcd.adoption.reading import Credentials, for_all_members, read_refusal, with_ca_key
+from nornir_etcd.adoption.reading import Credentials, extend_credentials, fetch_ca_key, read_refusal
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts, search
-from nornir_etcd.adoption.session import HOST_TIMEOUT, Sessions, SshLogin, Trust, connection_of
+from nornir_etcd.adoption.session import HOST_TIMEOUT_SECONDS, Sessions, SshLogin, Trust, connection_of
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import ConvertedInventory, other_groups_remedy
-from nornir_etcd.ansible.nornir_inventory import inventory_files, left_out
+from nornir_etcd.ansible.nornir_inventory import inventory_files, omission_notes
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.settings.layers import HostVariables
-from nornir_etcd.workspace import lay_out
+from nornir_etcd.workspace import create_workspace
 
-TOKEN = "etcd-"  # noqa: S105 - no secret
+TOKEN_PREFIX = "etcd-"  # noqa: S105 - no secret
 """The prefix of the default etcd_initial_cluster_token. The cluster's name follows it."""
-PREFIX = ".nornir-etcd-"
+STAGING_PREFIX = ".nornir-etcd-"
 """The prefix of the name of the temporary folder in which a workspace is prepared."""
 _STAGING_FOLDERS: set[str] = set()
 
@@ -58,7 +58,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
     ca_key: bool = True,
     trust: Trust = lambda _: False,
     group: str = "",
-    host_timeout: int = HOST_TIMEOUT,
+    host_timeout: int = HOST_TIMEOUT_SECONDS,
 ) -> Adopted:
     """Write a workspace for a cluster that already runs. Nothing is changed on its hosts.
 
@@ -87,24 +87,24 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         with closing(Sessions(stage, trust, host_timeout)) as sessions:
             logins = connections(targets, ansible_hosts, login)
             origin, members, credentials, doubts = search(sessions, logins, ansible_hosts, stage)
-            credentials = for_all_members(credentials, sessions, members)
+            credentials = extend_credentials(credentials, sessions, members)
             # Without mutual TLS no certificate is renewed, so the CA's key only serves to get a client certificate.
             ca_key = ca_key and not any(member.tls_variables for member in members.values())
             if not credentials.is_anonymous and (ca_key or credentials.client is None):
-                credentials = with_ca_key(credentials, sessions, members)
+                credentials = fetch_ca_key(credentials, sessions, members)
             doubts += _refusal_notes(sessions, members, credentials, stage)
-        name = _name(directory, origin, members)
+        name = _cluster_name(directory, origin, members)
         inventory = inventory_of(name, members, origin)
         _validate_inventory(inventory)
         workspace = stage / "workspace"
-        lay_out(
+        create_workspace(
             workspace, inventory_files(inventory) | {"known_hosts": sessions.known_hosts.read_text(encoding="utf-8")}
         )
         credentials = credentials if ca_key else credentials._replace(ca_key=b"")
         credentials.write(workspace / "certs" / name, _issued_certificates(members) if origin.preset == "cfssl" else {})
         _publish(workspace, directory)
     differences = adoption_notes(name, members, origin, inventory, ca_key=bool(credentials.ca_key))
-    return Adopted(directory, name, origin, members, credentials, (*doubts, *differences, *left_out(inventory)))
+    return Adopted(directory, name, origin, members, credentials, (*doubts, *differences, *omission_notes(inventory)))
 
 
 def _refusal_notes(
@@ -116,12 +116,12 @@ def _refusal_notes(
     return [str(refusal.fault)] if refusal else []
 
 
-def _name(directory: Path, origin: Origin, members: Mapping[str, ClusterMember]) -> str:
+def _cluster_name(directory: Path, origin: Origin, members: Mapping[str, ClusterMember]) -> str:
     """Return the cluster's name: from its token if this program has deployed it, or else from the directory's name."""
     host = next(host for host, member in members.items() if not member.problem)
     token = members[host].host.flags.get("initial-cluster-token", "")
-    if origin.preset == "cfssl" and token.startswith(TOKEN):
-        name = token.removeprefix(TOKEN)
+    if origin.preset == "cfssl" and token.startswith(TOKEN_PREFIX):
+        name = token.removeprefix(TOKEN_PREFIX)
         # The name becomes part of a path on the controller.
         check_name(host, "the cluster's name in --initial-cluster-token", name)
         return name
@@ -173,7 +173,7 @@ def _staging_folder(directory: Path) -> Iterator[Path]:
             raise InventoryError(f"{directory}: {problem}; pass another one with --directory")
         parent = directory if directory.is_dir() else directory.absolute().parent
         parent.mkdir(parents=True, exist_ok=True)
-        stage = tempfile.mkdtemp(prefix=PREFIX, dir=parent)  # The folder gets mode 0700.
+        stage = tempfile.mkdtemp(prefix=STAGING_PREFIX, dir=parent)  # The folder gets mode 0700.
     except OSError as error:
         raise InventoryError(f"{directory}: cannot be written: {error.strerror}") from error
     _STAGING_FOLDERS.add(stage)

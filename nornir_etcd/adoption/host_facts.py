@@ -8,12 +8,12 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from nornir_etcd.deployment.files.pod import SIZE_LIMIT
-from nornir_etcd.deployment.files.process import ON_THE_HOST
+from nornir_etcd.deployment.files.pod import MAX_FILE_BYTES
+from nornir_etcd.deployment.files.process import HOST_MOUNTS
 from nornir_etcd.deployment.files.service import WRAPPERS, docker_options, release_of
 from nornir_etcd.etcd.transport import listen_urls
 from nornir_etcd.etcd.urls import CLIENT_PORT
-from nornir_etcd.model.definition import command_flags, hidden_by
+from nornir_etcd.model.definition import command_flags, hidden_flags_reason
 from nornir_etcd.model.host_paths import known_mounts, with_host_paths
 from nornir_etcd.observe.scripts.processes import ANY_ETCD, parse_processes
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
@@ -88,7 +88,7 @@ class HostFacts(NamedTuple):
         return self.etcd.flags
 
 
-Rows = Mapping[str, Mapping[str, bytes]]
+FactRows = Mapping[str, Mapping[str, bytes]]
 """The decoded output of host_facts.sh: the value of each row, by the row's kind and name."""
 
 
@@ -101,13 +101,13 @@ def host_script(function: str, *arguments: str, places: Sequence[str] = ()) -> s
         places: files and folders to look for.
     """
     shared = (f"observe/scripts/{name}.sh" for name in ("packages", "service"))
-    values = {"places": " ".join(places), "texts": " ".join(TEXTS), "limit": SIZE_LIMIT, "usual_unit": UNIT}
+    values = {"places": " ".join(places), "texts": " ".join(TEXTS), "limit": MAX_FILE_BYTES, "usual_unit": UNIT}
     values |= {"manifest": POD, "port": f"{CLIENT_PORT:04X}", "wrappers": " ".join(WRAPPERS)}
     functions = load_scripts(*ANY_ETCD, *shared, "adoption/choice.sh", "adoption/host_facts.sh", **values)
     return f"{functions}\n{shell_call(function, *arguments)}"
 
 
-def parse_rows(output: bytes) -> Rows:
+def parse_rows(output: bytes) -> FactRows:
     """Parse the rows `KIND NAME BASE64` that a script has printed. Ignore other lines, such as a program's messages."""
     rows: defaultdict[str, dict[str, bytes]] = defaultdict(dict)
     for kind, name, value in re.findall(r"(?m)^([a-z]+) (\S+) ([A-Za-z0-9+/=]*)$", output.decode(errors="replace")):
@@ -115,7 +115,7 @@ def parse_rows(output: bytes) -> Rows:
     return rows
 
 
-def parse_facts(rows: Rows) -> HostFacts:
+def parse_facts(rows: FactRows) -> HostFacts:
     """Return a host's facts from the rows that the shell function `describe` has printed."""
 
     def text(kind: str, name: str) -> str:
@@ -127,7 +127,7 @@ def parse_facts(rows: Rows) -> HostFacts:
     for process in parse_processes(b"".join(rows.get("process", {}).values()).decode(errors="replace")):
         pid = str(process.pid)
         unit = text("unit", pid) if _is_etcd_unit(text("unit", pid), services) else ""
-        is_contained = process.mounts != ON_THE_HOST
+        is_contained = process.mounts != HOST_MOUNTS
         definition = services.get(unit, "") or (
             _container_definition(process.flags, texts, services) if is_contained else ""
         )
@@ -168,7 +168,7 @@ def _container_definition(flags: Mapping[str, str], texts: Mapping[str, str], se
     """Return the manifest, or the unit with `docker run`, that started an etcd container; empty if there is none."""
     manifest = texts.get(POD, "")
     with suppress(ValueError):
-        written = flags if hidden_by(manifest) else command_flags(manifest)
+        written = flags if hidden_flags_reason(manifest) else command_flags(manifest)
         if written.get("name") == flags.get("name") or "$(" in written.get("name", "$("):
             return manifest
     return services[UNIT] if docker_options(services.get(UNIT, "")) else ""

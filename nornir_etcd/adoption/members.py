@@ -1,38 +1,33 @@
 """Builds the inventory of an adopted cluster from its members, and explains which commands will refuse them."""
 
-from collections import defaultdict
-from collections.abc import Iterator, Mapping
-
-from nornir_etcd.adoption.host_facts import EtcdProcess
-from nornir_etcd.deployment.modes import reader_of
-from nornir_etcd.model.definition import command_flags, image_of
-from nornir_etcd.plan.deployment.edits import READING
-
 import posixpath
 import re
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from nornir_etcd.adoption.host_facts import POD, HostFacts
+from nornir_etcd.adoption.host_facts import POD, EtcdProcess, HostFacts
 from nornir_etcd.adoption.origin import ROLE, Origin, starting_file, version_and_image
 from nornir_etcd.adoption.tls import listed_tls_variables, tls_variables
 from nornir_etcd.adoption.variables import address_of, member_variables
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
 from nornir_etcd.ansible.nornir_inventory import common_items
+from nornir_etcd.deployment.modes import mode_of_definition
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.urls import PEER_PORT, host_in
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.model.definition import hidden_by
-from nornir_etcd.model.in_place import replaced_by_packages
-from nornir_etcd.plan.access import WORKING
-from nornir_etcd.plan.deployment.origin import REPLACE
-from nornir_etcd.settings.addresses import ip, is_loopback, member_address
-from nornir_etcd.settings.problems import Unwanted, shortened, shown_name
+from nornir_etcd.model.definition import command_flags, hidden_flags_reason, image_of
+from nornir_etcd.model.in_place import package_upgrade_warnings
+from nornir_etcd.plan.access import COMMANDS_WITHOUT_MUTUAL_TLS
+from nornir_etcd.plan.deployment.edits import COMMANDS_WITHOUT_EDITS
+from nornir_etcd.plan.deployment.origin import REPLACE_MEMBERS_REMEDY
+from nornir_etcd.settings.addresses import is_loopback, member_address, parse_ip
+from nornir_etcd.settings.problems import InvalidValue, short_repr, shown_name
 from nornir_etcd.settings.values import member_name, simple_name
 
-REPLACED = ("etcd_preset", "etcd_pki_dir", "etcd_general_ca", "etcd_client_certificates")
+ROLE_VARIABLES = ("etcd_preset", "etcd_pki_dir", "etcd_general_ca", "etcd_client_certificates")
 """Variables that describe the files of the Ansible role, which `deploy` replaces."""
 _JOIN_FLAGS = {"initial-cluster": "member=https://192.0.2.1:2380", "initial-cluster-state": "existing"}
 """Example flags of a joining member, which are used to test whether a definition can be edited."""
@@ -93,8 +88,8 @@ def addresses_of(info: MemberInfo, near: str = "") -> list[str]:
 
 def _distance(address: str, near: str) -> tuple[bool, int]:
     """Return a sort key: whether two addresses differ in kind (IPv4, IPv6, name), and in how many trailing bits."""
-    first = ip(address)
-    second = ip(near)
+    first = parse_ip(address)
+    second = parse_ip(near)
     if first and second and first.version == second.version:
         return False, (int(first) ^ int(second)).bit_length()
     return (True, int(not first)) if first or second else (False, int(address != near))
@@ -148,7 +143,7 @@ def _candidate_names(member: ClusterMember) -> Iterable[str]:
 def _is_valid(check: Callable[[object], str], value: str) -> bool:
     try:
         return bool(check(value))
-    except Unwanted:
+    except InvalidValue:
         return False
 
 
@@ -202,8 +197,10 @@ def check_name(host: str, subject: str, name: str) -> None:
     """
     try:
         simple_name(name)
-    except Unwanted as error:
-        raise InventoryError(f"{host}: {subject}: {error.message_for(shortened(name))}; correct it on the host") from None
+    except InvalidValue as error:
+        raise InventoryError(
+            f"{host}: {subject}: {error.message_for(short_repr(name))}; correct it on the host"
+        ) from None
 
 
 def adoption_notes(
@@ -221,20 +218,20 @@ def adoption_notes(
     for host, member in members.items():
         yield from _member_notes(host, member, kubeadm=origin.preset == "kubeadm")
     yield from limit_notes({host: member.host.etcd for host, member in members.items() if member.host.flags})
-    yield from replaced_by_packages({host: member.host.etcd.packages for host, member in members.items()})
+    yield from package_upgrade_warnings({host: member.host.etcd.packages for host, member in members.items()})
     tags = sorted({member.version for member in members.values() if member.version}, key=versions.parse_version)
     if len(tags) > 1:
         remedy = f"`nornir-etcd upgrade --to {tags[-1]}` completes the upgrade"
         yield f"the members have different versions: {', '.join(tags)}; {remedy}"
     if any(member.tls_variables for member in members.values()):
-        yield f"not all ports have mutual TLS: {WORKING}; other commands that change the cluster refuse"
+        yield f"not all ports have mutual TLS: {COMMANDS_WITHOUT_MUTUAL_TLS}; other commands that change the cluster refuse"
     elif not ca_key and origin.preset == "cfssl":
         yield f"to change the cluster, copy the certificates of the workspace that deployed it to certs/{cluster}"
     elif not ca_key:
         path = f"certs/{cluster}/ca-key.pem"
         yield f"to renew certificates or to add members, put the key of etcd's CA at {path} (mode 0600)"
     if origin.builder == ROLE:
-        names = [name for name in inventory.groups[GROUP] if name in REPLACED]
+        names = [name for name in inventory.groups[GROUP] if name in ROLE_VARIABLES]
         remedy = f"remove {', '.join(names)} from inventory/groups.yaml, and run `nornir-etcd deploy`"
         yield f"its files stay as they are; to convert the cluster, {remedy}"
 
@@ -253,11 +250,11 @@ def _member_notes(host: str, member: ClusterMember, *, kubeadm: bool) -> Iterato
     elif names := [process.flags.get("name", "") for process in processes if not process.is_main]:
         yield f"{host} also runs {', '.join(names)} on other ports, which this workspace leaves out"
     if data == "":
-        yield f"{host}: its data is not in a folder of the host, so it will be lost with the container; {REPLACE}"
+        yield f"{host}: its data is not in a folder of the host, so it will be lost with the container; {REPLACE_MEMBERS_REMEDY}"
     elif (
         kubeadm
         and data
-        and not hidden_by(member.host.etcd.text)
+        and not hidden_flags_reason(member.host.etcd.text)
         and f"--data-dir={data}" not in member.host.texts.get(POD, "")
     ):
         # kubeadm writes etcd.local.dataDir for both the flag and the mount (cmd/kubeadm/app/phases/etcd/local.go).
@@ -272,7 +269,7 @@ def limit_notes(processes: Mapping[str, EtcdProcess]) -> Iterator[str]:
         if limit := _limitation(etcd):
             hosts[limit].append(host)
     for limit, names in hosts.items():
-        yield f"{', '.join(names)}: {limit}; these commands work: {READING}"
+        yield f"{', '.join(names)}: {limit}; these commands work: {COMMANDS_WITHOUT_EDITS}"
 
 
 def _limitation(etcd: EtcdProcess) -> str:
@@ -281,7 +278,7 @@ def _limitation(etcd: EtcdProcess) -> str:
         return f"no unit or static Pod of its own starts etcd, so nornir-etcd never stops it: {refused}"
     try:
         command_flags(etcd.text)
-        reader_of(etcd.text).edited(etcd.text, _JOIN_FLAGS, image_of(etcd.text))
+        mode_of_definition(etcd.text).edited(etcd.text, _JOIN_FLAGS, image_of(etcd.text))
     except ValueError as error:
         refused = "upgrade, members apply and a deploy that changes flags may refuse, and show what to change by hand"
         return f"its files cannot be edited ({error}): {refused}"

@@ -6,17 +6,17 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.adoption.host_facts import APISERVER, KUBELET, POD, UNIT, EtcdProcess, HostFacts
 from nornir_etcd.adoption.tls import tls_variables
-from nornir_etcd.deployment.modes import reader_of
+from nornir_etcd.deployment.modes import mode_of_definition
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.definition import image_of, trusted_ca
 from nornir_etcd.settings.defaults import Preset
 
-KUBEADM = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
+KUBEADM_ANNOTATION = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 """The annotation by which kubeadm finds members (cmd/kubeadm/app/constants)."""
-KUBESPRAY = r"/(member|admin|node)-[^/]+\.pem$"
+KUBESPRAY_CERTIFICATE = r"/(member|admin|node)-[^/]+\.pem$"
 """The pattern of Kubespray's certificate files, which are named after hosts (roles/etcd/templates/etcd.env.j2)."""
-PROGRAMS = "quay.io/coreos/etcd"
+RELEASE_IMAGE = "quay.io/coreos/etcd"
 """The official image with the binaries of each etcd release (https://github.com/etcd-io/etcd/releases)."""
 ROLE = "the Ansible role etcd"
 BY_HAND = "hand, or by another tool"
@@ -60,7 +60,7 @@ class Origin(NamedTuple):
     mode: Literal["manifest", "systemd", "docker", "process"]
 
 
-def recognised(name: str, host: HostFacts) -> Origin:
+def recognise_origin(name: str, host: HostFacts) -> Origin:
     """Recognise how a host's cluster was built.
 
     Args:
@@ -120,7 +120,7 @@ def _origin_of_pod(manifest: str, certificate: str) -> Origin:
         return Origin("nornir-etcd", f"its annotation in {POD}", "cfssl", "manifest")
     if certificate.startswith("/etc/kubernetes/ssl/"):
         return Origin("kubespray with kubeadm", f"--cert-file={certificate} in {POD}", "kubeadm", "manifest")
-    if KUBEADM in manifest:
+    if KUBEADM_ANNOTATION in manifest:
         return Origin("kubeadm", f"its annotation in {POD}", "kubeadm", "manifest")
     if posixpath.basename(certificate) == "etcd.pem":
         return Origin(ROLE, f"--cert-file={certificate} in {POD}", "found", "manifest")
@@ -132,7 +132,7 @@ def _origin_of_service(etcd: EtcdProcess) -> Origin:
     mode: Literal["systemd", "docker"] = "systemd" if etcd.unit else "docker"
     if trusted_ca(etcd.text):
         return Origin("nornir-etcd", f"its section in {etcd.unit}", "cfssl", mode)
-    if re.search(KUBESPRAY, certificate):
+    if re.search(KUBESPRAY_CERTIFICATE, certificate):
         name = f"kubespray ({'host' if etcd.unit else 'docker'})"
         return Origin(name, f"ETCD_CERT_FILE={certificate}", "found", mode)
     return Origin(BY_HAND, etcd.unit or UNIT, "found", mode)
@@ -141,7 +141,7 @@ def _origin_of_service(etcd: EtcdProcess) -> Origin:
 def starting_file(host: HostFacts) -> str:
     """Return the file that starts a host's etcd: its manifest or its unit; empty if there is none."""
     text = host.etcd.text
-    return next(iter(reader_of(text).parts(text, POD))) if text else ""
+    return next(iter(mode_of_definition(text).parts(text, POD))) if text else ""
 
 
 def version_and_image(host: HostFacts) -> tuple[str, str]:
@@ -153,7 +153,7 @@ def version_and_image(host: HostFacts) -> tuple[str, str]:
     elif not etcd.unit:
         image = _docker_image(host)
     if not image and etcd.release:
-        return f"v{etcd.release}", f"{PROGRAMS}:v{etcd.release}"
+        return f"v{etcd.release}", f"{RELEASE_IMAGE}:v{etcd.release}"
     return image.partition("@")[0].rpartition(":")[2], image
 
 

@@ -17,15 +17,15 @@ from nornir_etcd.adoption.session import Sessions
 from nornir_etcd.adoption.tls import server_ca
 from nornir_etcd.adoption.variables import apiserver_files, own_client_address
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.transport import WITH_FILES, tls_in
+from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES, port_tls_mode
 from nornir_etcd.etcd.urls import CLIENT_PORT
-from nornir_etcd.etcd_client.access import root_refusal
+from nornir_etcd.etcd_client.access import check_root_access
 from nornir_etcd.etcd_client.connection import Etcd
-from nornir_etcd.etcd_client.membership_rpc import live_members
+from nornir_etcd.etcd_client.membership_rpc import read_current_members
 from nornir_etcd.exceptions import CommandFailed, NornirEtcdError, PkiError
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.paths import key_beside
-from nornir_etcd.observe.disks import members_at
+from nornir_etcd.observe.disks import read_members_on_disk
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
 from nornir_etcd.pki.authority import load_authority
@@ -36,9 +36,9 @@ from nornir_etcd.ssh.tunnel import open_tunnel
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-TIMEOUT = 5.0
+TIMEOUT_SECONDS = 5.0
 """Time limit for one request to etcd."""
-LIST_TIMEOUT = 60.0
+LIST_TIMEOUT_SECONDS = 60.0
 """Time limit for listing a data directory on a host."""
 
 
@@ -71,7 +71,7 @@ class Credentials(NamedTuple):
         """
         if self.is_anonymous:
             if self.ca:
-                with private_files.writing(folder):
+                with private_files.lock_for_writing(folder):
                     private_files.write_private_files((folder / "ca.pem", self.ca))
             return
         if self.client is None:
@@ -82,7 +82,7 @@ class Credentials(NamedTuple):
         if self.ca_key:
             files["ca-key.pem"] = self.ca_key
         files |= {f"members/{name}.pem": certificate for name, certificate in members.items()}
-        with private_files.writing(folder, folder / "members"):
+        with private_files.lock_for_writing(folder, folder / "members"):
             private_files.write_private_files(*((folder / name, content) for name, content in files.items()))
 
 
@@ -120,7 +120,7 @@ def read_private_key(sessions: Sessions, name: str, path: str) -> bytes:
     Raises:
         RemoteError: see `run_script`.
     """
-    return keys.first_key(pem.text(_read_file(sessions, name, path, "read a private key"), path))
+    return keys.first_key(pem.to_pem(_read_file(sessions, name, path, "read a private key"), path))
 
 
 def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credentials:
@@ -130,7 +130,7 @@ def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credenti
         PkiError: the host has no CA.
         RemoteError: see `run_script`.
     """
-    if (tls := tls_in(host.flags, "client")) != "mutual":
+    if (tls := port_tls_mode(host.flags, "client")) != "mutual":
         return Credentials(server_ca(name, host) if tls == "server" else b"", is_anonymous=True)
     path = host.flags.get("trusted-ca-file", "")
     if path not in host.certificates:
@@ -144,7 +144,9 @@ def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credenti
     return Credentials(ca, leaf, f"{name}:{certificate}")
 
 
-def for_all_members(credentials: Credentials, sessions: Sessions, members: Mapping[str, ClusterMember]) -> Credentials:
+def extend_credentials(
+    credentials: Credentials, sessions: Sessions, members: Mapping[str, ClusterMember]
+) -> Credentials:
     """Extend the credentials from one host so that they work for members with a different TLS mode too.
 
     Raises:
@@ -192,7 +194,7 @@ def _allowed_names(host: HostFacts) -> list[str]:
     return [name for name in host.flags.get("client-cert-allowed-hostname", "").split(",") if name]
 
 
-def with_ca_key(credentials: Credentials, sessions: Sessions, members: Mapping[str, ClusterMember]) -> Credentials:
+def fetch_ca_key(credentials: Credentials, sessions: Sessions, members: Mapping[str, ClusterMember]) -> Credentials:
     """Fetch the CA's key and issue a new client certificate. If no host has the key, return `credentials`.
 
     Args:
@@ -219,7 +221,7 @@ def with_ca_key(credentials: Credentials, sessions: Sessions, members: Mapping[s
     return credentials
 
 
-def members_on_disk(sessions: Sessions, name: str, host: HostFacts) -> tuple[MemberInfo, ...]:
+def read_stored_members(sessions: Sessions, name: str, host: HostFacts) -> tuple[MemberInfo, ...]:
     """Read the member list from the data directory on a host. This works even if etcd does not answer.
 
     Raises:
@@ -227,7 +229,7 @@ def members_on_disk(sessions: Sessions, name: str, host: HostFacts) -> tuple[Mem
         ValueError: the file is not an etcd database.
     """
     folder = f"{host.flags.get('data-dir', '').rstrip('/')}/member"
-    return members_at(sessions[name], sessions.config, folder, LIST_TIMEOUT, {})
+    return read_members_on_disk(sessions[name], sessions.config, folder, LIST_TIMEOUT_SECONDS, {})
 
 
 def read_members(
@@ -248,7 +250,7 @@ def read_members(
         RemoteError: there is no tunnel to it.
     """
     with _connect(sessions, name, host, credentials, folder) as client:
-        return live_members(client, timeout=TIMEOUT).members
+        return read_current_members(client, timeout=TIMEOUT_SECONDS).members
 
 
 def read_refusal(
@@ -259,12 +261,14 @@ def read_refusal(
     The arguments are those of `read_members`.
     """
     with suppress(NornirEtcdError), _connect(sessions, name, host, credentials, folder) as client:
-        return root_refusal(client, str(folder / "cert.pem") if _is_mutual(host) else None, timeout=TIMEOUT)
+        return check_root_access(
+            client, str(folder / "cert.pem") if _is_mutual(host) else None, timeout=TIMEOUT_SECONDS
+        )
     return None
 
 
 def _is_mutual(host: HostFacts) -> bool:
-    return tls_in(host.flags, "client") == "mutual"
+    return port_tls_mode(host.flags, "client") == "mutual"
 
 
 @contextmanager
@@ -273,11 +277,11 @@ def _connect(
 ) -> Iterator[MultiEndpointEtcd3Client]:
     """Yield a connection to a host's etcd through its SSH session."""
     client = credentials.client
-    tls = tls_in(host.flags, "client")
+    tls = port_tls_mode(host.flags, "client")
     if client is None and tls == "mutual":
         problem = f"no valid client certificate with its key was found beside the CA {host.flags['trusted-ca-file']}"
         raise PkiError(problem, host=name)
-    contents = {"cacert": credentials.ca} if tls in WITH_FILES else {}
+    contents = {"cacert": credentials.ca} if tls in MODES_WITH_CERT_FILES else {}
     if client is not None and tls == "mutual":
         contents |= {"cert": client.certificate_pem, "key": client.key_pem}
     private_files.write_private_files(*((folder / f"{option}.pem", content) for option, content in contents.items()))
@@ -285,7 +289,9 @@ def _connect(
     address = own_client_address(host)
     target = open_tunnel(sessions[name], sessions.config).listen(address, CLIENT_PORT)
     plugin = Etcd()
-    plugin.open(address, extras=files | {"target": target, "server_name": address, "timeout": TIMEOUT, "tls": tls})
+    plugin.open(
+        address, extras=files | {"target": target, "server_name": address, "timeout": TIMEOUT_SECONDS, "tls": tls}
+    )
     try:
         yield plugin.connection
     finally:

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from nornir_etcd.adoption import reading
 from nornir_etcd.adoption.host_facts import HostFacts
 from nornir_etcd.adoption.members import ClusterMember, addresses_of, by_host_name, check_urls
-from nornir_etcd.adoption.origin import Origin, recognised
-from nornir_etcd.adoption.session import Sessions, in_parallel
+from nornir_etcd.adoption.origin import Origin, recognise_origin
+from nornir_etcd.adoption.session import Sessions, run_in_parallel
 from nornir_etcd.ansible.ask import Ansible
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, load_members
@@ -29,7 +29,7 @@ from nornir_etcd.exceptions import (
     RemoteError,
 )
 
-TALOS = 50000
+TALOS_API_PORT = 50000
 """Port of the API of Talos, whose hosts have no SSH server."""
 
 
@@ -103,7 +103,7 @@ def search(
         NornirEtcdError: no host can be reached, or etcd does not answer.
     """
     hosts = read_hosts(sessions, connections)
-    origins = {name: recognised(name, host.facts) for name, host in hosts.items() if not host.error}
+    origins = {name: recognise_origin(name, host.facts) for name, host in hosts.items() if not host.error}
     if not origins:
         raise InventoryError(*map(_diagnose_unreachable, hosts.values()))
     first, origin = next(iter(origins.items()))
@@ -115,7 +115,7 @@ def search(
     if names := sorted(name for name, error in non_members.items() if not error):
         problem = f"it is not in the same cluster as {first}; adopt one cluster at a time"
         raise InventoryError(*(f"{name}: {problem}" for name in names))
-    members = hosts_of(sessions, infos, hosts, ansible_hosts, connections[first])
+    members = read_member_hosts(sessions, infos, hosts, ansible_hosts, connections[first])
     return origin, by_host_name(members), credentials, [*doubts, *map(str, non_members.values())]
 
 
@@ -123,12 +123,12 @@ def read_hosts(sessions: Sessions, connections: Mapping[str, Connection]) -> dic
     """Log in to hosts and read them in parallel. Return the results by name, with the failed hosts last."""
     failures = sessions.open(connections)
     reached = [name for name in connections if name not in failures]
-    facts, unread = in_parallel(lambda name: reading.read_host(sessions, name), reached)
+    facts, unread = run_in_parallel(lambda name: reading.read_host(sessions, name), reached)
     hosts = {name: ReadHost(connections[name], facts[name]) for name in facts}
     return hosts | {name: ReadHost(connections[name], error=error) for name, error in (failures | unread).items()}
 
 
-def hosts_of(
+def read_member_hosts(
     sessions: Sessions,
     infos: Sequence[MemberInfo],
     hosts: Mapping[str, ReadHost],
@@ -189,7 +189,7 @@ def _read_member_list(
         return reading.read_members(sessions, name, host, credentials, folder), []
     except (PkiError, EtcdError) as error:
         try:
-            infos = reading.members_on_disk(sessions, name, host)
+            infos = reading.read_stored_members(sessions, name, host)
         except (RemoteError, ValueError):
             raise error from None
         source = f"the members are those in the database of {name}"
@@ -203,6 +203,6 @@ def _diagnose_unreachable(host: ReadHost) -> str:
     """Return why a host cannot be reached. If it refuses SSH, try the API port of Talos, which has no SSH server."""
     if isinstance(host.error, HostRefused):
         with suppress(OSError):
-            socket.create_connection((host.connection.hostname, TALOS), timeout=1).close()
+            socket.create_connection((host.connection.hostname, TALOS_API_PORT), timeout=1).close()
             return f"{host.error.host}: this is Talos, which runs its etcd itself; use `talosctl etcd` instead"
     return str(host.error)

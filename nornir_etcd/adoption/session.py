@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
-from nornir_etcd.adoption.host_facts import Rows, parse_rows
+from nornir_etcd.adoption.host_facts import FactRows, parse_rows
 from nornir_etcd.ansible import proxy_command
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
@@ -19,15 +19,15 @@ from nornir_etcd.ansible.nornir_inventory import SSH_KEYS, default_keys, nornir_
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, InventoryError, NornirEtcdError, argument
 from nornir_etcd.ssh import known_hosts
 from nornir_etcd.ssh.host_keys import fetch_keys
-from nornir_etcd.ssh.known_hosts import OWN, HostKey
+from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS, HostKey
 from nornir_etcd.ssh.options import Destination, look_up_destination
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.timeout import naming_timeout
+from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.util.threads import ThreadPool
 
 T = TypeVar("T")
-HOST_TIMEOUT = 30
+HOST_TIMEOUT_SECONDS = 30
 """The default time limit for a script. On a healthy host, a script takes well under a second."""
 Trust = Callable[[Mapping[str, Sequence[HostKey]]], bool]
 """A function that gets the new host keys by host name, and returns whether to trust them."""
@@ -71,7 +71,7 @@ def connection_of(target: str, login: SshLogin) -> Connection:
     if key := login.key or next(iter(destination.identity_files), None):
         extras |= {"use_keys": True, "key_file": str(key)}
     try:
-        proxy = proxy_command.of_jump(login.jump) if login.jump else general_proxy(destination)
+        proxy = proxy_command.from_proxy_jump(login.jump) if login.jump else general_proxy(destination)
     except ValueError as error:
         raise InventoryError(f"--jump: {error}") from error
     port = destination.port if destination.port != 22 else None  # noqa: PLR2004 - SSH's port
@@ -93,7 +93,7 @@ class Sessions:
         timeout: the time limit for a script, in seconds.
     """
 
-    def __init__(self, folder: Path, trust: Trust, timeout: float = HOST_TIMEOUT) -> None:
+    def __init__(self, folder: Path, trust: Trust, timeout: float = HOST_TIMEOUT_SECONDS) -> None:
         self._timeout = timeout
         self.config = Config()
         self.known_hosts = folder / "known_hosts"
@@ -117,12 +117,12 @@ class Sessions:
         for name, connection in connections.items():
             connection.extras |= {"alt_host_keys": True, "alt_key_file": str(self.known_hosts)}
             self._set_host(name, connection)
-        entries = known_hosts.parse_known_hosts(known_hosts.read_known_hosts(OWN.expanduser()))
+        entries = known_hosts.parse_known_hosts(known_hosts.read_known_hosts(USER_KNOWN_HOSTS.expanduser()))
 
         def fetch_key_statuses(name: str) -> dict[HostKey, known_hosts.KeyStatus]:
-            return known_hosts.compare_host_keys(name, fetch_keys(self[name], self.config), entries, OWN)
+            return known_hosts.compare_host_keys(name, fetch_keys(self[name], self.config), entries, USER_KNOWN_HOSTS)
 
-        keys, failures = in_parallel(fetch_key_statuses, connections)
+        keys, failures = run_in_parallel(fetch_key_statuses, connections)
         new = {name: [key for key in keys[name] if keys[name][key] == "new"] for name in keys}
         new = {name: host_keys for name, host_keys in new.items() if host_keys}
         if new and not self._trust(new):
@@ -130,7 +130,7 @@ class Sessions:
             failures |= {name: HostKeyUnknown("its host key is unknown", host=name, remedy=remedy) for name in new}
         trusted = keys.keys() - failures.keys()
         known_hosts.add_host_keys(self.known_hosts, [key for name in keys if name in trusted for key in keys[name]])
-        _, refusals = in_parallel(lambda name: self._log_in(name, connections[name]), trusted)
+        _, refusals = run_in_parallel(lambda name: self._log_in(name, connections[name]), trusted)
         return failures | refusals
 
     def _set_host(self, name: str, connection: Connection) -> None:
@@ -155,13 +155,13 @@ class Sessions:
                 connection.extras |= extras
                 return
 
-    def run(self, name: str, script: str, purpose: str) -> Rows:
+    def run(self, name: str, script: str, purpose: str) -> FactRows:
         """Run a script on a host, and return its rows.
 
         Raises:
             RemoteError: see `run_script`.
         """
-        with naming_timeout(argument("host_timeout")):
+        with add_timeout_remedy(argument("host_timeout")):
             done = run_script(self[name], self.config, script, deadline=self._timeout, purpose=purpose)
         return parse_rows(done.stdout)
 
@@ -171,7 +171,9 @@ class Sessions:
             host.close_connections()
 
 
-def in_parallel(work: Callable[[str], T], names: Collection[str]) -> tuple[dict[str, T], dict[str, NornirEtcdError]]:
+def run_in_parallel(
+    work: Callable[[str], T], names: Collection[str]
+) -> tuple[dict[str, T], dict[str, NornirEtcdError]]:
     """Call a function for all names in parallel. Return its results and its `NornirEtcdError`s, both by name."""
     with ThreadPool(max(1, len(names))) as pool:
         futures = {name: pool.submit(work, name) for name in names}

@@ -4,14 +4,17 @@ from contextlib import suppress
 
 from nornir_etcd.adoption.host_facts import HostFacts
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.transport import Tls, is_plain, tls_in
+from nornir_etcd.etcd.transport import Tls, is_plain, port_tls_mode
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki.certificate import split_certificates, trust_anchors
 
 
 def tls_variables(host: HostFacts) -> dict[str, Tls]:
     """Return the variables for the ports of a running etcd that lack mutual TLS."""
-    variables = {"etcd_client_tls": tls_in(host.flags, "client"), "etcd_peer_tls": tls_in(host.flags, "peer")}
+    variables = {
+        "etcd_client_tls": port_tls_mode(host.flags, "client"),
+        "etcd_peer_tls": port_tls_mode(host.flags, "peer"),
+    }
     return {name: tls for name, tls in variables.items() if tls != "mutual"}
 
 

@@ -8,7 +8,7 @@ from typing import Any
 from nornir_etcd.adoption.host_facts import APISERVER, HostFacts
 from nornir_etcd.adoption.origin import ROLE, Origin, version_and_image
 from nornir_etcd.adoption.tls import tls_variables
-from nornir_etcd.etcd.transport import scheme_of, tls_in
+from nornir_etcd.etcd.transport import port_tls_mode, scheme_of
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model import apiserver
@@ -18,9 +18,9 @@ from nornir_etcd.model.kubespray import host_of
 from nornir_etcd.model.paths import key_beside
 from nornir_etcd.settings.layers import HostVariables
 from nornir_etcd.settings.load import check_hosts
-from nornir_etcd.settings.problems import shortened
+from nornir_etcd.settings.problems import short_repr
 
-NAME = "{{ inventory_hostname }}"
+HOSTNAME_TEMPLATE = "{{ inventory_hostname }}"
 
 
 def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, Any]:
@@ -61,7 +61,7 @@ def _refuse_templates(name: str, values: Mapping[str, Any]) -> None:
     """Refuse values that every run would render with Jinja. No valid path, image, user or number has a brace."""
     for key, value in values.items():
         if "{" in str(value):
-            problem = f"expected a value without braces for {key}, found {shortened(value)}"
+            problem = f"expected a value without braces for {key}, found {short_repr(value)}"
             raise InventoryError(f"{name}: {problem}; correct how etcd is started on the host")
 
 
@@ -127,7 +127,7 @@ def _with_template(value: Any, name: str) -> Any:
         templates = [_with_template(path, name) for path in value]
         return value if set(templates) & set(value) else templates
     folder, slash, file = str(value).rpartition("/")
-    return f"{folder}{slash}{re.sub(rf'(?<=-){re.escape(name)}(?=[-.])', NAME, file)}" if slash else value
+    return f"{folder}{slash}{re.sub(rf'(?<=-){re.escape(name)}(?=[-.])', HOSTNAME_TEMPLATE, file)}" if slash else value
 
 
 def address_of(peer_url: str) -> str:
@@ -139,7 +139,7 @@ def address_of(peer_url: str) -> str:
 def own_client_address(host: HostFacts) -> str:
     """Return an address of the host at which its etcd serves clients."""
     urls = f"{host.flags.get('listen-client-urls', '')},{host.flags.get('advertise-client-urls', '')}".split(",")
-    scheme = f"{scheme_of(tls_in(host.flags, 'client'))}://"
+    scheme = f"{scheme_of(port_tls_mode(host.flags, 'client'))}://"
     addresses = [address_of(url) for url in urls if url.endswith(f":{CLIENT_PORT}") and url.startswith(scheme)]
     usable = [address for address in addresses if address not in {"", "0.0.0.0", "::"}]  # noqa: S104 - compared
     return usable[0] if usable else "127.0.0.1"

@@ -16,9 +16,9 @@ from typing import Any, NamedTuple
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.util import textfile
 
-SECONDS = 120
+TIMEOUT_SECONDS = 120
 """Time limit for one Ansible command. A command takes about one second, or longer if it fetches an inventory."""
-DEEPEST = 100
+MAX_NESTING_DEPTH = 100
 """Nesting depth of groups or values that Ansible can always read. A few hundred exceed Python's recursion limit."""
 _HOST_RESULT = r"(?m)^(\S+) \| (SUCCESS|CHANGED|FAILED!|UNREACHABLE!) => "
 _BEFORE_THE_CAUSE = r"(?s)^.*for '\w+': "
@@ -135,7 +135,7 @@ class Ansible(NamedTuple):
     def _failure_reasons(self, errors: str) -> list[str]:
         """Return the reasons for a failed command, given its stderr. Raw stderr may quote passwords from files."""
         if "maximum recursion depth exceeded" in errors:
-            fault = f"groups or values are nested too deeply for Ansible; nest them at most {DEEPEST} deep"
+            fault = f"groups or values are nested too deeply for Ansible; nest them at most {MAX_NESTING_DEPTH} deep"
             return [f"{', '.join(map(str, self.inventories))}: {fault}"]
         files = [Path("".join(names)) for names in re.findall(_PATH_IN_ERROR, errors)]
         # The error is in a file of variables, which Ansible does not name.
@@ -160,9 +160,9 @@ class Ansible(NamedTuple):
         sources = [word for inventory in self.inventories for word in ("-i", str(inventory))]
         run = partial(subprocess.run, capture_output=True, check=False, encoding="utf-8", errors="replace")
         try:
-            return run([path, *words, *sources, *self.options], env=os.environ | _ENVIRONMENT, timeout=SECONDS)
+            return run([path, *words, *sources, *self.options], env=os.environ | _ENVIRONMENT, timeout=TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired as error:
-            raise InventoryError(f"{program} did not finish within {SECONDS} s") from error
+            raise InventoryError(f"{program} did not finish within {TIMEOUT_SECONDS} s") from error
 
 
 def _file_problem(path: Path) -> str:

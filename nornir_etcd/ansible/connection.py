@@ -21,7 +21,7 @@ SUDO_PASSWORD = ("ansible_become_password", "ansible_become_pass", "ansible_sudo
 SUDO_USER = ("ansible_become_user", "ansible_sudo_user")
 ARGS = ("ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args")
 _VARIABLES_WITHOUT_ALIAS = ("ansible_become", "ansible_become_method", "ansible_connection")
-READ = frozenset(
+CONNECTION_VARIABLES = frozenset(
     (
         *HOST,
         *PORT,
@@ -181,7 +181,7 @@ def _read_option(connection: Connection, letter: str, value: str) -> Iterable[st
         case "proxyjump" | "proxycommand" if connection.proxy or value == "none":
             pass
         case "proxyjump":
-            connection.proxy = proxy_command.of_jump(value)
+            connection.proxy = proxy_command.from_proxy_jump(value)
         case "proxycommand":
             connection.proxy, notes = proxy_command.without_password(value)
             return notes
@@ -214,5 +214,5 @@ def _unconverted_variables(values: Mapping[str, Any]) -> Iterator[tuple[str, str
             yield name, "it is not used: set ansible_private_key_file instead"
         elif name in _HOST_KEY_CHECKING and str(value).lower() == "false":
             yield name, _HOST_KEY_NOTE
-        elif name.startswith("ansible_") and name not in READ and not re.match(_ANSIBLE_ONLY, name):
+        elif name.startswith("ansible_") and name not in CONNECTION_VARIABLES and not re.match(_ANSIBLE_ONLY, name):
             yield name, "it is not used here"

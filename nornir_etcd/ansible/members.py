@@ -9,7 +9,15 @@ from typing import Any
 
 from nornir_etcd.ansible import playbook, proxy_command
 from nornir_etcd.ansible.ask import Ansible
-from nornir_etcd.ansible.connection import ARGS, READ, SECRETS, SENSITIVE, Connection, read_connection, sudo_variable
+from nornir_etcd.ansible.connection import (
+    ARGS,
+    CONNECTION_VARIABLES,
+    SECRETS,
+    SENSITIVE,
+    Connection,
+    read_connection,
+    sudo_variable,
+)
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.load import ROLE_DEFAULTS
@@ -17,7 +25,7 @@ from nornir_etcd.settings.problems import shown_name
 
 GROUP = "etcd"
 """The default group for etcd members."""
-OURS = frozenset(Settings.model_fields)
+SETTING_NAMES = frozenset(Settings.model_fields)
 """The variables that are settings of this program."""
 _CONFIG_OPTIONS = ("remote_user", "private_key_file", "ssh_args")
 """Defaults for every login in ansible.cfg, by their names in Ansible's ssh connection plugin."""
@@ -164,7 +172,7 @@ def _conflicts(
     """
     for path in inventories if len(inventories) > 1 else ():
         for host, variables in Ansible([path], options).list_inventory(group)[0]["_meta"]["hostvars"].items():
-            for name in sorted((OURS | READ) & variables.keys()):
+            for name in sorted((SETTING_NAMES | CONNECTION_VARIABLES) & variables.keys()):
                 if repr(variables[name]) != repr(merged.get(host, {}).get(name)):
                     yield f"{host}: {name}: its value in {path} differs from another inventory's; correct one"
 
@@ -174,7 +182,7 @@ def _expressions(hosts: Iterable[Variables]) -> dict[str, str]:
 
     A variable keeps its name. An option of ansible.cfg has the prefix `=`, and a secret has `_SENSITIVE_PREFIX`.
     """
-    names = {name for variables in hosts for name in variables} & (OURS | READ | {"ip"})
+    names = {name for variables in hosts for name in variables} & (SETTING_NAMES | CONNECTION_VARIABLES | {"ip"})
     lookup = "lookup('ansible.builtin.config', '{}', plugin_type='connection', plugin_name='ssh')"
     arguments = [(variables.get(name), variables) for variables in hosts for name in ARGS]
     secrets = {secret for text, variables in arguments for secret in proxy_command.secret_templates(text, variables)}
@@ -187,14 +195,18 @@ def _expressions(hosts: Iterable[Variables]) -> dict[str, str]:
 
 def _connection(host: str, values: Variables, templates: Variables, remote_user: str) -> Connection:
     """Return the SSH settings of a host. Values that its variables do not set come from the play or ansible.cfg."""
-    variables = {name: value for name, value in templates.items() if name.startswith("ansible_") and name not in READ}
+    variables = {
+        name: value
+        for name, value in templates.items()
+        if name.startswith("ansible_") and name not in CONNECTION_VARIABLES
+    }
     variables["ansible_ssh_args"] = values.get("=ssh_args")
-    variables |= {name: value for name, value in values.items() if name in READ and value is not None}
+    variables |= {name: value for name, value in values.items() if name in CONNECTION_VARIABLES and value is not None}
     connection = read_connection(variables, sudo_variable(templates))
     secrets = [str(value) for name, value in values.items() if name.startswith(_SENSITIVE_PREFIX) and value]
     if any(secret in connection.proxy for secret in secrets):
         connection.proxy = ""
-        connection.notes.append((ARGS[1], proxy_command.NO_PROXY))
+        connection.notes.append((ARGS[1], proxy_command.DROPPED_PROXY_NOTE))
     connection.hostname = connection.hostname or host
     connection.username = connection.username or remote_user or str(values.get("=remote_user") or "")
     if (key := values.get("=private_key_file")) and "key_file" not in connection.extras:
@@ -204,7 +216,9 @@ def _connection(host: str, values: Variables, templates: Variables, remote_user:
 
 def _settings(connection: Connection, values: Variables, templates: Variables) -> dict[str, Any]:
     """Return a host's variables that are settings of this program. Text that still looks like Jinja is escaped."""
-    settings = {name: _escape_jinja(value) for name, value in values.items() if name in OURS and name in templates}
+    settings = {
+        name: _escape_jinja(value) for name, value in values.items() if name in SETTING_NAMES and name in templates
+    }
     # In Kubespray, etcd listens on `ip`, and SSH connects to ansible_host (its docs/ansible/vars.md).
     if "etcd_address" not in settings and values.get("ip") not in {None, "", connection.hostname}:
         settings["etcd_address"] = values["ip"]
@@ -248,6 +262,6 @@ def _notes(inventory: ConvertedInventory, hosts: Iterable[Variables]) -> Iterato
         for name, reason in member.connection.notes:
             hosts_by_note.setdefault(f"{name}: {reason}", []).append(member.name)
     yield from (f"{', '.join(names)}: {note}" for note, names in hosts_by_note.items())
-    unused = {name for variables in hosts for name in variables} - OURS - READ - {"ip"}
+    unused = {name for variables in hosts for name in variables} - SETTING_NAMES - CONNECTION_VARIABLES - {"ip"}
     if unused := {name for name in unused if not name.startswith("ansible_")}:
         yield f"variables that are not used here ({len(unused)}): {', '.join(sorted(unused))}"

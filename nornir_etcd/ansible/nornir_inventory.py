@@ -87,7 +87,7 @@ def common_items(mappings: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
     return {key: value for key, value in first.items() if all(key in other and other[key] == value for other in others)}
 
 
-def left_out(inventory: ConvertedInventory) -> list[str]:
+def omission_notes(inventory: ConvertedInventory) -> list[str]:
     """Return a note for each part of the Ansible inventory that the workspace's files omit, such as a password."""
     extras = {
         member.name: member.connection.extras | {"password": member.connection.password}

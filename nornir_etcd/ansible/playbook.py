@@ -112,7 +112,7 @@ def _comparable_variables(source: object) -> dict[str, str]:
 
 def _write_variables(variables: object, path: Path) -> Path:
     """Write variables to a file, and return its path. Vault tags stay unchanged, because Ansible reads them."""
-    path.write_text(yaml_writer.as_written(variables), encoding="utf-8")
+    path.write_text(yaml_writer.dump_round_trip(variables), encoding="utf-8")
     return path
 
 

@@ -33,7 +33,7 @@ _SECRET_NAME = re.compile(
     re.IGNORECASE,
 )
 """Matches the name of a variable that holds a secret, but not names such as `password_file` that only point to it."""
-NO_PROXY = "its ProxyCommand may contain a password and is not used: write one without it into an ssh config"
+DROPPED_PROXY_NOTE = "its ProxyCommand may contain a password and is not used: write one without it into an ssh config"
 
 
 def without_password(command: str) -> tuple[str, list[str]]:
@@ -44,7 +44,7 @@ def without_password(command: str) -> tuple[str, list[str]]:
     cleaned, passwords = _SSHPASS.subn(r"\1-e", command)
     note = "the password in its ProxyCommand is not written: set the environment variable SSHPASS"
     notes = [note] if passwords else []
-    return ("", [*notes, NO_PROXY]) if _may_hold_password(cleaned) else (cleaned, notes)
+    return ("", [*notes, DROPPED_PROXY_NOTE]) if _may_hold_password(cleaned) else (cleaned, notes)
 
 
 def secret_templates(text: object, variables: Mapping[str, Any]) -> Iterator[str]:
@@ -78,7 +78,7 @@ def _may_hold_password(command: str) -> bool:
     return _SECRET_OPTION.search(command) is not None or not all(map(_SAFE_ARGUMENT.fullmatch, arguments))
 
 
-def of_jump(jump: str) -> str:
+def from_proxy_jump(jump: str) -> str:
     """Return the ProxyCommand for a ProxyJump.
 
     Raises:

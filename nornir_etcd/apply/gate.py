@@ -4,70 +4,72 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from nornir_etcd.apply.apiserver.turns import await_turn
+from nornir_etcd.apply.apiserver.turns import await_other_apiservers
 from nornir_etcd.apply.applied import Applied
-from nornir_etcd.apply.steps import Context, on_hosts
+from nornir_etcd.apply.steps import ApplyContext, run_host_steps
 from nornir_etcd.apply.trial_start.run import FRESH_SECONDS, try_starts
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import ClusterState, cluster_state, live_list
-from nornir_etcd.observe.apiserver import with_readiness
+from nornir_etcd.model.state import ClusterState, cluster_state, quorum_member_list
+from nornir_etcd.observe.apiserver import observe_readiness
 from nornir_etcd.observe.gate import observe_for_gate
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.reliance import failing_without, unproven_api
+from nornir_etcd.plan.apiserver.reliance import api_availability_doubt, apiservers_failing_without
 from nornir_etcd.plan.corruption import corrupt_alarms
 from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.deployment.images import image_difference, image_remedy
 from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first, restart_refusals
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.start import starts_to_try
-from nornir_etcd.plan.gate.steps import answer, wave_questions, wave_refusal
-from nornir_etcd.plan.start.verdict import Trial
+from nornir_etcd.plan.gate.steps import ask_gate, wave_questions, wave_refusal
+from nornir_etcd.plan.start.verdict import TrialResult
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Maybe
 
-RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
+RESTART_ACTIONS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
 """Actions that may start a healthy member with a different manifest."""
-MAINTENANCE = (Action.COMPACT, Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE, Action.DISARM_NOSPACE)
+MAINTENANCE_ACTIONS = (Action.COMPACT, Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE, Action.DISARM_NOSPACE)
 """The actions that require a new observation in which all members are healthy and have the same data."""
-AGAIN = "run the same command again"
+RERUN_REMEDY = "run the same command again"
 
-Trials = Mapping[str, Maybe[Trial]]
+Trials = Mapping[str, Maybe[TrialResult]]
 
 
 def pass_gate(
-    context: Context, wave: Sequence[Step], observation: ClusterObservation, trials: Trials, applied: Applied
+    context: ApplyContext, wave: Sequence[Step], observation: ClusterObservation, trials: Trials, applied: Applied
 ) -> Refusal | None:
     """Run the safety checks for a wave. Return the refusal, or None if the wave may begin.
 
     If the member to stop has become the leader since planning, this also transfers the leadership.
     """
-    if not any(step.action.disturbance or step.action in MAINTENANCE for step in wave):
+    if not any(step.action.disturbance or step.action in MAINTENANCE_ACTIONS for step in wave):
         return None
     state = cluster_state(context.cluster, observation)
     hand_over = _leader_transfer_steps(wave[0], state, applied)
-    gate_refusal, notes = answer(
+    gate_refusal, notes = ask_gate(
         [replace(question, trials=trials) for question in _gate_questions(context, wave, state)]
     )
-    refusal = blocked(context, wave, applied) or _maintenance_refusal(context, wave, state) or gate_refusal
+    refusal = (
+        lock_or_image_refusal(context, wave, applied) or _maintenance_refusal(context, wave, state) or gate_refusal
+    )
     refusal = refusal or _transfer_or_plan_refusal(context, wave, hand_over, state)
     if not refusal:
         applied.notes += tuple(notes)
     if hand_over and not refusal:
-        on_hosts(context, hand_over, observation, applied)
+        run_host_steps(context, hand_over, observation, applied)
     return refusal
 
 
-def _gate_questions(context: Context, wave: Sequence[Step], state: ClusterState) -> list[Question]:
+def _gate_questions(context: ApplyContext, wave: Sequence[Step], state: ClusterState) -> list[Question]:
     return wave_questions(wave, state, context.desired.definitions, accept_downtime=context.desired.accept_downtime)
 
 
-def observe_and_try(
-    context: Context, wave: Sequence[Step], earlier: ClusterObservation
+def observe_and_try_starts(
+    context: ApplyContext, wave: Sequence[Step], earlier: ClusterObservation
 ) -> tuple[ClusterObservation, Trials]:
     """Observe the cluster again, and run a trial start for each member whose next start is in doubt. Return both."""
     observation = _observe_before_step(context, wave[0], earlier)
@@ -84,55 +86,55 @@ def needs_new_observation(wave: Sequence[Step], observation: ClusterObservation)
 
     Without a quorum, a plan only starts members that do not serve clients.
     """
-    if any(step.disruptive or step.action in MAINTENANCE for step in wave):
+    if any(step.disruptive or step.action in MAINTENANCE_ACTIONS for step in wave):
         return True
-    return any(step.action.disturbance for step in wave) and live_list(observation) is not None
+    return any(step.action.disturbance for step in wave) and quorum_member_list(observation) is not None
 
 
-def observe_again(context: Context, *, deep: bool = False) -> tuple[ClusterObservation, ClusterState]:
+def observe_again(context: ApplyContext, *, deep: bool = False) -> tuple[ClusterObservation, ClusterState]:
     """Observe the cluster for the gate. Return the observation, and the cluster state that follows from it."""
     observation = observe_for_gate(context.nr, context.cluster, deep=deep)
     context.announce("observed")
     return observation, cluster_state(context.cluster, observation)
 
 
-def _observe_before_step(context: Context, step: Step, earlier: ClusterObservation) -> ClusterObservation:
+def _observe_before_step(context: ApplyContext, step: Step, earlier: ClusterObservation) -> ClusterObservation:
     """Observe the cluster before a step. If the step interrupts an API server, first wait for the other API servers.
 
     An API server that does not come back in time does not block the change of etcd.
     """
     # It may take the members' hashes to tell whose data a CORRUPT alarm is about.
-    deep = step.action in MAINTENANCE or bool(corrupt_alarms(earlier.endpoints.values()))
+    deep = step.action in MAINTENANCE_ACTIONS or bool(corrupt_alarms(earlier.endpoints.values()))
     observation, state = observe_again(context, deep=deep)
-    if step.action in RESTARTS:
+    if step.action in RESTART_ACTIONS:
         stops_apiserver = restart_method(state.member(step.host), state) == "end-apiserver"
     else:
         is_away = step.action.disturbance in {"pause", "offline"}
-        stops_apiserver = is_away and step.host in failing_without(state, {step.host})
+        stops_apiserver = is_away and step.host in apiservers_failing_without(state, {step.host})
     if not stops_apiserver:
         return observation
-    latest, _ = await_turn(context.nr, context.cluster, step.host, observation)
+    latest, _ = await_other_apiservers(context.nr, context.cluster, step.host, observation)
     if latest.taken_at == observation.taken_at:
         return latest
-    return with_readiness(context.nr, observe_again(context, deep=deep)[0])
+    return observe_readiness(context.nr, observe_again(context, deep=deep)[0])
 
 
-def apiserver_away(context: Context, step: Step) -> Refusal | None:
+def check_other_apiservers(context: ApplyContext, step: Step) -> Refusal | None:
     """Wait for the other hosts' API servers before a step changes the endpoints of its host's API server.
 
     Return a refusal if that API server must not restart now, and otherwise None.
     """
     if step.action is not Action.REPLACE_ETCD_SERVERS:
         return None
-    observation, away = await_turn(context.nr, context.cluster, step.host, observe_again(context)[0])
+    observation, away = await_other_apiservers(context.nr, context.cluster, step.host, observe_again(context)[0])
     if away:
         return Refusal(
             "apiserver.last",
             step.host,
             f"the API server was not changed: no API server is ready on {', '.join(away)}",
-            remedy=f"read the API server's log there, and {AGAIN}",
+            remedy=f"read the API server's log there, and {RERUN_REMEDY}",
         )
-    doubt = "" if context.desired.accept_downtime else unproven_api(observation, step.host)
+    doubt = "" if context.desired.accept_downtime else api_availability_doubt(observation, step.host)
     if doubt:
         return Refusal(
             "apiserver.last",
@@ -143,12 +145,12 @@ def apiserver_away(context: Context, step: Step) -> Refusal | None:
     return None
 
 
-def blocked(context: Context, wave: Sequence[Step], applied: Applied) -> Refusal | None:
+def lock_or_image_refusal(context: ApplyContext, wave: Sequence[Step], applied: Applied) -> Refusal | None:
     """Return a refusal if a lock may be lost, or if the wave starts members and the hosts have different images."""
     name = context.cluster.name
     if lost := context.lost():
         return Refusal(
-            "lock.lost", name, f"not started: another operator may be changing the cluster: {lost}", remedy=AGAIN
+            "lock.lost", name, f"not started: another operator may be changing the cluster: {lost}", remedy=RERUN_REMEDY
         )
     differing = image_difference(applied.images) if any(step.action.starts for step in wave) else ""
     if differing:
@@ -161,12 +163,12 @@ def blocked(context: Context, wave: Sequence[Step], applied: Applied) -> Refusal
     return None
 
 
-def _maintenance_refusal(context: Context, wave: Sequence[Step], state: ClusterState) -> Refusal | None:
-    return step_refusal(wave[0], state, context.desired) if wave[0].action in MAINTENANCE else None
+def _maintenance_refusal(context: ApplyContext, wave: Sequence[Step], state: ClusterState) -> Refusal | None:
+    return step_refusal(wave[0], state, context.desired) if wave[0].action in MAINTENANCE_ACTIONS else None
 
 
 def _transfer_or_plan_refusal(
-    context: Context, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState
+    context: ApplyContext, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState
 ) -> Refusal | None:
     """Return a refusal if the leadership cannot be transferred, or if the plan is outdated; otherwise None."""
     desired = context.desired
@@ -176,7 +178,7 @@ def _transfer_or_plan_refusal(
     return _outdated_plan_refusal(restarts, state, desired) if restarts else None
 
 
-def _outdated_plan_refusal(restarts: Sequence[Step], state: ClusterState, desired: Desired) -> Refusal | None:
+def _outdated_plan_refusal(restarts: Sequence[Step], state: ClusterState, desired: DesiredState) -> Refusal | None:
     """Return a refusal if a change since planning, such as an edited manifest or a crash, forbids these restarts."""
     if state.member_list is None:
         return Refusal(
@@ -189,7 +191,7 @@ def _outdated_plan_refusal(restarts: Sequence[Step], state: ClusterState, desire
             "plan.outdated",
             edited[0],
             "not changed: the file that starts etcd was edited after planning",
-            remedy=AGAIN,
+            remedy=RERUN_REMEDY,
         )
     # A member that was changed earlier may have crashed since. The next one could crash too.
     return next(iter(restart_refusals(state, hosts) if hosts & state.healthy else ()), None)

@@ -20,8 +20,8 @@ from nornir_etcd.model.kubeadm_config import (
 )
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import naming_timeout
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.ssh.timeout import add_timeout_remedy
+from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.shell_scripts import shell_call
 
 _URL = f"/api/v1/namespaces/kube-system/configmaps/{NAME}"
@@ -37,7 +37,7 @@ def observe_kubeadm_config(nr: Nornir, cluster: Cluster, name: str) -> Maybe[str
     """
 
     def read(task: Task, cluster: Cluster) -> Maybe[dict[str, Any]]:
-        return maybe(lambda: _read_config_map(task, cluster))
+        return read_or_unknown(lambda: _read_config_map(task, cluster))
 
     config_map = run_on_hosts(nr, read, hosts=[name], cluster=cluster)[name]
     return config_map if isinstance(config_map, Unknown) else str(config_map["data"][KEY])
@@ -104,7 +104,7 @@ def _kubectl(task: Task, cluster: Cluster, verb: str, *options: str, payload: by
     script = f"take {len(payload)} 2>/dev/null | {script}" if payload else script
     purpose = f"access the ConfigMap {NAME}"
     timeout = settings.etcd_host_timeout
-    with naming_timeout():
+    with add_timeout_remedy():
         completed = run_script(
             task.host, task.nornir.config, script, deadline=timeout, purpose=purpose, payload=payload
         )

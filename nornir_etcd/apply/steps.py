@@ -10,7 +10,7 @@ from nornir.core import Nornir
 from nornir.core.exceptions import NornirSubTaskError
 from nornir.core.task import MultiResult, Result, Task
 
-from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, Work
+from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, StepWork
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.await_member import container_log
 from nornir_etcd.etcd_client.route import disconnect
@@ -19,16 +19,16 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepReport, StepStatus
 
-PROGRESS_PAUSE = 1.0
+PROGRESS_INTERVAL_SECONDS = 1.0
 """Minimum seconds between two announcements of a step's progress."""
 
 
-class Context(NamedTuple):
+class ApplyContext(NamedTuple):
     """The hosts, desired state and callbacks that all steps of a run on one cluster share.
 
     Attributes:
@@ -43,7 +43,7 @@ class Context(NamedTuple):
     """
 
     nr: Nornir
-    desired: Desired
+    desired: DesiredState
     announce: Announcer
     lost: Callable[[], str]
     interrupted: Callable[[], bool]
@@ -57,21 +57,21 @@ class Context(NamedTuple):
 
 
 @dataclass
-class _Running:
+class _RunningStep:
     """A step in progress, and its outcome."""
 
     step: Step
-    context: Context
+    context: ApplyContext
     status: StepStatus = StepStatus.FAILED
     started_at: datetime | None = None
     seconds: float = 0.0
     announced: float = 0.0  # when progress was last announced
 
-    def work(self, observation: ClusterObservation) -> Work:
+    def work(self, observation: ClusterObservation) -> StepWork:
         """Return the argument for the function in `apply.actions` that carries out this step."""
         context = self.context
         hosts = context.nr.inventory.hosts if context.ssh else {}
-        return Work(self.step, context.desired, observation, hosts, self.report_progress)
+        return StepWork(self.step, context.desired, observation, hosts, self.report_progress)
 
     def run(self, act: Callable[[], Any]) -> Any:
         """Announce the step, carry it out, and return the result of `act`."""
@@ -94,7 +94,7 @@ class _Running:
         now = time.monotonic()
         if step.action is Action.SAVE_BACKUP and self.context.interrupted():
             raise StepFailed("the backup was interrupted", host=step.host, remedy="run the same command again")
-        if now - self.announced >= PROGRESS_PAUSE or done == total:
+        if now - self.announced >= PROGRESS_INTERVAL_SECONDS or done == total:
             self.announced = now
             self.context.announce("step-progress", host=step.host, step=step.id, done=done, total=total)
 
@@ -110,9 +110,9 @@ def step_report(step: Step, **outcome: object) -> StepReport:
     return StepReport.model_validate(planned | CONDITIONS[step.action] | outcome)
 
 
-def on_controller(context: Context, step: Step, observation: ClusterObservation, applied: Applied) -> None:
+def run_controller_step(context: ApplyContext, step: Step, observation: ClusterObservation, applied: Applied) -> None:
     """Carry out a step on the controller."""
-    running = _Running(step, context)
+    running = _RunningStep(step, context)
     message = ""
     try:
         running.run(lambda: FUNCTIONS[step.action](running.work(observation)))
@@ -125,10 +125,12 @@ def on_controller(context: Context, step: Step, observation: ClusterObservation,
     applied.steps.append(running.report(error=message))
 
 
-def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied) -> None:
+def run_host_steps(
+    context: ApplyContext, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
+) -> None:
     """Carry out the steps of a wave on their hosts, in parallel."""
     nr = context.nr
-    steps = {worker(context, step, observation): _Running(step, context) for step in wave}
+    steps = {executing_host(context, step, observation): _RunningStep(step, context) for step in wave}
     nr.data.reset_failed_hosts()
     wave_hosts = nr.filter(filter_func=lambda host: host.name in steps)
     results = wave_hosts.run(task=_carry_out, on_failed=True, steps=steps, observation=observation)
@@ -156,7 +158,7 @@ def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObserva
         applied.steps.append(running.report(error=errors.get(name, ""), log=log, diff=diff, pause_seconds=pause))
 
 
-def _carry_out(task: Task, steps: Mapping[str, _Running], observation: ClusterObservation) -> Result:
+def _carry_out(task: Task, steps: Mapping[str, _RunningStep], observation: ClusterObservation) -> Result:
     running = steps[task.host.name]
     action = running.step.action
     work = running.work(observation)
@@ -165,7 +167,7 @@ def _carry_out(task: Task, steps: Mapping[str, _Running], observation: ClusterOb
     return Result(task.host, changed=changed, diff=result.diff, result=result.result)
 
 
-def worker(context: Context, step: Step, observation: ClusterObservation) -> str:
+def executing_host(context: ApplyContext, step: Step, observation: ClusterObservation) -> str:
     """Return the host on which to carry out a step: its own, or a voter's host if the step changes the membership.
 
     The member that changes is tried last, because it may stop answering.
@@ -196,7 +198,7 @@ def error_line(host: str, results: MultiResult) -> str:
     return f"{host}: internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"
 
 
-def _read_container_logs(context: Context) -> tuple[dict[str, list[str]], str]:
+def _read_container_logs(context: ApplyContext) -> tuple[dict[str, list[str]], str]:
     """Read etcd's log on each host. Return the logs, and a remedy if peers reject a member's certificate.
 
     If peers reject a member, only their logs show it.

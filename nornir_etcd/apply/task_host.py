@@ -10,9 +10,9 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.host import observe_host
-from nornir_etcd.ssh.push import Item, push_items
+from nornir_etcd.ssh.push import PushItem, push_items
 
-PUSH_DEADLINE = 30.0
+PUSH_DEADLINE_SECONDS = 30.0
 """Time limit for writing about 10 KB of files to a host.
 
 A slower disk is too slow for etcd, which elects a new leader if a write to its WAL takes a second.
@@ -32,16 +32,16 @@ def member_state(task: Task, cluster: Cluster, observation: ClusterObservation |
     return MemberState.of(cluster.member(name), host)
 
 
-def write_to_host(task: Task, items: Sequence[Item]) -> None:
+def write_to_host(task: Task, items: Sequence[PushItem]) -> None:
     """Write files, directories and links on the task's host: all of them or none.
 
     Raises:
         RemoteError: the items could not be written.
     """
-    push_items(task.host, task.nornir.config, items, deadline=PUSH_DEADLINE)
+    push_items(task.host, task.nornir.config, items, deadline=PUSH_DEADLINE_SECONDS)
 
 
-def remaining_problem(check: Callable[[], str], seconds: float, pause: float) -> str:
+def poll_until_ok(check: Callable[[], str], seconds: float, pause: float) -> str:
     """Call `check` until it returns an empty string, for at most `seconds`. Return the problem that remains, if any."""
     deadline = time.monotonic() + seconds
     while (problem := check()) and time.monotonic() < deadline:

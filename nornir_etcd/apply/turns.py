@@ -10,7 +10,7 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.restore import EXCHANGE
+from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK
 from nornir_etcd.plan.step import Plan, Step
 
 _Result = TypeVar("_Result")
@@ -28,7 +28,7 @@ class Turn(NamedTuple):
     applied: Applied
 
 
-def finished(turns: Generator[object, None, _Result]) -> _Result:
+def run_to_end(turns: Generator[object, None, _Result]) -> _Result:
     """Run a generator of turns to its end, ignoring what it yields, and return its return value."""
     try:
         while True:
@@ -43,26 +43,26 @@ def list_in_turns(cluster: Cluster, plan: Plan) -> Generator[Turn, None, Applied
     applied = Applied()
     turn = ""
     for wave in plan.waves:
-        host = whose_turn(cluster, wave)
-        yield from between(turn, host, applied)
+        host = turn_host(cluster, wave)
+        yield from turn_boundaries(turn, host, applied)
         turn = host
         applied.steps += map(step_report, wave)
-    yield from between(turn, "", applied)
+    yield from turn_boundaries(turn, "", applied)
     return applied
 
 
-def whose_turn(cluster: Cluster, wave: Sequence[Step]) -> str:
+def turn_host(cluster: Cluster, wave: Sequence[Step]) -> str:
     """Return the name of the single member that a wave disturbs; empty if the wave is not part of a member's turn.
 
     The waves that swap data in a restore belong to no turn, because no user task may run between them.
     """
     step = wave[0]
     is_member = any(member.name == step.host for member in cluster.members)
-    is_turn = len(wave) == 1 and is_member and changes_member(step) and step.action not in EXCHANGE
+    is_turn = len(wave) == 1 and is_member and changes_member(step) and step.action not in ACTIONS_WITH_ROLLBACK
     return step.host if is_turn else ""
 
 
-def between(last: str, following: str, applied: Applied) -> Iterator[Turn]:
+def turn_boundaries(last: str, following: str, applied: Applied) -> Iterator[Turn]:
     """Yield the end of the turn of `last` and the start of the turn of `following`, if these hosts differ.
 
     An empty host name means that there is no such turn.

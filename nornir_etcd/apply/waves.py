@@ -28,38 +28,40 @@ from itertools import takewhile
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.gate import (
-    AGAIN,
+    RERUN_REMEDY,
     Trials,
-    apiserver_away,
-    blocked,
+    check_other_apiservers,
+    lock_or_image_refusal,
     needs_new_observation,
     observe_again,
-    observe_and_try,
+    observe_and_try_starts,
     pass_gate,
 )
-from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
-from nornir_etcd.apply.turns import Turn, between, changes_member, finished, whose_turn
+from nornir_etcd.apply.steps import ApplyContext, run_controller_step, run_host_steps, step_report
+from nornir_etcd.apply.turns import Turn, changes_member, run_to_end, turn_boundaries, turn_host
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.recovery import Recovery
-from nornir_etcd.plan.data.restore import EXCHANGE
+from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK
 from nornir_etcd.plan.data.restore import undo_restore as former_state
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import image_digests
-from nornir_etcd.plan.members.planner import Removal, withdrawal
+from nornir_etcd.plan.members.planner import Removal, undo_join
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import undo_definition
 from nornir_etcd.report.model import StepStatus
 from nornir_etcd.report.refusal import refusal_report
 from nornir_etcd.util.threads import ThreadPool
 
-JOINS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
+JOIN_ACTIONS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """The actions of a join after whose failure the learner is removed again."""
 
 
-def apply_in_turns(context: Context, plan: Plan, observation: ClusterObservation) -> Generator[Turn, None, Applied]:
+def apply_in_turns(
+    context: ApplyContext, plan: Plan, observation: ClusterObservation
+) -> Generator[Turn, None, Applied]:
     """Carry out the waves in order, up to the plan's horizon, and stop at the first failure.
 
     It yields before and after each member's turn, where a runbook can run its own tasks.
@@ -76,8 +78,8 @@ def apply_in_turns(context: Context, plan: Plan, observation: ClusterObservation
         other_indexes = [index for index in preparation if index != pull_index]
         pull_outcome = Applied()
         with ThreadPool(max_workers=1, thread_name_prefix="pull") as pool:
-            pull_future = pool.submit(finished, _run_waves(context, plan, [pull_index], observation, pull_outcome))
-            finished(_run_waves(context, plan, other_indexes, observation, applied))
+            pull_future = pool.submit(run_to_end, _run_waves(context, plan, [pull_index], observation, pull_outcome))
+            run_to_end(_run_waves(context, plan, other_indexes, observation, applied))
         pull_future.result()
         position = sum(map(len, plan.waves[:pull_index]))
         applied.steps[position:position] = pull_outcome.steps
@@ -99,7 +101,7 @@ def _preparation_waves(plan: Plan) -> range:
 
 
 def _run_waves(
-    context: Context, plan: Plan, indexes: Sequence[int], observation: ClusterObservation, applied: Applied
+    context: ApplyContext, plan: Plan, indexes: Sequence[int], observation: ClusterObservation, applied: Applied
 ) -> Generator[Turn, None, None]:
     """Carry out the waves at these indexes of the plan, and yield before and after each member's turn."""
     changed_hosts: set[str] = set()
@@ -108,18 +110,18 @@ def _run_waves(
         wave = plan.waves[index]
         if index == plan.horizon and not applied.has_ended:  # The later waves will be planned again.
             break
-        host = whose_turn(context.cluster, wave)
+        host = turn_host(context.cluster, wave)
         if host != turn:
-            yield from between(turn, "", applied)
+            yield from turn_boundaries(turn, "", applied)
             turn = ""
         hosts = {step.host for step in wave if changes_member(step)}
         if context.pause is not None and not applied.has_ended and changed_hosts and hosts - changed_hosts:
             applied.stopped = not context.pause(_pause_prompt(context, plan, wave))
         if not applied.has_ended and not context.interrupted():
-            yield from between(turn, host, applied)
+            yield from turn_boundaries(turn, host, applied)
             turn = host
         # Once a restore has begun to swap data, no member runs, so Ctrl-C must not stop the run.
-        if context.interrupted() and not any(step.action in EXCHANGE for step in applied.steps):
+        if context.interrupted() and not any(step.action in ACTIONS_WITH_ROLLBACK for step in applied.steps):
             applied.stopped = True
         if applied.has_ended:
             _record_not_started(context, wave, applied, StepStatus.SKIPPED)
@@ -127,38 +129,38 @@ def _run_waves(
         changed_hosts |= hosts
         context.announce("wave-started")
         observation = _run_wave(context, wave, observation, applied)
-    yield from between(turn, "", applied)
+    yield from turn_boundaries(turn, "", applied)
 
 
 def _run_wave(
-    context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
+    context: ApplyContext, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
 ) -> ClusterObservation:
     """Run the safety checks, carry out the wave, and roll it back if it fails. Return the latest observation."""
-    if refusal := apiserver_away(context, wave[0]) or blocked(context, wave, applied):
+    if refusal := check_other_apiservers(context, wave[0]) or lock_or_image_refusal(context, wave, applied):
         _record_not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
     trials: Trials = {}
     if needs_new_observation(wave, observation):
-        observation, trials = observe_and_try(context, wave, observation)
+        observation, trials = observe_and_try_starts(context, wave, observation)
     if refusal := pass_gate(context, wave, observation, trials, applied):
         _record_not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
     if applied.failed:  # The leadership could not be transferred, so the leader is not stopped.
         _record_not_started(context, wave, applied, StepStatus.SKIPPED)
     elif wave[0].host:
-        on_hosts(context, wave, observation, applied)
-        if applied.failed and wave[0].action in EXCHANGE:
+        run_host_steps(context, wave, observation, applied)
+        if applied.failed and wave[0].action in ACTIONS_WITH_ROLLBACK:
             _roll_back_restore(context, applied, observation)
         elif applied.failed:
-            take_back(context, wave[0], applied)
+            roll_back_failed_step(context, wave[0], applied)
     else:
         for step in wave:
-            on_controller(context, step, observation, applied)
+            run_controller_step(context, step, observation, applied)
     context.announce("wave-finished")
     return observation
 
 
-def _pause_prompt(context: Context, plan: Plan, wave: Sequence[Step]) -> str:
+def _pause_prompt(context: ApplyContext, plan: Plan, wave: Sequence[Step]) -> str:
     """Return the prompt that asks whether to continue with the next member.
 
     The prompt describes the member's restart, even if the wave only transfers the leadership before that restart.
@@ -169,7 +171,7 @@ def _pause_prompt(context: Context, plan: Plan, wave: Sequence[Step]) -> str:
 
 
 def _record_not_started(
-    context: Context, wave: Sequence[Step], applied: Applied, status: StepStatus, refusal: Refusal | None = None
+    context: ApplyContext, wave: Sequence[Step], applied: Applied, status: StepStatus, refusal: Refusal | None = None
 ) -> None:
     fields = refusal_report(refusal, context.cluster.name) if refusal else None
     for step in wave:
@@ -177,21 +179,21 @@ def _record_not_started(
         context.announce("step-finished", host=step.host, step=step.id, status=status.value)
 
 
-def take_back(context: Context, failed: Step, applied: Applied) -> None:
+def roll_back_failed_step(context: ApplyContext, failed: Step, applied: Applied) -> None:
     """Roll back a failed start or join, unless a lock may be lost. If that is not done, add why to the step's error."""
     rolls_back = _can_roll_back(failed)
-    if not rolls_back and failed.action not in JOINS:
+    if not rolls_back and failed.action not in JOIN_ACTIONS:
         return
     if lost := context.lost():
         undone = "rolled back" if rolls_back else "removed again"
-        reason = f"not {undone}, since another operator may be changing the cluster: {lost}; {AGAIN}"
+        reason = f"not {undone}, since another operator may be changing the cluster: {lost}; {RERUN_REMEDY}"
     else:
-        reason = undo(context, failed, applied)
+        reason = plan_and_run_rollback(context, failed, applied)
     if reason:
         applied.add_details(reason)
 
 
-def _roll_back_restore(context: Context, applied: Applied, before: ClusterObservation) -> None:
+def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterObservation) -> None:
     """Roll back a failed restore on all hosts if that is safe, and add the outcome to the failed step's error.
 
     Args:
@@ -206,14 +208,14 @@ def _roll_back_restore(context: Context, applied: Applied, before: ClusterObserv
         member.name for member in state.members if member.host.error is not None and member.name not in lost_hosts
     ]
     if reason := context.lost() or (f"{', '.join(unreadable_hosts)} cannot be read" if unreadable_hosts else ""):
-        applied.add_details(f"the former state was not put back: {reason}; {AGAIN}")
+        applied.add_details(f"the former state was not put back: {reason}; {RERUN_REMEDY}")
         return
     was_live = cluster_state(context.cluster, before).phase == "live"
     outcome = "the former state was put back on all hosts"
     for wave in former_state(state, lived=was_live):
-        on_hosts(context, wave, observation, applied)
+        run_host_steps(context, wave, observation, applied)
         if any(step.status is StepStatus.FAILED for step in applied.steps[-len(wave) :]):
-            outcome = f"the former state could not be put back; {AGAIN}"
+            outcome = f"the former state could not be put back; {RERUN_REMEDY}"
             break
     applied.add_details(outcome, failed_index)
 
@@ -225,7 +227,7 @@ def _can_roll_back(failed: Step) -> bool:
     return failed.action in {Action.MOVE_MEMBER, Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.PUT_MANIFEST_BACK}
 
 
-def undo(context: Context, failed: Step, applied: Applied) -> str:
+def plan_and_run_rollback(context: ApplyContext, failed: Step, applied: Applied) -> str:
     """Roll back a member that did not start, or remove a learner that cannot become a voter.
 
     Args:
@@ -244,13 +246,13 @@ def undo(context: Context, failed: Step, applied: Applied) -> str:
     elif rolls_back:
         steps = undo_definition(state, context.desired.definitions, failed.host)
     else:
-        steps = withdrawal(state, failed)
+        steps = undo_join(state, failed)
     if isinstance(steps, str):
         return steps
     # Keep the data even with --purge, which is meant for removed members: it may show why the step failed.
     context = context._replace(desired=context.desired.with_inputs(Removal(purge=False)))
     for step in steps if isinstance(steps, tuple) else (steps,):
-        on_hosts(context, [step], observation, applied)
+        run_host_steps(context, [step], observation, applied)
         if applied.steps[-1].status is StepStatus.FAILED:
             # The learner must stay listed. Otherwise its data would belong to no member, and no later run would touch
             # it.

@@ -8,9 +8,9 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from nornir_etcd.backups import encryption
-from nornir_etcd.backups.catalogue import backups
+from nornir_etcd.backups.catalogue import list_complete_backups
 from nornir_etcd.backups.checksum import Checksum
-from nornir_etcd.backups.unpack import Unpacking, damaged, header, padding
+from nornir_etcd.backups.unpack import ArchiveUnpacker, damaged_backup_error, tar_header, tar_padding
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest, File
 
@@ -19,11 +19,11 @@ if sys.version_info >= (3, 14):
 else:
     from backports.zstd import CompressionParameter, ZstdCompressor
 
-from nornir_etcd.backups.files import Output
+from nornir_etcd.backups.files import WritableFile
 from nornir_etcd.backups.store import Store
-from nornir_etcd.backups.stream import CHUNK
+from nornir_etcd.backups.stream import CHUNK_BYTES
 
-COPY = "manifest.json"
+MANIFEST_COPY_NAME = "manifest.json"
 """Name of the manifest's copy at the end of the archive. The copy names the cluster, and helps to unpack by hand."""
 _TAR_END_BYTES = 2 * tarfile.BLOCKSIZE
 """Number of zero bytes that end a tar."""
@@ -84,7 +84,10 @@ def save_archive(
     except BaseException:  # without a manifest, nobody would find the archive
         with suppress(BackupError):
             # A store that timed out may still have created the manifest. In that case the archive must stay.
-            if manifest.backup not in backups(store, manifest.cluster) or store.read(manifest_path) != content:
+            if (
+                manifest.backup not in list_complete_backups(store, manifest.cluster)
+                or store.read(manifest_path) != content
+            ):
                 store.remove(path)
         raise
     return manifest
@@ -110,7 +113,7 @@ def fetch(
         BackupError: the backup is damaged, the key is wrong, or the store or the folder does not work.
     """
     keys = encryption.identities_in(identity, manifest.recipients) if manifest.recipients else []
-    with closing(Unpacking(manifest, folder)) as target, closing(_read_archive(store, manifest, tell)) as chunks:
+    with closing(ArchiveUnpacker(manifest, folder)) as target, closing(_read_archive(store, manifest, tell)) as chunks:
         if keys:
             encryption.decrypt(chunks, target, keys)
         else:
@@ -152,20 +155,22 @@ def _read_archive(store: Store, manifest: BackupManifest, tell: Callable[[int], 
     path = f"{manifest.cluster}/{archive.name}"
     checksum = Checksum()
     with store.reading(path) as file:
-        while chunk := file.read(CHUNK):
+        while chunk := file.read(CHUNK_BYTES):
             checksum.update(chunk)
             tell(checksum.size)
             yield chunk
     if (checksum.size, checksum.sha256) != (archive.size, archive.sha256):
         actual = f"{checksum.size} bytes" if checksum.size != archive.size else "another SHA-256"
-        raise damaged(f"{store.place}/{path}", f"{archive.size} bytes with the SHA-256 in the manifest", actual)
+        raise damaged_backup_error(
+            f"{store.place}/{path}", f"{archive.size} bytes with the SHA-256 in the manifest", actual
+        )
 
 
 def _tar_chunks(manifest: BackupManifest, sources: Iterable[SourceFile], files: list[File]) -> Iterator[bytes]:
     """Yield the chunks of a tar with the sources and a copy of the manifest. Append each source's entry to `files`."""
     for source in sources:
         checksum = Checksum()
-        yield header(source.name, source.mode, source.size, manifest.created_at)
+        yield tar_header(source.name, source.mode, source.size, manifest.created_at)
         for chunk in source.chunks:
             checksum.update(chunk)
             if checksum.size > source.size:
@@ -179,9 +184,14 @@ def _tar_chunks(manifest: BackupManifest, sources: Iterable[SourceFile], files: 
             remedy = "run again"
             raise BackupError(source.name, found=problem, remedy=remedy)
         files.append(File(name=source.name, size=source.size, sha256=checksum.sha256, mode=source.mode))
-        yield padding(source.size)
+        yield tar_padding(source.size)
     copy = manifest.model_copy(update={"files": tuple(files)}).to_bytes()
-    yield header(COPY, 0o600, len(copy), manifest.created_at) + copy + padding(len(copy)) + bytes(_TAR_END_BYTES)
+    yield (
+        tar_header(MANIFEST_COPY_NAME, 0o600, len(copy), manifest.created_at)
+        + copy
+        + tar_padding(len(copy))
+        + bytes(_TAR_END_BYTES)
+    )
 
 
 def _compress(chunks: Iterable[bytes]) -> Generator[bytes]:
@@ -195,7 +205,7 @@ def _compress(chunks: Iterable[bytes]) -> Generator[bytes]:
 class _HashedOutput(Checksum):
     """An output stream that hashes the data and passes them on to a target."""
 
-    def __init__(self, target: Output) -> None:
+    def __init__(self, target: WritableFile) -> None:
         super().__init__()
         self._target = target
 

@@ -9,14 +9,14 @@ from typing import NamedTuple
 
 from pydantic import ValidationError
 
-from nornir_etcd.backups.files import ABANDONED
+from nornir_etcd.backups.files import ABANDONED_SECONDS
 from nornir_etcd.backups.store import Store
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.exceptions import BackupDamaged, BackupError
-from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest, Proof, as_written
-from nornir_etcd.model.lineage import History, Newest, Start, lines_of
+from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest, RestoreTestResult, normalise_text_file
+from nornir_etcd.model.lineage import BackupHistory, ClusterStartRecord, NewestBackups, split_into_lineages
 from nornir_etcd.settings.defaults import Settings
-from nornir_etcd.settings.problems import shortened
+from nornir_etcd.settings.problems import short_repr
 
 _MAX_CLOCK_SKEW = timedelta(minutes=5)
 """Maximum time by which the clock of another controller may be ahead of this machine's clock."""
@@ -24,7 +24,7 @@ _START_EXTENSION = ".start"
 """File extension of a `ClusterStartRecord`, which is named after its cluster ID. Earlier releases ignore such files."""
 
 
-class Keep(NamedTuple):
+class RetentionPolicy(NamedTuple):
     """How many backups to keep: the `last` newest, and the newest backup of each of the last hours, days and weeks."""
 
     last: int
@@ -33,7 +33,7 @@ class Keep(NamedTuple):
     weekly: int
 
     @classmethod
-    def from_settings(cls, settings: Settings) -> Keep:
+    def from_settings(cls, settings: Settings) -> RetentionPolicy:
         """Return the retention policy that the `etcd_backup_keep_*` settings define."""
         return cls(*(getattr(settings, f"etcd_backup_keep_{name}") for name in cls._fields))
 
@@ -47,7 +47,7 @@ _PERIODS: tuple[Callable[[datetime], object], ...] = (
 """For each field of `RetentionPolicy`, the function that maps a time to its period, such as its hour or its day."""
 
 
-def backups(store: Store, cluster: str) -> tuple[Backup, ...]:
+def list_complete_backups(store: Store, cluster: str) -> tuple[Backup, ...]:
     """Return the complete backups of a cluster, the oldest first.
 
     Raises:
@@ -61,7 +61,7 @@ def named_backup(complete: Sequence[Backup], name: str) -> Backup | None:
     return next((backup for backup in reversed(complete) if name in {backup.id, NEWEST}), None)
 
 
-def backup_manifest_of(store: Store, backup: Backup) -> BackupManifest:
+def read_backup_manifest(store: Store, backup: Backup) -> BackupManifest:
     """Return the manifest of a backup.
 
     Raises:
@@ -80,25 +80,25 @@ def backup_manifest_of(store: Store, backup: Backup) -> BackupManifest:
     remedy = "use another backup, and check who can write to the store"
     archive = backup.archive(encrypted=bool(manifest.recipients)).rpartition("/")[2]
     if manifest.archive.name != archive:
-        actual = shortened(manifest.archive.name)
+        actual = short_repr(manifest.archive.name)
         raise BackupDamaged(path, expected=f"the archive {archive}", found=actual, remedy=remedy)
     if version_or_none(manifest.etcd_version) is None:
-        raise BackupDamaged(path, expected="a release of etcd", found=shortened(manifest.etcd_version), remedy=remedy)
+        raise BackupDamaged(path, expected="a release of etcd", found=short_repr(manifest.etcd_version), remedy=remedy)
     return manifest
 
 
-def proof_of(store: Store, backup: Backup) -> Proof | None:
+def read_test_restore_result(store: Store, backup: Backup) -> RestoreTestResult | None:
     """Return the result of a backup's last successful test restore; None if it is missing or unreadable.
 
     Raises:
         BackupError: the store does not work.
     """
     with suppress(BackupDamaged, ValidationError):
-        return Proof.model_validate_json(as_written(store.read(backup.proof)))
+        return RestoreTestResult.model_validate_json(normalise_text_file(store.read(backup.proof)))
     return None
 
 
-def save_proof(store: Store, backup: Backup, proof: Proof) -> None:
+def save_test_restore_result(store: Store, backup: Backup, proof: RestoreTestResult) -> None:
     """Store the result of a successful test restore, replacing any earlier result for this backup.
 
     Raises:
@@ -107,7 +107,7 @@ def save_proof(store: Store, backup: Backup, proof: Proof) -> None:
     store.put(backup.proof, proof.model_dump_json(indent=1).encode() + b"\n")
 
 
-def save_start(store: Store, cluster: str, start: Start) -> None:
+def save_start_record(store: Store, cluster: str, start: ClusterStartRecord) -> None:
     """Store the record of a cluster's start, replacing any earlier record with the same cluster ID.
 
     Raises:
@@ -116,7 +116,7 @@ def save_start(store: Store, cluster: str, start: Start) -> None:
     store.put(f"{cluster}/{start.cluster_id}{_START_EXTENSION}", start.model_dump_json(indent=1).encode() + b"\n")
 
 
-def history_of(store: Store, cluster: str, peer_urls: Iterable[str] | None = None) -> History:
+def read_backup_history(store: Store, cluster: str, peer_urls: Iterable[str] | None = None) -> BackupHistory:
     """Read the newest manifests and the start records, which describe a cluster's lineage. Skip damaged files.
 
     Args:
@@ -132,25 +132,25 @@ def history_of(store: Store, cluster: str, peer_urls: Iterable[str] | None = Non
     return _read_history(store, cluster, store.names(cluster), peer_urls)
 
 
-def _read_history(store: Store, cluster: str, names: Collection[str], peer_urls: Iterable[str] | None) -> History:
+def _read_history(store: Store, cluster: str, names: Collection[str], peer_urls: Iterable[str] | None) -> BackupHistory:
     cluster_urls = None if peer_urls is None else frozenset(peer_urls)
     manifests: list[BackupManifest] = []
     complete = _backups_with(".json", _backups_by_file(cluster, names))
     for backup in reversed(complete if cluster_urls is None else _without_future_backups(complete)):
         with suppress(BackupDamaged):  # `backup check` reports a damaged manifest.
-            manifest = backup_manifest_of(store, backup)
+            manifest = read_backup_manifest(store, backup)
             manifests.insert(0, manifest)
             if manifest.line is not None and (not cluster_urls or cluster_urls & manifest.peer_urls):
                 break
-    return History(tuple(manifests), _read_start_records(store, cluster, names))
+    return BackupHistory(tuple(manifests), _read_start_records(store, cluster, names))
 
 
-def _read_start_records(store: Store, cluster: str, names: Iterable[str]) -> dict[str, Start]:
+def _read_start_records(store: Store, cluster: str, names: Iterable[str]) -> dict[str, ClusterStartRecord]:
     starts = {}
     for name in names:
         if name.endswith(_START_EXTENSION):
             with suppress(BackupDamaged, ValidationError):
-                start = Start.model_validate_json(as_written(store.read(f"{cluster}/{name}")))
+                start = ClusterStartRecord.model_validate_json(normalise_text_file(store.read(f"{cluster}/{name}")))
                 starts[start.cluster_id] = start
     return starts
 
@@ -164,7 +164,7 @@ def _without_future_backups(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
     return tuple(backup for backup in complete if backup.time <= latest) or complete[:1]
 
 
-def newest(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> Newest:
+def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> NewestBackups:
     """Return the time of a cluster's newest backup, its newest test restore and its backup history.
 
     This lists one folder and reads a few small files. For the arguments, see `read_backup_history`.
@@ -176,7 +176,9 @@ def newest(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> Newest:
     files = _backups_by_file(cluster, names)
     complete = _without_future_backups(_backups_with(".json", files))
     tested = [backup for backup in _backups_with(".proof", files) if backup in complete]
-    ages = Newest(complete[-1].time if complete else None, proof_of(store, tested[-1]) if tested else None)
+    ages = NewestBackups(
+        complete[-1].time if complete else None, read_test_restore_result(store, tested[-1]) if tested else None
+    )
     with suppress(BackupError):  # `backup check` reports a damaged manifest
         ages = ages._replace(history=_read_history(store, cluster, names, peer_urls))
     for manifest in ages.history.manifests[-1:]:
@@ -185,7 +187,7 @@ def newest(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> Newest:
     return ages
 
 
-def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = False) -> Iterator[str]:
+def prune_backups(store: Store, cluster: str, keep: RetentionPolicy, *, dry_run: bool = False) -> Iterator[str]:
     """Remove expired backups, and the files that interrupted runs left behind.
 
     The retention policy applies to each lineage separately, so the backups after an open break in the lineage do not
@@ -206,11 +208,13 @@ def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = Fal
     names = store.names(cluster)
     files = _backups_by_file(cluster, names)
     complete = _backups_with(".json", files)
-    cutoff = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED)
+    cutoff = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED_SECONDS)
     removed = {backup for backup in files.values() if backup not in complete and backup.time < cutoff}
     tested = _backups_with(".proof", files)
     if expired_backups(complete, tested, keep):
-        history = History(tuple(_intact_backup_manifests(store, complete)), _read_start_records(store, cluster, names))
+        history = BackupHistory(
+            tuple(_intact_backup_manifests(store, complete)), _read_start_records(store, cluster, names)
+        )
         removed.update(backup for lineage in _lineages(history) for backup in expired_backups(lineage, tested, keep))
         removed -= {manifest.backup for manifest in history.evidence}
     # Manifests are removed first: a backup without a manifest is not listed, and the next run removes its other files.
@@ -221,7 +225,9 @@ def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = Fal
             yield f"{cluster}/{name}"
 
 
-def expired_backups(complete: Collection[Backup], tested: Collection[Backup], keep: Keep) -> tuple[Backup, ...]:
+def expired_backups(
+    complete: Collection[Backup], tested: Collection[Backup], keep: RetentionPolicy
+) -> tuple[Backup, ...]:
     """Return the backups to remove, the oldest first.
 
     Hours, days and weeks without a backup do not count. While fewer periods have a backup than the policy asks for, the
@@ -247,10 +253,10 @@ def expired_backups(complete: Collection[Backup], tested: Collection[Backup], ke
 def _intact_backup_manifests(store: Store, complete: Iterable[Backup]) -> Iterator[BackupManifest]:
     for backup in complete:
         with suppress(BackupDamaged):  # A backup with a damaged manifest may belong to any lineage, so it is kept.
-            yield backup_manifest_of(store, backup)
+            yield read_backup_manifest(store, backup)
 
 
-def _lineages(history: History) -> Iterator[list[Backup]]:
+def _lineages(history: BackupHistory) -> Iterator[list[Backup]]:
     """Yield the backups of each lineage. Different clusters with the same name in one store have separate lineages."""
     origins: list[tuple[frozenset[str], list[BackupManifest]]] = []
     for manifest in history.manifests:
@@ -263,7 +269,7 @@ def _lineages(history: History) -> Iterator[list[Backup]]:
         origins.append((identifiers, siblings))
     for _, siblings in origins:
         by_id = {manifest.backup.id: manifest.backup for manifest in siblings}
-        for lineage in lines_of(by_id, history.breaks_of(siblings[-1])):
+        for lineage in split_into_lineages(by_id, history.breaks_of(siblings[-1])):
             yield [by_id[backup_id] for backup_id in lineage]
 
 
@@ -278,3 +284,7 @@ def _backups_with(extension: str, files: Mapping[str, Backup]) -> tuple[Backup, 
     return tuple(
         backup for backup in backups_of_files if {f"{backup.id}.json", f"{backup.id}{extension}"} <= files.keys()
     )
+
+
+# Programs that were written for an earlier release import this name.
+Newest = NewestBackups

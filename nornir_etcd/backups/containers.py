@@ -14,8 +14,8 @@ from gzip import GzipFile
 from typing import Any, BinaryIO, NamedTuple, cast
 
 from nornir_etcd.backups import encryption
-from nornir_etcd.backups.files import Input
-from nornir_etcd.backups.stream import CHUNK, Stream, over_limit, truncated, unpacking_errors
+from nornir_etcd.backups.files import ReadableFile
+from nornir_etcd.backups.stream import CHUNK_BYTES, Stream, over_limit_error, truncated_archive_error, unpacking_errors
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.util.escape import printable
 from nornir_etcd.util.threads import ThreadPool
@@ -25,13 +25,13 @@ if sys.version_info >= (3, 14):
 else:
     from backports.zstd import DecompressionParameter, ZstdFile
 
-MOST_FILES = 10_000
+MAX_FILES = 10_000
 """Maximum number of files in a folder, or in all nested archives together. A data directory has about 15."""
-MOST_TAR_HEADERS = 32 * CHUNK
+MAX_TAR_HEADER_BYTES = 32 * CHUNK_BYTES
 """Maximum size of all headers of a tar, which tarfile keeps in memory. A file with a long name needs 1.5 KiB."""
-_MOST_ZIP_DIRECTORY = 4 * CHUNK
+_MAX_ZIP_DIRECTORY_BYTES = 4 * CHUNK_BYTES
 """Maximum size of a zip's central directory. zipfile reads the directory into memory, whatever size it claims."""
-_MOST_PADDING = 16 * CHUNK
+_MAX_PADDING_BYTES = 16 * CHUNK_BYTES
 """Maximum size of the padding after the end of a tar. By default, tar pads to a multiple of 10 KiB."""
 _ZSTD_OPTIONS: dict[int, int] = {DecompressionParameter.window_log_max: 31}
 """Decompression options that also accept the output of `zstd --long=31`."""
@@ -47,11 +47,11 @@ class PackedFile(NamedTuple):
     content: Stream
 
 
-def decompressed(stream: Stream, compression: str) -> Stream:
+def open_compressed(stream: Stream, compression: str) -> Stream:
     """Return the content of a stream in gzip, bzip2, xz or zstd, which may consist of several frames."""
     source = cast("BinaryIO", stream)
     with unpacking_errors(stream.name, compression):
-        content: Input
+        content: ReadableFile
         if compression == "gzip":
             content = GzipFile(fileobj=source, mode="rb")
         elif compression == "bzip2":
@@ -68,7 +68,7 @@ def decompressed(stream: Stream, compression: str) -> Stream:
 
 
 @contextmanager
-def decrypted(stream: Stream, identities: Sequence[Any]) -> Iterator[Stream]:
+def open_encrypted(stream: Stream, identities: Sequence[Any]) -> Iterator[Stream]:
     """Yield the decrypted content of a stream in the age format.
 
     pyrage can only write its output to a stream, so it runs in a thread and writes into a pipe. A temporary file would
@@ -79,7 +79,7 @@ def decrypted(stream: Stream, identities: Sequence[Any]) -> Iterator[Stream]:
     def decrypt() -> None:
         with os.fdopen(write_end, "wb") as pipe:
             try:
-                encryption.decrypt(iter(partial(stream.read, CHUNK), b""), pipe, identities)
+                encryption.decrypt(iter(partial(stream.read, CHUNK_BYTES), b""), pipe, identities)
             except BackupDamaged as error:
                 if error.thing != encryption.UNDECRYPTABLE:
                     raise
@@ -116,8 +116,8 @@ def tar_files(stream: Stream) -> Generator[PackedFile]:
         tarfile.open(fileobj=cast("BinaryIO", source), mode="r:") as tar,
     ):
         for count, entry in enumerate(tar):
-            if count >= MOST_FILES:
-                raise too_many_files(stream.name)
+            if count >= MAX_FILES:
+                raise too_many_files_error(stream.name)
             if entry.isreg() and (content := tar.extractfile(entry)):
                 name = f"{shown_path(entry.name)} in {stream.name}"
                 source.is_in_file = True
@@ -126,9 +126,9 @@ def tar_files(stream: Stream) -> Generator[PackedFile]:
         # tarfile treats any header that it cannot read as the end of the archive.
         if source.last_read.strip(b"\0"):
             raise EOFError if len(source.last_read) < tarfile.BLOCKSIZE else tarfile.ReadError("invalid header")
-    source.seek(stream.position + _MOST_PADDING)
+    source.seek(stream.position + _MAX_PADDING_BYTES)
     if stream.peek(1):
-        raise over_limit(stream.name, f"{_MOST_PADDING // CHUNK} MiB after the end of a tar")
+        raise over_limit_error(stream.name, f"{_MAX_PADDING_BYTES // CHUNK_BYTES} MiB after the end of a tar")
 
 
 class _ForwardReader:
@@ -142,8 +142,10 @@ class _ForwardReader:
 
     def read(self, size: int) -> bytes:
         self._header_bytes += 0 if self.is_in_file else size
-        if size < 0 or self._header_bytes > MOST_TAR_HEADERS:
-            raise over_limit(self._stream.name, f"{MOST_TAR_HEADERS // CHUNK} MiB in the headers of a tar")
+        if size < 0 or self._header_bytes > MAX_TAR_HEADER_BYTES:
+            raise over_limit_error(
+                self._stream.name, f"{MAX_TAR_HEADER_BYTES // CHUNK_BYTES} MiB in the headers of a tar"
+            )
         self.last_read = self._stream.read(size)
         return self.last_read
 
@@ -151,7 +153,7 @@ class _ForwardReader:
         return self._stream.position
 
     def seek(self, position: int) -> None:
-        while (missing := position - self.tell()) > 0 and self._stream.read(min(missing, CHUNK)):
+        while (missing := position - self.tell()) > 0 and self._stream.read(min(missing, CHUNK_BYTES)):
             pass
 
     def seekable(self) -> bool:
@@ -166,10 +168,10 @@ def zip_files(file: BinaryIO, name: str, tell: Callable[[int], None]) -> Generat
     """
     source = _LimitedZipReader(file, name, tell)
     if not zipfile.is_zipfile(source):  # The file begins like a zip, but has no central directory at its end.
-        raise truncated(name, "zip")
+        raise truncated_archive_error(name, "zip")
     with unpacking_errors(name, "zip"), zipfile.ZipFile(cast("BinaryIO", source)) as archive:
-        if len(archive.infolist()) > MOST_FILES:
-            raise too_many_files(name)
+        if len(archive.infolist()) > MAX_FILES:
+            raise too_many_files_error(name)
         for entry in archive.infolist():
             if not entry.is_dir():
                 _check_readable(entry, name)
@@ -206,17 +208,19 @@ class _LimitedZipReader:
         self.seekable = file.seekable
 
     def read(self, size: int = -1, /) -> bytes:
-        if size > _MOST_ZIP_DIRECTORY:
-            raise over_limit(self._name, f"{_MOST_ZIP_DIRECTORY // CHUNK} MiB in the directory of a zip")
+        if size > _MAX_ZIP_DIRECTORY_BYTES:
+            raise over_limit_error(
+                self._name, f"{_MAX_ZIP_DIRECTORY_BYTES // CHUNK_BYTES} MiB in the directory of a zip"
+            )
         data = self._file.read(size)
         self._bytes_read += len(data)
         self._tell(self._bytes_read)
         return data
 
 
-def too_many_files(name: str) -> BackupError:
+def too_many_files_error(name: str) -> BackupError:
     """Return the error for a folder or archive with more than `MAX_FILES` files."""
-    return over_limit(name, f"{MOST_FILES:,} files")
+    return over_limit_error(name, f"{MAX_FILES:,} files")
 
 
 def shown_path(path: str) -> str:

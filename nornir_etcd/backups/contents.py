@@ -9,7 +9,7 @@ from nornir_etcd.backups.snapshot import Snapshot
 from nornir_etcd.etcd.database import compact_revision, lease_count
 from nornir_etcd.etcd.keys import StoredKey
 from nornir_etcd.etcd.prefixes import Prefixes
-from nornir_etcd.etcd.revisions import revisions
+from nornir_etcd.etcd.revisions import read_revisions
 
 _KEYS_QUERY = """
     SELECT key, size, revisions, total - size, header FROM (
@@ -25,7 +25,7 @@ to no key.
 """
 
 
-class Contents:
+class SnapshotContents:
     """The keys in a database file.
 
     The revisions are read from the file in no particular order. SQLite sorts them by key in unnamed temporary files, so
@@ -61,7 +61,7 @@ class Contents:
             with file.verifying_checksum():
                 self.compact_revision = compact_revision(file.read)
                 self.lease_count = lease_count(file.read)
-                rows = revisions(file.read, self.size, self.prefixes.learn)
+                rows = read_revisions(file.read, self.size, self.prefixes.learn)
                 fill_index(index, ("key", "revision", "size", "header"), rows)
             (newest,) = index.execute("SELECT max(revision) FROM revisions").fetchone()
             self.revision = max(newest or 1, self.compact_revision)

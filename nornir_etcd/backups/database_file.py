@@ -9,7 +9,7 @@ from itertools import chain, islice
 
 from nornir_etcd.backups.checksum import Checksum, checksum_size
 from nornir_etcd.backups.snapshot import Snapshot
-from nornir_etcd.backups.stream import CHUNK, no_room
+from nornir_etcd.backups.stream import CHUNK_BYTES, no_space_error
 from nornir_etcd.exceptions import BackupDamaged
 from nornir_etcd.util.threads import ThreadPool
 
@@ -37,9 +37,9 @@ class DatabaseFile:
 
     def read(self, start: int, size: int) -> bytes:
         """Return `size` bytes from the offset `start`, or fewer at the end of the file."""
-        if start > self.size or size > max(CHUNK, self.size - start):  # a damaged page may ask for terabytes
+        if start > self.size or size > max(CHUNK_BYTES, self.size - start):  # a damaged page may ask for terabytes
             return b""
-        if size >= CHUNK:
+        if size >= CHUNK_BYTES:
             self._tell(start)
         return os.pread(self._descriptor, size, start)
 
@@ -51,7 +51,7 @@ class DatabaseFile:
         except (ValueError, OverflowError, RecursionError) as error:
             raise self._damage_error(str(error)) from error
         except sqlite3.Error as error:
-            raise no_room(str(error)) from error
+            raise no_space_error(str(error)) from error
 
     @contextmanager
     def verifying_checksum(self) -> Iterator[None]:
@@ -68,7 +68,11 @@ class DatabaseFile:
 
     def _matches_checksum(self, stop: threading.Event) -> bool:
         checksum = Checksum()
-        while self._has_checksum and not stop.is_set() and (chunk := os.pread(self._descriptor, CHUNK, checksum.size)):
+        while (
+            self._has_checksum
+            and not stop.is_set()
+            and (chunk := os.pread(self._descriptor, CHUNK_BYTES, checksum.size))
+        ):
             checksum.update(chunk)
         return checksum.is_snapshot or not self._has_checksum
 

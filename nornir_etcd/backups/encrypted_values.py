@@ -2,10 +2,10 @@
 
 from collections.abc import Callable
 
-from nornir_etcd.backups.contents import Contents
+from nornir_etcd.backups.contents import SnapshotContents
 from nornir_etcd.backups.snapshot import Snapshot
 from nornir_etcd.etcd.encryption_counts import EncryptionCount, EncryptionTally
-from nornir_etcd.etcd.keys import place_of
+from nornir_etcd.etcd.keys import locate_key
 
 
 def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[EncryptionCount, ...]:
@@ -19,7 +19,7 @@ def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[E
         BackupError: the file is damaged, or TMPDIR is full.
         OSError: it cannot be read.
     """
-    contents = Contents(snapshot, tell)
+    contents = SnapshotContents(snapshot, tell)
     tally = EncryptionTally(contents.prefixes)
     folder = None
     for key, size, _, _, header in contents:
@@ -27,6 +27,6 @@ def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[E
             if (key_folder := key[: key.rfind(b"/") + 1]) != folder:
                 folder = key_folder
                 prefix = contents.prefixes.prefix_of(folder)
-                tally.enter_folder(prefix, place_of(key, prefix))
+                tally.enter_folder(prefix, locate_key(key, prefix))
             tally.count(key, header)
     return tally.rows()

@@ -11,20 +11,20 @@ import pyrage
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization as ssh
 
-from nornir_etcd.backups.files import Output
+from nornir_etcd.backups.files import WritableFile
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, PkiError
 from nornir_etcd.pki import pem
-from nornir_etcd.settings.problems import shortened
+from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.signers import private_files
-from nornir_etcd.util.textfile import decoded
+from nornir_etcd.util.textfile import decode_text
 
-IDENTITY = "etcd_backup_identity"
+IDENTITY_SETTING = "etcd_backup_identity"
 UNDECRYPTABLE = "the archive cannot be decrypted"
 _PRIVATE_KEY_PREFIX = "AGE-SECRET-KEY-"
 
 
-def encrypt(chunks: Iterable[bytes], target: Output, recipients: Sequence[str]) -> None:
+def encrypt(chunks: Iterable[bytes], target: WritableFile, recipients: Sequence[str]) -> None:
     """Encrypt a stream.
 
     Args:
@@ -42,7 +42,7 @@ def encrypt(chunks: Iterable[bytes], target: Output, recipients: Sequence[str]) 
         pyrage.encrypt_io(streams, streams, keys)
 
 
-def decrypt(chunks: Iterable[bytes], target: Output, identities: Sequence[Any]) -> None:
+def decrypt(chunks: Iterable[bytes], target: WritableFile, identities: Sequence[Any]) -> None:
     """Decrypt a stream.
 
     Args:
@@ -61,7 +61,7 @@ def decrypt(chunks: Iterable[bytes], target: Output, identities: Sequence[Any]) 
         except (pyrage.DecryptError, OSError) as error:
             remedy = "the backup is damaged: use another one"
             if "No matching keys" in str(error):  # without a manifest, `identities_in` cannot compare the keys
-                remedy = f"set {IDENTITY} to the private key of a recipient; if it already is, {remedy}"
+                remedy = f"set {IDENTITY_SETTING} to the private key of a recipient; if it already is, {remedy}"
             elif "truncated" in str(error) or "failed to fill" in str(error):
                 remedy = "it is truncated: copy it again, or use another one"
             elif "ecryption error" in str(error):  # Within a chunk, age cannot distinguish truncation from damage.
@@ -81,18 +81,20 @@ def identities_in(path: Path | None, recipients: Sequence[str]) -> list[Any]:
     """
     expected = f"the private key of {' or '.join(recipients) or 'one of its recipients'}"
     if path is None:
-        raise BackupError("the backup is encrypted", remedy=f"set {IDENTITY} to a file with {expected}")
-    unusable = partial(BackupError, f"{IDENTITY} {path}", expected=expected)
+        raise BackupError("the backup is encrypted", remedy=f"set {IDENTITY_SETTING} to a file with {expected}")
+    unusable = partial(BackupError, f"{IDENTITY_SETTING} {path}", expected=expected)
     with file_errors(path):
         content = private_files.read_private_file(path, secret=True)
     if content is None:
         raise unusable(found="no file", remedy="put the key there")
     try:
-        text = pem.text(content, path)
-        keys = _ssh_key(text) if text else _age_keys(decoded(content, path, "latin-1"))
+        text = pem.to_pem(content, path)
+        keys = _ssh_key(text) if text else _age_keys(decode_text(content, path, "latin-1"))
     except TypeError:  # cryptography's error for a missing passphrase
         copy = f"cp {shlex.quote(str(path))} NEWKEY && ssh-keygen -p -N '' -f NEWKEY"
-        raise unusable(found="one with a passphrase", remedy=f"set {IDENTITY} to a copy without it: {copy}") from None
+        raise unusable(
+            found="one with a passphrase", remedy=f"set {IDENTITY_SETTING} to a copy without it: {copy}"
+        ) from None
     except (pyrage.IdentityError, ValueError, UnsupportedAlgorithm, InventoryError, PkiError):
         remedy = "use the file of age-keygen, or an SSH key without a passphrase"
         raise unusable(found="no usable key", remedy=remedy) from None
@@ -138,14 +140,14 @@ def _parse_recipient(key: str) -> Any:
     except pyrage.RecipientError as error:
         remedy = "compare it with the output of age-keygen -y"
         raise BackupError(
-            "etcd_backup_recipients", expected="valid keys", found=shortened(key), remedy=remedy
+            "etcd_backup_recipients", expected="valid keys", found=short_repr(key), remedy=remedy
         ) from error
 
 
 class _AgeStreams:
     """The input and output stream for pyrage. It saves its own exceptions, because pyrage reports them only as text."""
 
-    def __init__(self, chunks: Iterable[bytes], target: Output) -> None:
+    def __init__(self, chunks: Iterable[bytes], target: WritableFile) -> None:
         self._chunks = iter(chunks)
         self._unread = memoryview(b"")
         self._target = target

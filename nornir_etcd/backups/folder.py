@@ -31,12 +31,19 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import BinaryIO, NamedTuple
 
-from nornir_etcd.backups.files import ABANDONED, Input, Output, existing_file, missing_file, read_small
+from nornir_etcd.backups.files import (
+    ABANDONED_SECONDS,
+    ReadableFile,
+    WritableFile,
+    existing_file_error,
+    missing_file_error,
+    read_small,
+)
 from nornir_etcd.exceptions import BackupError, PkiError
 from nornir_etcd.signers import private_files
 
 _INCOMPLETE_SUFFIX = ".incomplete"
-PART = 4 * 1024 * 1024
+PART_BYTES = 4 * 1024 * 1024
 """Bytes to write and sync in one step. Otherwise a slow disk would have to write everything in the last step's time."""
 _MIN_IDLE_SECONDS = 10.0
 """Seconds without new data after which an incomplete file that nobody has locked counts as abandoned."""
@@ -91,13 +98,13 @@ class FolderStore:
             return read_small(file, f"{self._root / path}")
 
     @contextmanager
-    def reading(self, path: str) -> Iterator[Input]:
+    def reading(self, path: str) -> Iterator[ReadableFile]:
         """Open a file for reading, and close it after the block."""
         with self._closing(self.open(path)) as file:
             yield file
 
     @contextmanager
-    def writing(self, path: str) -> Iterator[Output]:
+    def writing(self, path: str) -> Iterator[WritableFile]:
         """Create a file, which gets its final name when the block ends without an error."""
         with self._closing(self.create(path)) as file:
             yield file
@@ -119,7 +126,7 @@ class FolderStore:
             try:
                 return self._register(_OpenFile(target.open("rb"), target))
             except FileNotFoundError:
-                raise missing_file(f"{target}") from None
+                raise missing_file_error(f"{target}") from None
 
     def create(self, path: str) -> int:
         """Create a file under a hidden temporary name, and return its handle. `complete` gives it its final name."""
@@ -133,7 +140,7 @@ class FolderStore:
             _try_lock(file)  # If the file system has no locks, abandoned files are recognised by their age.
             if os.path.lexists(target):  # only the run that created the incomplete file may create the target
                 self.close(handle)
-                raise existing_file(f"{target}")
+                raise existing_file_error(f"{target}")
             return handle
 
     def _register(self, opened: _OpenFile) -> int:
@@ -162,7 +169,7 @@ class FolderStore:
             if opened.incomplete:
                 opened.incomplete.rename(opened.target)
                 self._files[handle] = opened._replace(incomplete=None)
-            private_files.sync(opened.target.parent)
+            private_files.sync_folder(opened.target.parent)
 
     def close(self, handle: int) -> None:
         """Close a file, if it is open. If it is incomplete, remove it."""
@@ -203,7 +210,7 @@ class FolderStore:
         new_folder = next((path for path in (self._root, folder) if not path.exists()), None)
         private_files.make_private_folder(folder)
         if new_folder:
-            private_files.ignore(new_folder)
+            private_files.write_gitignore(new_folder)
 
 
 class _BufferedFile:
@@ -221,7 +228,7 @@ class _BufferedFile:
     def write(self, data: bytes | memoryview, /) -> int:
         """Buffer the data, and write the buffer to the disk once it has `PART_BYTES`."""
         self._unwritten += data
-        if len(self._unwritten) >= PART:
+        if len(self._unwritten) >= PART_BYTES:
             self.flush()
         return len(data)
 
@@ -269,7 +276,7 @@ def _is_abandoned(incomplete: Path) -> bool:
     if age < _MIN_IDLE_SECONDS:  # The file may be new, and not locked yet.
         return False
     with incomplete.open("r+b") as file:  # NFS only locks files that are open for writing
-        return age > ABANDONED or _try_lock(file)
+        return age > ABANDONED_SECONDS or _try_lock(file)
 
 
 def _try_lock(file: BinaryIO) -> bool:

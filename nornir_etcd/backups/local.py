@@ -5,7 +5,7 @@ from contextlib import suppress
 from pathlib import Path
 
 
-def in_workspace(folder: Path, root: Path) -> bool:
+def is_in_workspace(folder: Path, root: Path) -> bool:
     """Return whether a folder is below the workspace `root`, with no mount point or symlink on the way to it."""
     mounts = ""
     with suppress(OSError):  # macOS has no list of mounts
@@ -20,7 +20,7 @@ def is_local(folder: Path, root: Path) -> bool:
     if ".." in folder.parts or not Path("/proc/self/mountinfo").exists():
         return False
     try:
-        if not in_workspace(folder, root):
+        if not is_in_workspace(folder, root):
             return False
         with os.scandir(folder) as entries:
             return not any(entry.is_symlink() for entry in entries)

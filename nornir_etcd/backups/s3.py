@@ -8,7 +8,14 @@ from datetime import datetime, timedelta, timezone
 from io import BytesIO
 from typing import Any
 
-from nornir_etcd.backups.files import ABANDONED, Input, Output, existing_file, missing_file, read_small
+from nornir_etcd.backups.files import (
+    ABANDONED_SECONDS,
+    ReadableFile,
+    WritableFile,
+    existing_file_error,
+    missing_file_error,
+    read_small,
+)
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.settings.backups import S3
 
@@ -21,15 +28,15 @@ except ImportError as _error:
         "etcd_backup_store", found="an S3 store needs the package boto3", remedy="install it with `pip install boto3`"
     ) from _error
 
-PART = 8 * 1024 * 1024
+PART_BYTES = 8 * 1024 * 1024
 """Size of one part of a multipart upload. S3 requires at least 5 MiB."""
-PARTS = 10_000
+MAX_PARTS = 10_000
 """Maximum number of parts: https://docs.aws.amazon.com/AmazonS3/latest/userguide/qfacts.html"""
-CONNECT = 10
+CONNECT_SECONDS = 10
 """Seconds to wait for a connection."""
-READ = 30
+READ_SECONDS = 30
 """Seconds to wait for an answer."""
-TRIES = 4
+MAX_ATTEMPTS = 4
 """Maximum number of times that a request is sent."""
 
 _CREDENTIALS_REMEDY = (
@@ -64,13 +71,15 @@ class S3Store:
         # S3-compatible services do not support the checksums that boto3 sends and expects by default. `_body_arguments`
         # sends Content-MD5 instead.
         config = Config(
-            connect_timeout=CONNECT,
-            read_timeout=READ,
-            retries={"total_max_attempts": TRIES, "mode": "standard"},
+            connect_timeout=CONNECT_SECONDS,
+            read_timeout=READ_SECONDS,
+            retries={"total_max_attempts": MAX_ATTEMPTS, "mode": "standard"},
             request_checksum_calculation="when_required",
             response_checksum_validation="when_required",
         )
-        with self.converting_errors():  # Use a new session, because boto3's default session keeps the first credentials.
+        with (
+            self.converting_errors()
+        ):  # Use a new session, because boto3's default session keeps the first credentials.
             self._client = boto3.Session().client("s3", endpoint_url=endpoint, config=config)
 
     @property
@@ -98,24 +107,24 @@ class S3Store:
             return read_small(file, f"{self._url}/{path}")
 
     @contextmanager
-    def reading(self, path: str) -> Iterator[Input]:
+    def reading(self, path: str) -> Iterator[ReadableFile]:
         """Open an object for reading, and close the connection after the block."""
         download = _ObjectDownload(self, self._prefix + path)
         try:
             download.open()
         except BackupError as error:
             if isinstance(error.__cause__, self._client.exceptions.NoSuchKey):
-                raise missing_file(f"{self._url}/{path}") from error
+                raise missing_file_error(f"{self._url}/{path}") from error
             raise
         with closing(download):
             yield download
 
     @contextmanager
-    def writing(self, path: str) -> Iterator[Output]:
+    def writing(self, path: str) -> Iterator[WritableFile]:
         """Upload a new object, which appears when the block ends without an error."""
         folder, _, name = path.rpartition("/")
         if name in self.names(folder):
-            raise existing_file(f"{self._url}/{path}")
+            raise existing_file_error(f"{self._url}/{path}")
         self.remove_abandoned(folder)
         upload = _ObjectUpload(self, self._prefix + path)
         try:
@@ -138,7 +147,7 @@ class S3Store:
 
         Errors are ignored, because not every service or bucket policy allows these requests.
         """
-        oldest = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED)
+        oldest = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED_SECONDS)
         with suppress(BackupError):
             for upload in self._list("list_multipart_uploads", "Uploads", Prefix=f"{self._prefix}{folder}/"):
                 if upload["Initiated"] < oldest:
@@ -196,7 +205,7 @@ class _ObjectDownload:
 
     def read(self, size: int, /) -> bytes:
         """Return the next bytes."""
-        for _ in range(TRIES - 1):
+        for _ in range(MAX_ATTEMPTS - 1):
             with suppress(BackupError):
                 return self._read_next(size)
             self.close()
@@ -229,7 +238,7 @@ class _ObjectUpload:
         self._unsent += data
         # For the first 20 GB all parts have the same size, which some services require. Later parts are larger, so that
         # 200 GB fit into the maximum number of parts.
-        while len(self._unsent) >= (size := PART * (1 + len(self._parts) * 4 // PARTS)):
+        while len(self._unsent) >= (size := PART_BYTES * (1 + len(self._parts) * 4 // MAX_PARTS)):
             self._send(bytes(memoryview(self._unsent)[:size]))
             del self._unsent[:size]
         return len(data)

@@ -54,12 +54,12 @@ _WRONG_FILES = (
 """Files that users mistake for a snapshot: the pattern of their first bytes, a description, and the remedy."""
 
 
-def container_of(head: bytes) -> str | None:
+def container_format(head: bytes) -> str | None:
     """Return the format of a file that may have a snapshot in it, such as gzip or tar; None for any other file."""
     return next((name for name, pattern in _CONTAINERS.items() if re.match(pattern, head)), None)
 
 
-def foreign_file(head: bytes) -> tuple[str, str]:
+def describe_wrong_file(head: bytes) -> tuple[str, str]:
     """Return a description and a remedy for a file that is neither a database nor a container format.
 
     The description never quotes the content, which may be secret.

@@ -13,22 +13,22 @@ from typing import Any, BinaryIO, NamedTuple
 
 from nornir_etcd.backups import containers
 from nornir_etcd.backups.checksum import Checksum, checksum_size
-from nornir_etcd.backups.containers import MOST_FILES, shown_path, too_many_files
-from nornir_etcd.backups.files import Input
+from nornir_etcd.backups.containers import MAX_FILES, shown_path, too_many_files_error
+from nornir_etcd.backups.files import ReadableFile
 from nornir_etcd.backups.folder import file_errors
-from nornir_etcd.backups.signatures import HEAD_BYTES, container_of, foreign_file
-from nornir_etcd.backups.stream import CHUNK, GIB, Stream, cut_off, over_limit, temporary_copy
-from nornir_etcd.etcd.database import Meta, is_of_etcd, read_meta, reader
+from nornir_etcd.backups.signatures import HEAD_BYTES, container_format, describe_wrong_file
+from nornir_etcd.backups.stream import CHUNK_BYTES, GIB, Stream, over_limit_error, temporary_copy, truncated_file_error
+from nornir_etcd.etcd.database import Meta, file_reader, is_etcd_database, read_meta
 from nornir_etcd.exceptions import BackupDamaged, BackupError
-from nornir_etcd.util.textfile import nearest
+from nornir_etcd.util.textfile import similar_file_hint
 
-MOST_BYTES = 128 * GIB
+MAX_DATABASE_BYTES = 128 * GIB
 """Maximum size of a database that has to be unpacked. etcd suggests at most 8 GiB."""
-MOST_OTHER_BYTES = 16 * GIB
+MAX_OTHER_BYTES = 16 * GIB
 """Maximum total size of the other files in a tar, which must be read too. A WAL has a few hundred MiB."""
-MOST_LAYERS = 6
+MAX_LAYERS = 6
 """Maximum number of layers of compression, encryption and archives around a database. An encrypted backup has three."""
-_SPARE_BYTES = 256 * CHUNK
+_SPARE_BYTES = 256 * CHUNK_BYTES
 """Bytes allowed after the last page of a database. bbolt grows its file by 16 MiB in advance (AllocSize in db.go)."""
 _DATABASE_PATHS = ("member/snap/db", "snap/db")
 _EXPECTED = "a snapshot of etcd"
@@ -67,7 +67,7 @@ class Snapshot(NamedTuple):
         """
         checksum = Checksum()
         with file_errors(self.path):
-            while chunk := os.pread(self.file.fileno(), CHUNK, checksum.size):
+            while chunk := os.pread(self.file.fileno(), CHUNK_BYTES, checksum.size):
                 checksum.update(chunk)
                 tell(checksum.size)
         if self.has_checksum and not checksum.is_snapshot:
@@ -86,7 +86,7 @@ def file_status(path: Path) -> os.stat_result:
         try:
             return path.stat()
         except FileNotFoundError:
-            raise BackupError(str(path.absolute()), found=f"no such file{nearest(path)}") from None
+            raise BackupError(str(path.absolute()), found=f"no such file{similar_file_hint(path)}") from None
 
 
 @contextmanager
@@ -120,7 +120,7 @@ def open_snapshot(path: Path, name: str, identities: Identities, tell: Callable[
 
 @contextmanager
 def unpack_snapshot(
-    archive: Input, name: str, identities: Identities, tell: Callable[[int], None]
+    archive: ReadableFile, name: str, identities: Identities, tell: Callable[[int], None]
 ) -> Iterator[Snapshot]:
     """Yield the only snapshot in a stream, such as a backup in its store. See `open_snapshot`."""
     with ExitStack() as opened:
@@ -166,7 +166,7 @@ class _SnapshotSearch:
         with ExitStack() as opened:
             file = opened.enter_context(path.open("rb"))
             head = os.pread(file.fileno(), HEAD_BYTES, 0)
-            container = container_of(head)
+            container = container_format(head)
             if container == "zip":
                 self._search_archive(containers.zip_files(file, name, self._tell), layers=1)
             elif container is None and (meta := _meta_page(head)):
@@ -177,47 +177,47 @@ class _SnapshotSearch:
     def search_stream(self, stream: Stream, layers: int) -> bool:
         """Search a stream for a snapshot, and return whether its unpacked content was a database or an archive."""
         head = stream.peek(HEAD_BYTES)
-        container = container_of(head)
+        container = container_format(head)
         if container is None:
             if meta := _meta_page(head):
                 self._unpack(stream, meta)
                 return True
-            found, remedy = foreign_file(head)
+            found, remedy = describe_wrong_file(head)
             self._wrong_file_error = BackupError(stream.name, expected=_EXPECTED, found=found, remedy=remedy)
             return False
-        if layers >= MOST_LAYERS:
-            raise over_limit(self._name, f"{MOST_LAYERS} layers of compression and archives")
+        if layers >= MAX_LAYERS:
+            raise over_limit_error(self._name, f"{MAX_LAYERS} layers of compression and archives")
         if container == "tar":
             self._search_archive(containers.tar_files(stream), layers + 1, reads_all=True)
         elif container == "zip":  # A zip cannot be streamed, because its directory is at its end.
-            with temporary_copy(stream, MOST_OTHER_BYTES, "a zip in another file") as file:
+            with temporary_copy(stream, MAX_OTHER_BYTES, "a zip in another file") as file:
                 self._other_bytes += stream.position
                 self._search_archive(containers.zip_files(file, stream.name, lambda _: None), layers + 1)
         elif container == "age":
-            with containers.decrypted(stream, self._identities()) as content:
+            with containers.open_encrypted(stream, self._identities()) as content:
                 return self.search_stream(content, layers + 1)
         else:
-            return self.search_stream(containers.decompressed(stream, container), layers + 1)
+            return self.search_stream(containers.open_compressed(stream, container), layers + 1)
         return True
 
     def _search_archive(self, files: Generator[containers.PackedFile], layers: int, *, reads_all: bool = False) -> None:
         with closing(files):
             for file in files:
                 self._file_count += 1
-                if self._file_count > MOST_FILES:
-                    raise too_many_files(self._name)
+                if self._file_count > MAX_FILES:
+                    raise too_many_files_error(self._name)
                 is_read = not _is_temporary_database(file.path) and self.search_stream(file.content, layers)
                 if reads_all and not is_read:
                     self._other_bytes += file.size
-                if self._other_bytes > MOST_OTHER_BYTES:
-                    raise over_limit(self._name, f"{MOST_OTHER_BYTES // GIB} GiB of other files")
+                if self._other_bytes > MAX_OTHER_BYTES:
+                    raise over_limit_error(self._name, f"{MAX_OTHER_BYTES // GIB} GiB of other files")
 
     def _unpack(self, stream: Stream, meta: Meta) -> None:
-        if meta.size > MOST_BYTES:
-            raise over_limit(stream.name, f"{MOST_BYTES // GIB} GiB of a packed database")
+        if meta.size > MAX_DATABASE_BYTES:
+            raise over_limit_error(stream.name, f"{MAX_DATABASE_BYTES // GIB} GiB of a packed database")
         with ExitStack() as opened:
             max_bytes = meta.size + _SPARE_BYTES
-            content = f"a database of {meta.size:,} bytes and {_SPARE_BYTES // CHUNK} MiB after its last page"
+            content = f"a database of {meta.size:,} bytes and {_SPARE_BYTES // CHUNK_BYTES} MiB after its last page"
             file = opened.enter_context(temporary_copy(stream, max_bytes, content, min_bytes=meta.size))
             self._accept_database(file, stream.name, Path(f"/proc/self/fd/{file.fileno()}"), meta, opened)
 
@@ -225,12 +225,12 @@ class _SnapshotSearch:
         """Validate a bbolt database. If etcd wrote it, keep it as the result, and keep the files in `opened` open."""
         size = os.fstat(file.fileno()).st_size
         if size < meta.size:
-            raise cut_off(name, f"a database of {meta.size:,} bytes", f"a truncated one of {size:,} bytes")
+            raise truncated_file_error(name, f"a database of {meta.size:,} bytes", f"a truncated one of {size:,} bytes")
         if extra := (size - checksum_size(size)) % meta.page_size:
             found = f"{extra} bytes after its last page: it is truncated, or something was appended"
-            raise cut_off(name, "a database that ends with a page or with its SHA-256", found)
+            raise truncated_file_error(name, "a database that ends with a page or with its SHA-256", found)
         try:
-            is_from_etcd = is_of_etcd(reader(file))
+            is_from_etcd = is_etcd_database(file_reader(file))
         except (ValueError, OverflowError) as error:
             raise BackupDamaged(name, expected=_EXPECTED, found=str(error), remedy="use another one") from error
         if not is_from_etcd:
@@ -267,8 +267,8 @@ def _files_below(folder: Path, name: str) -> list[Path]:
         with file_errors(current := folders.pop()), os.scandir(current) as entries:
             for entry in entries:
                 count += 1
-                if count > MOST_FILES:
-                    raise too_many_files(name)
+                if count > MAX_FILES:
+                    raise too_many_files_error(name)
                 if entry.is_dir(follow_symlinks=False) and entry.name != "lost+found":  # Only root can read lost+found.
                     folders.append(Path(entry.path))
                 elif entry.is_file():

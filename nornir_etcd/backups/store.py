@@ -4,7 +4,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Protocol
 
-from nornir_etcd.backups.files import Input, Output
+from nornir_etcd.backups.files import ReadableFile, WritableFile
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.settings.backups import S3
 from nornir_etcd.settings.defaults import Settings
@@ -29,10 +29,10 @@ class Store(Protocol):
     def read(self, path: str) -> bytes:
         """Return the content of a small file, such as a manifest."""
 
-    def reading(self, path: str) -> AbstractContextManager[Input]:
+    def reading(self, path: str) -> AbstractContextManager[ReadableFile]:
         """Open a file for reading, and close it after the block."""
 
-    def writing(self, path: str) -> AbstractContextManager[Output]:
+    def writing(self, path: str) -> AbstractContextManager[WritableFile]:
         """Create a file, which appears when the block ends without an error. An existing file is never replaced.
 
         This also removes the incomplete files that interrupted runs left in the same folder.

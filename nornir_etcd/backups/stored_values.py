@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from nornir_etcd.backups.database_file import DatabaseFile, fill_index
 from nornir_etcd.backups.snapshot import Snapshot
 from nornir_etcd.etcd.database import IS_BRANCH, bucket_root, compact_revision
-from nornir_etcd.etcd.revisions import is_bump, leaves, varint
+from nornir_etcd.etcd.revisions import decode_varint, is_bump, read_leaf_pages
 
 _COLUMNS = ("key", "revision", "step", "created", "has_lease", "page", "start", "size")
 _NAMES_QUERY = """
@@ -141,7 +141,7 @@ class StoredValues:
             self._meta, self._root = bucket_root(self._file.read, b"key")
             head = self._meta.layout.head
             entry = self._meta.layout.leaf
-            for pages, first, count in leaves(self._file.read, self._meta, self._root, self._file.size):
+            for pages, first, count in read_leaf_pages(self._file.read, self._meta, self._root, self._file.size):
                 begin = first - head.size
                 page = head.unpack_from(pages, begin)[0] if head.unpack_from(self._root)[1] & IS_BRANCH else _IN_ROOT
                 for position in range(first, first + count * entry.size, entry.size):
@@ -167,7 +167,7 @@ def _parse_key_value(pages: bytearray, position: int, size: int) -> _ParsedKeyVa
     start = position
     while position < end:
         tag = pages[position]
-        number, position = varint(pages, position + 1)
+        number, position = decode_varint(pages, position + 1)
         if tag == _KEY_TAG:
             key = pages[position : position + number]
             position += number

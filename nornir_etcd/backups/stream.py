@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import BinaryIO
 
-from nornir_etcd.backups.files import Input
+from nornir_etcd.backups.files import ReadableFile
 from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError
 
-CHUNK = 1024 * 1024
+CHUNK_BYTES = 1024 * 1024
 """Bytes to read at once."""
-GIB = 1024 * CHUNK
+GIB = 1024 * CHUNK_BYTES
 USABLE_PERCENT = 95
 """Share of TMPDIR's free space that a temporary copy may fill. Other programs, such as etcd, may use the same disk."""
 
@@ -26,7 +26,9 @@ class Stream:
         tell: called with the number of bytes that have been read.
     """
 
-    def __init__(self, source: Input, name: str, packing: str = "", tell: Callable[[int], None] | None = None) -> None:
+    def __init__(
+        self, source: ReadableFile, name: str, packing: str = "", tell: Callable[[int], None] | None = None
+    ) -> None:
         self.name = name
         self.position = 0
         self._source = source
@@ -70,7 +72,7 @@ def unpacking_errors(name: str, packing: str) -> Iterator[None]:
         if isinstance(error, OSError) and error.strerror:  # For bad data, gzip and bz2 raise OSError without an errno.
             raise BackupError(name, found=f"cannot be read: {error.strerror}") from error
         if isinstance(error, EOFError) or "unexpected end of data" in str(error):  # That text comes from tarfile.
-            raise truncated(name, packing) from error
+            raise truncated_archive_error(name, packing) from error
         found = f"the {packing} file is damaged ({str(error)[:80]!r})"
         raise BackupDamaged(name, found=found, remedy="use another one") from error
 
@@ -93,41 +95,41 @@ def temporary_copy(stream: Stream, max_bytes: int, content: str, min_bytes: int 
             free = shutil.disk_usage(tempfile.gettempdir()).free
             _check_room(min_bytes, free)
             file = opened.enter_context(tempfile.TemporaryFile(buffering=0))
-            while unwritten := memoryview(stream.read(CHUNK)):
+            while unwritten := memoryview(stream.read(CHUNK_BYTES)):
                 if stream.position > max_bytes:
-                    raise over_limit(stream.name, f"{max_bytes // CHUNK:,} MiB for {content}")
+                    raise over_limit_error(stream.name, f"{max_bytes // CHUNK_BYTES:,} MiB for {content}")
                 _check_room(stream.position, free)
                 while unwritten:
                     unwritten = unwritten[file.write(unwritten) :]
         except OSError as error:
-            raise no_room(error.strerror or str(error)) from error
+            raise no_space_error(error.strerror or str(error)) from error
         yield file
 
 
 def _check_room(size: int, free: int) -> None:
     needed = size * 100 // USABLE_PERCENT
     if needed > free:
-        sizes = f"{free // CHUNK:,} MiB free, and the snapshot needs at least {needed // CHUNK + 1:,} MiB"
-        raise no_room(f"{sizes}, because it may only fill {USABLE_PERCENT} %")
+        sizes = f"{free // CHUNK_BYTES:,} MiB free, and the snapshot needs at least {needed // CHUNK_BYTES + 1:,} MiB"
+        raise no_space_error(f"{sizes}, because it may only fill {USABLE_PERCENT} %")
 
 
-def no_room(reason: str) -> BackupError:
+def no_space_error(reason: str) -> BackupError:
     """Return the error for a temporary file that cannot be written."""
     folder = tempfile.tempdir or "TMPDIR"  # gettempdir() raises if no folder can be written
     remedy = "free space there, or set TMPDIR to a folder on another disk"
     return BackupError(str(folder), found=f"no room for temporary files: {reason}", remedy=remedy)
 
 
-def over_limit(name: str, limit: str) -> BackupError:
+def over_limit_error(name: str, limit: str) -> BackupError:
     """Return the error for a file that exceeds a limit."""
     return BackupError(name, found=f"it exceeds the limit of {limit}", remedy="pass the snapshot itself, unpacked")
 
 
-def truncated(name: str, packing: str) -> BackupDamaged:
+def truncated_archive_error(name: str, packing: str) -> BackupDamaged:
     """Return the error for a truncated archive or compressed file."""
-    return cut_off(name, f"a complete {packing} file", "a truncated archive")
+    return truncated_file_error(name, f"a complete {packing} file", "a truncated archive")
 
 
-def cut_off(name: str, expected: str, found: str) -> BackupDamaged:
+def truncated_file_error(name: str, expected: str, found: str) -> BackupDamaged:
     """Return the error for a truncated file of any type."""
     return BackupDamaged(name, expected=expected, found=found, remedy="copy it again, or use another one")

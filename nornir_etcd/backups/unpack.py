@@ -26,7 +26,7 @@ _CHUNK_BYTES = 1024 * 1024
 _MAX_COPY_BYTES = 16 * _CHUNK_BYTES
 
 
-def header(name: str, mode: int, size: int, time: datetime) -> bytes:
+def tar_header(name: str, mode: int, size: int, time: datetime) -> bytes:
     """Return the tar header for a file.
 
     Raises:
@@ -42,17 +42,17 @@ def header(name: str, mode: int, size: int, time: datetime) -> bytes:
     return entry.tobuf(tarfile.GNU_FORMAT)
 
 
-def padding(size: int) -> bytes:
+def tar_padding(size: int) -> bytes:
     """Return the zero bytes that pad a file of this size to a whole number of tar blocks."""
     return bytes(-size % tarfile.BLOCKSIZE)
 
 
-def damaged(where: str, expected: str, actual: str) -> BackupDamaged:
+def damaged_backup_error(where: str, expected: str, actual: str) -> BackupDamaged:
     """Return the error for a damaged backup."""
     return BackupDamaged(where, expected=expected, found=actual, remedy="the backup is damaged: use another one")
 
 
-class Unpacking:
+class ArchiveUnpacker:
     """An output stream that unpacks and verifies the compressed tar that is written to it.
 
     The names, order and sizes of the files are taken from the manifest, not from the tar's headers.
@@ -84,7 +84,7 @@ class Unpacking:
             while not (self._zstd.needs_input or self._zstd.eof):
                 self._unpack(self._zstd.decompress(b"", _CHUNK_BYTES))
         except (ZstdError, EOFError) as error:
-            raise damaged(self._name, "data compressed with zstd", "other data") from error
+            raise damaged_backup_error(self._name, "data compressed with zstd", "other data") from error
         return len(data)
 
     def finish(self) -> dict[str, Path]:
@@ -94,11 +94,11 @@ class Unpacking:
             BackupError: files are missing, or the archive belongs to another cluster.
         """
         if not self._is_complete or not self._zstd.eof:
-            raise damaged(self._name, f"{len(self._manifest.files)} files", "a truncated archive")
+            raise damaged_backup_error(self._name, f"{len(self._manifest.files)} files", "a truncated archive")
         # Anyone who writes to the store can put an encrypted archive under the name of another cluster, whose hosts
         # would then get its data. They cannot change the copy of the manifest inside it.
         if self._manifest.recipients and self._cluster_in_copy != self._manifest.cluster:
-            raise damaged(self._name, "an archive of this cluster", "that of another one")
+            raise damaged_backup_error(self._name, "an archive of this cluster", "that of another one")
         self._is_verified = True
         return self._paths
 
@@ -127,7 +127,7 @@ class Unpacking:
         Headers and padding are passed to `len`, which discards them.
         """
         for file in self._manifest.files:
-            yield len(header(file.name, file.mode, file.size, self._manifest.created_at)), len
+            yield len(tar_header(file.name, file.mode, file.size, self._manifest.created_at)), len
             checksum = Checksum()
             with self._create_file(file.name) as write:
 
@@ -137,10 +137,12 @@ class Unpacking:
 
                 yield file.size, consume
             if checksum.sha256 != file.sha256:
-                raise damaged(f"{file.name} in {self._name}", f"SHA-256 {file.sha256}", checksum.sha256)
+                raise damaged_backup_error(f"{file.name} in {self._name}", f"SHA-256 {file.sha256}", checksum.sha256)
             if file.name == DATABASE and not checksum.is_snapshot:
-                raise damaged(f"{file.name} in {self._name}", "", "the snapshot does not match its own SHA-256")
-            yield len(padding(file.size)), len
+                raise damaged_backup_error(
+                    f"{file.name} in {self._name}", "", "the snapshot does not match its own SHA-256"
+                )
+            yield len(tar_padding(file.size)), len
         if self._manifest.recipients:
             yield from self._parts_of_copy()
         self._is_complete = True
@@ -166,6 +168,6 @@ class Unpacking:
         path = self._folder / name
         with file_errors(path):
             private_files.make_private_folder(path.parent)
-            with private_files.created(path) as file:
+            with private_files.create_private_file(path) as file:
                 self._paths[name] = path
                 yield file_errors(path)(file.write)

@@ -12,7 +12,7 @@ from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError
 
 if TYPE_CHECKING:
-    from nornir_etcd.model.backup_manifest import Backup, BackupManifest, Break, Proof
+    from nornir_etcd.model.backup_manifest import Backup, BackupManifest, LineageBreak, RestoreTestResult
     from nornir_etcd.model.cluster import Cluster
     from nornir_etcd.settings.defaults import Settings
 
@@ -44,7 +44,7 @@ def cluster_stores(clusters: Iterable[Cluster]) -> list[ClusterStore]:
     return per_cluster
 
 
-class Listing(NamedTuple):
+class BackupListing(NamedTuple):
     """The backups that were found in one or more stores.
 
     Attributes:
@@ -53,8 +53,8 @@ class Listing(NamedTuple):
         errors: the reasons why stores or backups are missing from the list.
     """
 
-    backups: list[tuple[BackupManifest, Proof | None]]
-    breaks: dict[str, tuple[Break, ...]]
+    backups: list[tuple[BackupManifest, RestoreTestResult | None]]
+    breaks: dict[str, tuple[LineageBreak, ...]]
     errors: list[NornirEtcdError]
 
 
@@ -76,17 +76,20 @@ class VerifiedSnapshot(NamedTuple):
     is_big_endian: bool
 
 
-def list_backups(stores: Sequence[ClusterStore]) -> Listing:
+def list_backups(stores: Sequence[ClusterStore]) -> BackupListing:
     """Return the backups of the given clusters, and of all other clusters in the same stores."""
-    listing = Listing([], {}, [])
+    listing = BackupListing([], {}, [])
     for cluster, store, _ in _with_other_clusters(stores):
         with _collecting_errors(listing.errors):
-            for backup in catalogue.backups(store, cluster):
+            for backup in catalogue.list_complete_backups(store, cluster):
                 with _collecting_errors(listing.errors):
                     listing.backups.append(
-                        (catalogue.backup_manifest_of(store, backup), catalogue.proof_of(store, backup))
+                        (
+                            catalogue.read_backup_manifest(store, backup),
+                            catalogue.read_test_restore_result(store, backup),
+                        )
                     )
-            listing.breaks[cluster] = catalogue.history_of(store, cluster).breaks
+            listing.breaks[cluster] = catalogue.read_backup_history(store, cluster).breaks
     return listing
 
 
@@ -122,7 +125,7 @@ def select_backups(stored: ClusterStore, backup_id: str = "", *, every: bool = F
         BackupDamaged: the cluster has no backup.
         BackupError: the store does not work.
     """
-    complete = catalogue.backups(stored.store, stored.cluster)
+    complete = catalogue.list_complete_backups(stored.store, stored.cluster)
     if not complete:
         raise BackupDamaged(f"{stored.cluster}: no backup in {stored.store.place}")
     if backup_id:
@@ -131,14 +134,14 @@ def select_backups(stored: ClusterStore, backup_id: str = "", *, every: bool = F
     return complete if every else complete[-1:]
 
 
-def breaks_before(stored: ClusterStore, backups: Iterable[Backup]) -> list[Break]:
+def breaks_before(stored: ClusterStore, backups: Iterable[Backup]) -> list[LineageBreak]:
     """Return the open breaks in the cluster's lineage that precede the newest of the given backups.
 
     Raises:
         BackupError: the store does not work.
     """
     newest = max((backup.id for backup in backups), default="")
-    return [gap for gap in catalogue.history_of(stored.store, stored.cluster).breaks if gap.after < newest]
+    return [gap for gap in catalogue.read_backup_history(stored.store, stored.cluster).breaks if gap.after < newest]
 
 
 def verify_backup(stored: ClusterStore, backup: Backup, begin: BeginTransfer) -> VerifiedBackup:
@@ -149,7 +152,7 @@ def verify_backup(stored: ClusterStore, backup: Backup, begin: BeginTransfer) ->
     """
     from nornir_etcd.backups.archive import verify_archive  # noqa: PLC0415 - it loads pyrage and zstd
 
-    manifest = catalogue.backup_manifest_of(stored.store, backup)
+    manifest = catalogue.read_backup_manifest(stored.store, backup)
     size = manifest.archive.size if manifest.archive else 0
     identity = Path(path) if (path := stored.settings.etcd_backup_identity) else None
     return VerifiedBackup(size, with_files=verify_archive(stored.store, manifest, identity, begin(size)))
@@ -168,7 +171,7 @@ def verify_snapshot(
     with folder.file_errors(path):
         progress = begin(snapshot.file_status(path).st_size)
         with snapshot.open_snapshot(path, name, identities, progress) as opened:
-            entries = contents.Contents(opened, lambda _: None)
+            entries = contents.SnapshotContents(opened, lambda _: None)
             keys = sum(key_size > 0 for _, key_size, *_ in entries)
     return VerifiedSnapshot(
         opened.name, entries.size, entries.revision, keys, opened.has_checksum, opened.is_big_endian
@@ -183,6 +186,6 @@ def prune_store(stored: ClusterStore, *, dry_run: bool = False) -> Iterator[str]
     """
     if not dry_run:
         stored.store.remove_abandoned(stored.cluster)
-    keep = catalogue.Keep.from_settings(stored.settings)
+    keep = catalogue.RetentionPolicy.from_settings(stored.settings)
     for path in catalogue.prune_backups(stored.store, stored.cluster, keep, dry_run=dry_run):
         yield f"{stored.store.place}/{path}"

@@ -20,7 +20,7 @@ from typing import Any, TypeVar, cast
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import BackupError
 
-LIMIT = 60.0
+TIMEOUT_SECONDS = 60.0
 """Time limit for one file operation. A sleeping drive may need half of this time to wake up."""
 
 _EXIT_SECONDS = 1.0
@@ -28,7 +28,7 @@ _CHILD_CODE = (
     "import sys; sys.path.append({!r}); from nornir_etcd.backups.folder import serve_steps; serve_steps({}, {!r})"
 )
 _Method = TypeVar("_Method", bound=Callable[..., Any])
-_failed: dict[Path, float] = {}
+_timed_out_at: dict[Path, float] = {}
 """The monotonic time of each folder's last timeout. Calls soon after it fail at once, instead of waiting again."""
 
 
@@ -71,14 +71,14 @@ class WatchedFolder(FolderStore):
             BackupError: it failed, or did not end in time.
         """
         remedy = "check this disk or network drive, then run again"
-        timeout_error = BackupError(self.place, found=f"no answer within {LIMIT:g} s", remedy=remedy)
+        timeout_error = BackupError(self.place, found=f"no answer within {TIMEOUT_SECONDS:g} s", remedy=remedy)
         with self._lock:
-            if time.monotonic() - _failed.get(self._root, -LIMIT) < LIMIT:
+            if time.monotonic() - _timed_out_at.get(self._root, -TIMEOUT_SECONDS) < TIMEOUT_SECONDS:
                 raise timeout_error
             process = self._process = self._process or self._start()
             try:
                 self._connection.send((name, arguments))
-                if not self._connection.poll(LIMIT):
+                if not self._connection.poll(TIMEOUT_SECONDS):
                     raise TimeoutError  # noqa: TRY301 - the process is ended below
                 result, error, cause = self._connection.recv()
             except BaseException as failure:  # After any error, even an interrupt, the call may still be running.
@@ -89,7 +89,7 @@ class WatchedFolder(FolderStore):
                 status = process.returncode
                 process.kill()  # The child must not continue later, nor answer the next call.
                 if isinstance(failure, TimeoutError):
-                    _failed[self._root] = time.monotonic()
+                    _timed_out_at[self._root] = time.monotonic()
                     raise timeout_error from failure
                 if isinstance(failure, (OSError, EOFError, MemoryError)):
                     raise self._process_error("failed", failure, status) from failure

@@ -2,12 +2,12 @@
 
 import re
 
-from nornir_etcd.model.commands import quoted
+from nornir_etcd.model.commands import quote_word
 from nornir_etcd.model.state import ClusterState, outsiders
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.instructions.deployment import change_flags
-from nornir_etcd.plan.instructions.etcdctl import on_controller
-from nornir_etcd.plan.instructions.members import change_members, replace_member, with_move
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.instructions.deployment import flag_instructions
+from nornir_etcd.plan.instructions.etcdctl import etcdctl_on_controller
+from nornir_etcd.plan.instructions.members import membership_instructions, replacement_instructions, with_move_commands
 from nornir_etcd.report.model import Finding
 
 _STARTING_COMMANDS = "deploy|members (?:apply|plan)|recover|restore|upgrade"
@@ -18,14 +18,14 @@ _MEMBERS_REMEDY = _IMMEDIATE_REMEDY.format(r"members apply(?: --hosts ([^ `]+))?
 _DEPLOY_REMEDY = _IMMEDIATE_REMEDY.format(r"deploy(?:`(?=;|$)| --dry-run`[^;]*)")
 
 
-def with_commands(finding: Finding, desired: Desired, state: ClusterState) -> Finding:
+def with_commands(finding: Finding, desired: DesiredState, state: ClusterState) -> Finding:
     """Return a copy of a finding whose remedy lists the commands to type, or names the command that prints them."""
     complete = _remedy_for_inventory if state.cluster.declared else _remedy_for_endpoints
     return finding.model_copy(update={"remedy": complete(finding, desired, state)})
 
 
-def _remedy_for_inventory(finding: Finding, desired: Desired, state: ClusterState) -> str:
-    remedy = with_move(finding.remedy, finding.subject, state)
+def _remedy_for_inventory(finding: Finding, desired: DesiredState, state: ClusterState) -> str:
+    remedy = with_move_commands(finding.remedy, finding.subject, state)
     command = re.search(
         rf"`nornir-etcd ({_STARTING_COMMANDS if state.cluster.has_mutual_tls else _COMMANDS_NEEDING_TLS})\b", remedy
     )
@@ -34,33 +34,35 @@ def _remedy_for_inventory(finding: Finding, desired: Desired, state: ClusterStat
     names = frozenset(member.name for member in state.members)
     subject = desired._replace(scope=names & {finding.subject} or names)
     if finding.code == "cluster.split" and (outside_members := outsiders(state)):
-        return change_members(desired._replace(scope=frozenset(member.name for member in outside_members)), state)
+        return membership_instructions(
+            desired._replace(scope=frozenset(member.name for member in outside_members)), state
+        )
     # The steps for one host depend on those for another, so each finding has the steps for all of them.
     if (match := re.match(_MEMBERS_REMEDY, remedy)) and not state.cluster.leaving:
-        return f"{match[1]}{change_members(desired._replace(scope=names), state)}{remedy[match.end() :]}"
+        return f"{match[1]}{membership_instructions(desired._replace(scope=names), state)}{remedy[match.end() :]}"
     if match := re.match(_DEPLOY_REMEDY, remedy):
-        return f"{change_flags(subject, state)}{remedy[match.end() :]}"
+        return f"{flag_instructions(subject, state)}{remedy[match.end() :]}"
     if "`nornir-etcd certs rotate-ca" in remedy:
         return f"{remedy}; that command cannot change this cluster, so use the tool that has issued its certificates"
     return f"{remedy}; on this cluster, {command[1]} changes nothing, and prints the steps for you to take"
 
 
-def _remedy_for_endpoints(finding: Finding, desired: Desired, state: ClusterState) -> str:
+def _remedy_for_endpoints(finding: Finding, desired: DesiredState, state: ClusterState) -> str:
     remedy = re.sub(
         r"(?<=run `)etcdctl [^`]+",
         lambda match: _with_connection_options(match[0], finding, desired, state),
         finding.remedy,
     )
     match = re.match(_MEMBERS_REMEDY, remedy)
-    if match and (named := state.on([match[2]])) and (steps := replace_member(named[0], desired, state)):
+    if match and (named := state.on([match[2]])) and (steps := replacement_instructions(named[0], desired, state)):
         return steps
     if re.search(rf"`nornir-etcd ({_COMMANDS_NEEDING_TLS})\b", remedy):
         member = (state.on(state.healthy) or state.members)[0]
-        return f"{remedy}; that needs a workspace, which `nornir-etcd adopt {quoted(member.address)}` writes"
+        return f"{remedy}; that needs a workspace, which `nornir-etcd adopt {quote_word(member.address)}` writes"
     return remedy
 
 
-def _with_connection_options(commands: str, finding: Finding, desired: Desired, state: ClusterState) -> str:
+def _with_connection_options(commands: str, finding: Finding, desired: DesiredState, state: ClusterState) -> str:
     """Return etcdctl commands with connection options: `defrag` for each affected member, the rest for one member."""
     answering = state.on(state.healthy) or list(state.members)
     lines = []
@@ -68,5 +70,5 @@ def _with_connection_options(commands: str, finding: Finding, desired: Desired, 
         members = answering[:1]
         if command.startswith("etcdctl defrag"):
             members = state.on([finding.subject]) or answering
-        lines.append(f"{command} {on_controller(members, desired).options}")
+        lines.append(f"{command} {etcdctl_on_controller(members, desired).options}")
     return "; ".join(lines)

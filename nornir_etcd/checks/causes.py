@@ -28,7 +28,7 @@ from nornir_etcd.report.model import Cause, Finding, Severity
 from nornir_etcd.unknown import Unknown
 
 
-class Key(NamedTuple):
+class FindingKey(NamedTuple):
     """The identity of a finding: its code, and the member or cluster that it is about."""
 
     code: str
@@ -38,22 +38,22 @@ class Key(NamedTuple):
 RANKS = {Severity.WARNING: 1, Severity.UNKNOWN: 2, Severity.CRITICAL: 3}
 """The order of severities. A cause never ranks below its effect, so the exit code does not depend on causes."""
 BAD_CERTIFICATES = ("cert.expiring", "cert.chain", "cert.sans", "cert.usages")
-STOPPED = ("manifest.drift", "member.data", "member.missing")
+STOP_CAUSES = ("manifest.drift", "member.data", "member.missing")
 """The codes that may explain why a container does not run.
 
 `manifest.drift` only does if the definition is missing: a mere difference is a warning, which ranks too low.
 """
-FOLLOWS: dict[str, tuple[str, ...]] = {
+POSSIBLE_CAUSES: dict[str, tuple[str, ...]] = {
     "member.missing": ("cluster.split", "tls.peer_scheme"),
     "member.unexpected": ("tls.peer_scheme",),
     "member.data": ("cluster.split", "member.missing"),
-    "container.down": ("host.ports", *STOPPED),
+    "container.down": ("host.ports", *STOP_CAUSES),
     "container.image": ("container.down", "manifest.drift", "member.version"),
     "container.restarts": ("container.down",),
     "member.unstarted": ("member.data", "container.down", "host.unreachable"),
     # Between two restarts, nothing listens on the ports, although the container may exist.
-    "client.unreachable": ("container.down", "host.unreachable", *STOPPED),
-    "peer.unreachable": ("container.down", "host.unreachable", *STOPPED),
+    "client.unreachable": ("container.down", "host.unreachable", *STOP_CAUSES),
+    "peer.unreachable": ("container.down", "host.unreachable", *STOP_CAUSES),
     "peer.mesh": ("peer.unreachable", "container.down", "host.unreachable", "member.missing", "peer.mesh"),
     "member.unhealthy": (
         "cluster.split",
@@ -95,7 +95,7 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
     "version.skew": ("member.version",),
 }
 """For each code, the codes of the findings that may cause it, the most likely first."""
-MENTIONS = {
+REQUIRED_EVIDENCE = {
     ("manifest.drift", "container.image"): "image:",
     ("manifest.drift", "member.version"): "image:",
     ("manifest.drift", "member.client_urls"): "--advertise-client-urls",
@@ -103,16 +103,16 @@ MENTIONS = {
     ("cluster.alarm", "member.db.fragmentation"): "NOSPACE",
 }
 """The text that a cause's evidence must contain, by the codes of the cause and of its effect."""
-SILENT = ("member.unhealthy", "client.unreachable", "peer.unreachable", "host.unreachable")
+NO_ANSWER_CODES = ("member.unhealthy", "client.unreachable", "peer.unreachable", "host.unreachable")
 """The codes that say that a member or host does not answer. Only these can be a cause while they are unknown."""
-UNREAD = {
+CAUSES_OF_UNKNOWN = {
     "host": ("host.unreachable",),
-    "endpoint": ("cluster.split", *SILENT, "cluster.quorum", "member.missing", "member.unstarted"),
+    "endpoint": ("cluster.split", *NO_ANSWER_CODES, "cluster.quorum", "member.missing", "member.unstarted"),
 }
 """The codes that may explain why a check's result is unknown, by the source that the check reads."""
 
 
-def explained(
+def with_causes(
     findings: Sequence[Finding],
     facts: ClusterFacts,
     kinds: Iterable[Kind],
@@ -130,7 +130,7 @@ def explained(
     """
 
     @cache  # This runs only on demand, because most warnings have no possible cause.
-    def all_findings() -> dict[Key, Finding]:
+    def all_findings() -> dict[FindingKey, Finding]:
         return {_key(finding): finding for finding in check(facts)}
 
     reported = set(map(_key, findings))
@@ -140,12 +140,12 @@ def explained(
     problems = {_key(finding): finding for finding in (*findings, *host_findings) if finding.severity in RANKS}
 
     @cache
-    def problems_without(*members: str) -> set[Key]:
+    def problems_without(*members: str) -> set[FindingKey]:
         remaining = _facts_without_members(facts, members)
         findings = check(remaining) if remaining.state.members else ()
         return {_key(finding) for finding in findings if finding.severity in RANKS}
 
-    def vanishes(key: Key, *members: str) -> bool:
+    def vanishes(key: FindingKey, *members: str) -> bool:
         """Return whether a finding disappears without these members.
 
         If `check` does not reproduce the finding, return whether its message names all of them.
@@ -168,14 +168,22 @@ def explained(
 
 
 def _find_causes(
-    problems: Mapping[Key, Finding], facts: ClusterFacts, reads: Mapping[str, Sources], vanishes: Callable[..., bool]
-) -> dict[Key, Key]:
+    problems: Mapping[FindingKey, Finding],
+    facts: ClusterFacts,
+    reads: Mapping[str, Sources],
+    vanishes: Callable[..., bool],
+) -> dict[FindingKey, FindingKey]:
     """Return the cause of each finding that has one."""
-    causes: dict[Key, Key] = {}
+    causes: dict[FindingKey, FindingKey] = {}
     for key, finding in problems.items():
-        codes = [*FOLLOWS.get(finding.code, ())]
+        codes = [*POSSIBLE_CAUSES.get(finding.code, ())]
         if finding.severity is Severity.UNKNOWN and EXCEPTION not in finding.evidence:
-            codes += [code for source in UNREAD if source in reads.get(finding.code, ()) for code in UNREAD[source]]
+            codes += [
+                code
+                for source in CAUSES_OF_UNKNOWN
+                if source in reads.get(finding.code, ())
+                for code in CAUSES_OF_UNKNOWN[source]
+            ]
         candidates = [
             candidate
             for code in codes
@@ -193,8 +201,11 @@ def _find_causes(
 
 
 def _correct_for_waivers(
-    causes: Mapping[Key, Key], problems: Mapping[Key, Finding], waived: Collection[Key], vanishes: Callable[..., bool]
-) -> dict[Key, Key]:
+    causes: Mapping[FindingKey, FindingKey],
+    problems: Mapping[FindingKey, Finding],
+    waived: Collection[FindingKey],
+    vanishes: Callable[..., bool],
+) -> dict[FindingKey, FindingKey]:
     """Return the causes, corrected so that a waiver does not cover a finding that has an unwaived cause too.
 
     For example, if one host is known to be down and a second one fails, the lost quorum must count. Such a finding is
@@ -213,13 +224,13 @@ def _correct_for_waivers(
     return corrected
 
 
-def _root_cause(key: Key, causes: Mapping[Key, Key]) -> Key:
+def _root_cause(key: FindingKey, causes: Mapping[FindingKey, FindingKey]) -> FindingKey:
     """Follow the chain of causes from a finding, and return its end: the finding itself if it has no cause."""
     return _root_cause(causes[key], causes) if key in causes else key
 
 
-def _key(finding: Finding) -> Key:
-    return Key(finding.code, finding.subject)
+def _key(finding: Finding) -> FindingKey:
+    return FindingKey(finding.code, finding.subject)
 
 
 def _can_explain(cause: Finding, finding: Finding) -> bool:
@@ -233,16 +244,18 @@ def _can_explain(cause: Finding, finding: Finding) -> bool:
     if finding.code == "member.unhealthy" and is_valid:
         return False
     lines = [line for text in cause.evidence.values() for line in text.splitlines() if line[:1] != " "]
-    words = [MENTIONS.get((cause.code, finding.code), "")]
+    words = [REQUIRED_EVIDENCE.get((cause.code, finding.code), "")]
     if finding.code == "flags.unequal" and cause.severity is Severity.WARNING:
         words = list(finding.evidence)  # The keys of the evidence are the flags that differ.
     if lines and not any(word in line for word in words for line in lines):
         return False
-    is_known = cause.severity is not Severity.UNKNOWN or cause.code in SILENT
+    is_known = cause.severity is not Severity.UNKNOWN or cause.code in NO_ANSWER_CODES
     return is_known and RANKS[cause.severity] >= RANKS[finding.severity]
 
 
-def _most_likely_cause(key: Key, candidates: Sequence[Key], cluster: str, vanishes: Callable[..., bool]) -> Key | None:
+def _most_likely_cause(
+    key: FindingKey, candidates: Sequence[FindingKey], cluster: str, vanishes: Callable[..., bool]
+) -> FindingKey | None:
     """Return the candidate that best explains a finding, or None if none does.
 
     Args:

@@ -16,7 +16,7 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
     from nornir_etcd.model.encryption import EncryptionState
-    from nornir_etcd.model.lineage import Newest
+    from nornir_etcd.model.lineage import NewestBackups
 
 
 class Concern(NamedTuple):
@@ -37,7 +37,7 @@ class ClusterFacts:
     authority: AuthorityReport | None = None  # the CAs in the controller's folder; None if there are none
     client: bytes | None = None  # PEM of the controller's client certificate for etcd
     concern: Concern = field(default_factory=Concern)  # the planned changes (preflight)
-    backups: Maybe[Newest] | None = None  # the newest backups in the store; None if the store was not read
+    backups: Maybe[NewestBackups] | None = None  # the newest backups in the store; None if the store was not read
     uneditable: Mapping[str, Fault] = field(default_factory=dict)  # why deploy cannot edit a definition, by host name
     left_out: Collection[str] = ()  # codes of the checks that do not run, because the hosts were not read
     is_maintained: bool = False  # whether this run has just done all the maintenance that it can

@@ -129,17 +129,17 @@ def started_hosts(facts: ClusterFacts, member: str) -> bool:
     return member in facts.concern.started and answering_hosts(facts, member)
 
 
-def with_programs(facts: ClusterFacts, member: str) -> bool:
+def has_host_binaries(facts: ClusterFacts, member: str) -> bool:
     """Only members whose etcd binaries are installed on the host."""
     return facts.state.member(member).deploy_mode.uses_host_binaries
 
 
-def with_metrics(facts: ClusterFacts, member: str) -> bool:
+def has_metrics(facts: ClusterFacts, member: str) -> bool:
     """Only members whose HTTP port can be reached, unless you select the check. `member.probes` reports the others."""
     return facts.has_selection or not isinstance(facts.state.member(member).endpoint.metrics, NoHttp)
 
 
-def startable(facts: ClusterFacts, member: str) -> bool:
+def is_startable(facts: ClusterFacts, member: str) -> bool:
     """Only members of an inventory that are started in a known way."""
     return declared(facts, member) and facts.state.member(member).deploy_mode.can_start
 

@@ -24,7 +24,7 @@ class Decision(NamedTuple):
     note: str = ""
 
 
-def maintenance(state: ClusterReport, problem: str) -> Decision:
+def decide_maintenance(state: ClusterReport, problem: str) -> Decision:
     """Decide whether maintenance runs. With a `problem`, it only repairs a full database or an interrupted step."""
     if not problem:
         return Decision(runs=True)
@@ -33,7 +33,7 @@ def maintenance(state: ClusterReport, problem: str) -> Decision:
     return Decision(runs=False, note=f"not maintained, because {problem}")
 
 
-def renewal(state: ClusterReport, problem: str, settings: Settings, now: datetime) -> Decision:
+def decide_renewal(state: ClusterReport, problem: str, settings: Settings, now: datetime) -> Decision:
     """Decide whether certificates are renewed. With a `problem`, renewal waits until they are about to expire."""
     days = min(settings.etcd_renew_days, settings.etcd_cert_critical_days) if problem else settings.etcd_renew_days
     if _expires_within(state, days, now):

@@ -1,13 +1,13 @@
 """Finds in the members' logs since when a member has been unreachable, or an alarm has been raised."""
 
-from nornir_etcd.etcd.log_entries import lost_at, raised_at
+from nornir_etcd.etcd.log_entries import alarm_raised_at, peer_lost_at
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.model import Finding, Severity
 from nornir_etcd.unknown import Unknown
 
-GONE = ("host.unreachable", "container.down", "peer.unreachable")
+MEMBER_LOST_CODES = ("host.unreachable", "container.down", "peer.unreachable")
 """The codes of the findings that, if critical, mean that a member's peers have lost contact with it."""
 
 
@@ -19,10 +19,14 @@ def with_onset(finding: Finding, state: ClusterState) -> Finding:
         return finding
     since = None
     if finding.code == "cluster.alarm":
-        since = max(filter(None, (raised_at(log, finding.evidence["alarm"]) for log in logs.values())), default=None)
-    elif finding.code in GONE:
+        since = max(
+            filter(None, (alarm_raised_at(log, finding.evidence["alarm"]) for log in logs.values())), default=None
+        )
+    elif finding.code in MEMBER_LOST_CODES:
         peer = _member_id(state.member(finding.subject), state)
-        since = min(filter(None, (lost_at(log, peer, hosts[name].clock) for name, log in logs.items())), default=None)
+        since = min(
+            filter(None, (peer_lost_at(log, peer, hosts[name].clock) for name, log in logs.items())), default=None
+        )
     return finding.model_copy(update={"since": since})
 
 

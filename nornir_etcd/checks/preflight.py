@@ -21,14 +21,14 @@ from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.model import Finding, Severity
 
 if TYPE_CHECKING:
-    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.plan.desired import DesiredState
 
 CHECKS = (fitness.check, kubelet.check, network.check)
 KINDS = tuple(kind for checks in CHECKS for kind in checks.kinds)
 """The kinds of findings of the preflight checks, which run before a change."""
 
 
-def concern(desired: Desired, plan: Plan, *, starts_members: bool = True) -> Concern:
+def affected_hosts(desired: DesiredState, plan: Plan, *, starts_members: bool = True) -> Concern:
     """Return the hosts that a plan writes to or starts a member on. For a refused plan, assume all hosts in scope."""
     if plan.refusals:
         return Concern(desired.scope, desired.scope if starts_members else frozenset())

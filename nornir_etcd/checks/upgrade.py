@@ -16,7 +16,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.model import Finding, Severity
 
-REQUIRED = {
+REQUIRED_CODES = {
     "member.missing",
     "member.unlisted",
     "member.unstarted",
@@ -29,7 +29,7 @@ REQUIRED = {
     "cluster.hash",
 }
 """The codes of the findings that must be ok before an upgrade."""
-OF_THE_WHOLE = {"cluster.quorum", "cluster.leader", "cluster.hash", "member.data"}
+CLUSTER_WIDE_CODES = {"cluster.quorum", "cluster.leader", "cluster.hash", "member.data"}
 """The codes of the findings that depend on the whole cluster, and may be unknown just because a member is down."""
 
 
@@ -49,9 +49,9 @@ def upgrade_findings(facts: ClusterFacts, unfinished: Collection[str], *, starte
     agreement = consensus.check(replace(facts, state=state))
     for findings in (membership.check(facts), agreement, database.check(facts), data.check(facts)):
         for finding in findings:
-            if finding.code not in REQUIRED or finding.severity is Severity.OK:
+            if finding.code not in REQUIRED_CODES or finding.severity is Severity.OK:
                 continue
-            may_be_side_effect = finding.code in OF_THE_WHOLE and finding.severity is not Severity.CRITICAL
+            may_be_side_effect = finding.code in CLUSTER_WIDE_CODES and finding.severity is not Severity.CRITICAL
             if finding.subject not in unfinished and not (may_be_side_effect and (unfinished or started)):
                 yield finding
 

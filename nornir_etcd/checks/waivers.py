@@ -13,7 +13,7 @@ from nornir_etcd.checks import selection
 from nornir_etcd.checks.kinds import NOTHING, Kind
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import Finding, Severity, Waiver
-from nornir_etcd.settings.waivers import EVERY, WaiverRule
+from nornir_etcd.settings.waivers import ALL_SUBJECTS, WaiverRule
 
 KIND = Kind(
     "waiver.expired",
@@ -59,7 +59,7 @@ def expired_waivers(cluster: Cluster, today: date) -> Iterator[Finding]:
     """Yield a finding for each expired waiver, so that somebody reviews it."""
     ended = [rule for rule in rules(cluster) if _has_expired(rule, today)]
     for rule in ended:
-        subject = "" if rule.subject == EVERY else f" for {rule.subject}"
+        subject = "" if rule.subject == ALL_SUBJECTS else f" for {rule.subject}"
         yield Finding(
             code=KIND.code,
             severity=Severity.WARNING,
@@ -94,7 +94,7 @@ def unmatched_waivers(cluster: Cluster, kinds: Sequence[Kind], names: Collection
 
 def _unmatched_subject(subject: str, names: Collection[str]) -> str:
     """Return an error with the remedy if a waiver's subject is neither a host nor a cluster; empty if it is one."""
-    if subject == EVERY or subject in names:
+    if subject == ALL_SUBJECTS or subject in names:
         return ""
     if "," in subject or " " in subject:
         remedy = "write one waiver for each"
@@ -110,6 +110,6 @@ def _has_expired(rule: WaiverRule, today: date) -> bool:
 
 def _with_waiver(finding: Finding, valid: Sequence[WaiverRule]) -> Finding:
     for rule in valid if finding.severity is not Severity.OK else ():
-        if rule.subject in (EVERY, finding.subject) and selection.matches(rule.code, finding.code):
+        if rule.subject in (ALL_SUBJECTS, finding.subject) and selection.matches(rule.code, finding.code):
             return finding.model_copy(update={"waiver": Waiver(reason=rule.reason, until=rule.until)})
     return finding

@@ -9,11 +9,7 @@ import typer
 
 from nornir_etcd import runbooks
 from nornir_etcd.cli.command import commands
-from nornir_etcd.cli.options import ConfigOption
-from nornir_etcd.cli.options import SettingsOption
-from nornir_etcd.report.exit_codes import DAMAGED
-from nornir_etcd.runbooks.arguments import names_backup
-
+from nornir_etcd.cli.options import ConfigOption, SettingsOption
 
 app = commands("Save, list, verify and remove backups.", {"create": runbooks.backup})
 
@@ -22,7 +18,7 @@ app = commands("Save, list, verify and remove backups.", {"create": runbooks.bac
 def list_(
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    form: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
+    output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """List the backups of all clusters. Includes clusters in the same store that are not in the inventory.
 
@@ -30,7 +26,7 @@ def list_(
     """
     from nornir_etcd.cli.handlers.backup import print_backups  # noqa: PLC0415 - keeps --help quick
 
-    print_backups(config, settings, form)
+    print_backups(config, settings, output_format)
 
 
 @app.command()

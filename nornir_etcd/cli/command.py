@@ -19,19 +19,19 @@ import typer
 
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.help import CommandWithHelp, GroupWithHelp
-from nornir_etcd.cli.interrupt import CONTINUES
+from nornir_etcd.cli.interrupt import RERUN_ADVICE
 from nornir_etcd.cli.lockfile import LockHeld, hold_lock_file
 from nornir_etcd.cli.options import (
     CommonOptions,
     source_file,
     split_pairs,
 )
-from nornir_etcd.cli.parameters import offered, option_names, option_values, own_arguments
-from nornir_etcd.cli.streams import outlive_readers
-from nornir_etcd.cli.words import read_words
+from nornir_etcd.cli.parameters import option_names, option_values, typer_parameters, user_argument_names
+from nornir_etcd.cli.streams import ignore_broken_pipes
+from nornir_etcd.cli.words import preprocess_arguments
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.report.exit_codes import INTERRUPTED, NOT_CHECKED, USAGE
-from nornir_etcd.spelling import spelled_as_options
+from nornir_etcd.spelling import use_option_names
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
@@ -41,7 +41,7 @@ logger = logging.getLogger(__name__)
 
 _SHORT_RUNS = ("nornir_etcd.runbooks.verify", "nornir_etcd.runbooks.deploy")
 """Commands that read all hosts, and often nothing else. For them, the time of a login matters."""
-SETTINGS = {"help_option_names": ["--help", "-h"]}
+CONTEXT_SETTINGS = {"help_option_names": ["--help", "-h"]}
 """Typer's `context_settings` for `nornir-etcd` and for scripts."""
 
 
@@ -51,7 +51,7 @@ def command(runbook: Callable[..., Report]) -> Callable[..., None]:
     Args:
         runbook: takes Nornir, and some of the arguments of `nornir_etcd.runbooks`, which become options.
     """
-    options = offered(runbook)
+    options = typer_parameters(runbook)
 
     def run(**typed: Any) -> None:
         values = option_values(options, typed)
@@ -112,13 +112,13 @@ def run_app(app: typer.Typer) -> None:
     With --exit-style=nagios, usage errors follow that style too. Typer exits on a usage error before it has parsed the
     options, so this function looks for that option in the raw arguments.
     """
-    outlive_readers()
+    ignore_broken_pipes()
     _correct_environment()
-    words, warnings = read_words(app, sys.argv[1:])
+    words, warnings = preprocess_arguments(app, sys.argv[1:])
     for warning in warnings:
         prompts.warn(warning)
     try:
-        with spelled_as_options({**option_names(), "executor": "--dask", "accept_unknown": "--accept-unknown"}):
+        with use_option_names({**option_names(), "executor": "--dask", "accept_unknown": "--accept-unknown"}):
             app(words)
     except _RunbookExit:
         raise
@@ -154,8 +154,8 @@ def rarely_collect_garbage() -> None:
 def run_as_script(runbook: Callable[..., Report]) -> None:
     """Run one runbook as a whole command line. This is the implementation of `nornir_etcd.cli.script`."""
     app = typer.Typer(add_completion=False, pretty_exceptions_enable=False, rich_markup_mode=None)
-    with prompts.errors_reported():
-        app.command(cls=CommandWithHelp, context_settings=SETTINGS)(command(runbook))
+    with prompts.exit_on_error():
+        app.command(cls=CommandWithHelp, context_settings=CONTEXT_SETTINGS)(command(runbook))
     rarely_collect_garbage()
     run_app(app)
 
@@ -165,7 +165,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     from nornir_etcd.cli import last_run
     from nornir_etcd.cli.handlers.startup import check_command_options, load_nornir
 
-    user_arguments = {name: values[name] for name in own_arguments(runbook)}
+    user_arguments = {name: values[name] for name in user_argument_names(runbook)}
     values = {name: value for name, value in values.items() if name not in user_arguments}
     # Only `usage --from FILE` needs no inventory. The other commands that take --from have --dry-run.
     needs_hosts = "dry_run" in values or not source_file(values)
@@ -174,7 +174,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     last_report_path = None
     try:
         if session.only_changes:
-            last_report_path = last_run.checked(session.only_changes)
+            last_report_path = last_run.check_report_path(session.only_changes)
         check_command_options(session, values)
         with hold_lock_file(session.lock) if session.lock else nullcontext():
             nr = load_nornir(session, needs_hosts=needs_hosts)
@@ -186,7 +186,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
             from nornir_etcd.cli.handlers.runbook import run_and_report
 
             code, interrupted = run_and_report(runbook, session, nr, values, user_arguments)
-        return prompts.print_failure(style, INTERRUPTED, f"interrupted; {CONTINUES}") if interrupted else code
+        return prompts.print_failure(style, INTERRUPTED, f"interrupted; {RERUN_ADVICE}") if interrupted else code
     except LockHeld as error:
         return prompts.print_failure(style, NOT_CHECKED, str(error))
     except NornirEtcdError as error:
@@ -194,7 +194,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     except Exception as error:  # A bug gets one line on stderr, and its traceback goes to the log.
         logger.exception("the run ended early")
         lines = [f"internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"]
-    is_repeated = last_report_path and not last_run.is_new_failure(last_report_path, runbook.__name__, lines)
+    is_repeated = last_report_path and not last_run.record_failure(last_report_path, runbook.__name__, lines)
     if is_repeated and style != "nagios" and not prompts.is_interactive():
         return USAGE
     return prompts.print_failure(style, USAGE, *lines)

@@ -17,7 +17,7 @@ from typer.main import get_command
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.util import textfile
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 SHELLS = ("bash", "zsh", "fish")
 FILES = 3
@@ -51,7 +51,7 @@ def complete_words(app: typer.Typer, words: Sequence[str]) -> int:
     if kind == "NAME,...":
         proposals = [(value, "") for value in _hosts(Path(context.params.get("config") or "config.yaml"), start)]
     for value, text in proposals:
-        print(f"{option}{value}\t{harmless(text)}")  # noqa: T201 - the shell reads it
+        print(f"{option}{value}\t{escape_controls(text)}")  # noqa: T201 - the shell reads it
     return 0 if proposals or kind not in {"DIR", "FILE", "PATH", ""} else FILES
 
 

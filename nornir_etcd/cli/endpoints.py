@@ -16,12 +16,12 @@ from nornir.plugins.runners import ThreadedRunner
 from nornir_etcd.engine.inventory import GROUP, EndpointInventory
 from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
-from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILES, channel_credentials, load_pem_file
+from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILES_REMEDY, channel_credentials, load_pem_file
 from nornir_etcd.exceptions import InventoryError, PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys
-from nornir_etcd.settings.addresses import endpoint
-from nornir_etcd.settings.problems import Unwanted, shortened
+from nornir_etcd.settings.addresses import parse_endpoint
+from nornir_etcd.settings.problems import InvalidValue, short_repr
 
 _PEM_LOADERS: dict[str, Callable[[bytes], object]]
 _PEM_LOADERS = {"cacert": certificates.load_all, "cert": certificates.load_certificate, "key": keys.load_key}
@@ -78,12 +78,12 @@ def _endpoint_problems(endpoints: Sequence[str], texts: dict[tuple[str, int], st
     """Yield the problems of the endpoints, and add each valid endpoint to `texts`, by address and port."""
     for text in endpoints:
         try:
-            address_and_port = endpoint(text.strip(), CLIENT_PORT)
-        except Unwanted as unwanted:
-            yield f"endpoint: {unwanted.message_for(shortened(text))}"
+            address_and_port = parse_endpoint(text.strip(), CLIENT_PORT)
+        except InvalidValue as unwanted:
+            yield f"endpoint: {unwanted.message_for(short_repr(text))}"
             continue
         if address_and_port in texts:
-            yield f"endpoint: expected each once, found {shortened(text)} after {shortened(texts[address_and_port])}"
+            yield f"endpoint: expected each once, found {short_repr(text)} after {short_repr(texts[address_and_port])}"
         texts.setdefault(address_and_port, text)
     if not endpoints:
         yield "endpoint: pass at least one address"
@@ -95,7 +95,7 @@ def _file_problems(files: Mapping[str, str], endpoints: Sequence[str]) -> Iterat
         return
     if endpoints and all(map(is_plain, endpoints)):
         remedy = "write https://, or pass no certificates if etcd has no TLS"
-        yield f"endpoint: expected https:// together with certificates, found {shortened(endpoints[0])}; {remedy}"
+        yield f"endpoint: expected https:// together with certificates, found {short_repr(endpoints[0])}; {remedy}"
         return
     if "cacert" not in files:
         yield "cert and key: they require cacert"
@@ -109,7 +109,9 @@ def _file_problems(files: Mapping[str, str], endpoints: Sequence[str]) -> Iterat
         try:
             check()
         except PkiError as error:  # noqa: PERF203 - all problems are reported at once
-            error.remedy = error.remedy.replace(FILES, "")  # That part of the remedy only applies to an inventory.
+            error.remedy = error.remedy.replace(
+                FILES_REMEDY, ""
+            )  # That part of the remedy only applies to an inventory.
             faults[str(error)] = None
     yield from faults
     info = None

@@ -11,7 +11,7 @@ from pathlib import Path
 from threading import Thread
 
 from nornir_etcd.engine.checks_list import added_kinds
-from nornir_etcd.engine.dask import connected
+from nornir_etcd.engine.dask import connect_scheduler
 from nornir_etcd.engine.interruption import interrupt
 from nornir_etcd.report.document import to_json_lines
 from nornir_etcd.report.model import ClusterReport, Report
@@ -27,7 +27,7 @@ def executor_for(processes: int | None, scheduler: str) -> Iterator[Executor | N
         InventoryError: the scheduler cannot be used.
     """
     if scheduler:
-        with connected(scheduler) as executor:
+        with connect_scheduler(scheduler) as executor:
             yield executor
     elif processes:
         # Workers hide warnings, as this process does. Otherwise Python would print some after Ctrl-C.
@@ -54,7 +54,7 @@ def _prepare_worker() -> None:
     Thread(target=end_with_parent, daemon=True).start()
 
 
-class Lines:
+class JsonLinesWriter:
     """Writes the report of each cluster to the .jsonl files of --output, as soon as that cluster has finished.
 
     A run on many clusters that writes here returns only a shortened report of each one. So the full reports are kept
@@ -88,7 +88,7 @@ class Lines:
         self._full_reports |= {cluster.name: cluster for cluster in report.clusters if self._keeps_full_reports}
         for path, absolute in self.paths.items():
             try:
-                with os.fdopen(textfile.opened(absolute, os.O_WRONLY | os.O_CREAT | flags), "w") as file:
+                with os.fdopen(textfile.open_safely(absolute, os.O_WRONLY | os.O_CREAT | flags), "w") as file:
                     file.write(line)
             except OSError as error:  # noqa: PERF203 - each file fails alone
                 self.failures[path] = error.strerror or str(error)

@@ -13,7 +13,7 @@ COMMAND_GROUPS = {
     "Disaster": ("undelete", "restore", "recover"),
 }
 """The commands of `nornir-etcd` by heading, in the order of its help. Other commands appear under "More"."""
-MORE = "More"
+OTHER_COMMANDS_HEADING = "More"
 
 WITHOUT_INVENTORY = "Options without an inventory"
 OPTION_GROUPS = {

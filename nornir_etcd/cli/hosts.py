@@ -8,8 +8,6 @@ from typing import Annotated
 import typer
 
 from nornir_etcd.cli.options import ConfigOption
-from nornir_etcd.report.exit_codes import REFUSED, UNREACHED
-
 
 app = typer.Typer(help="Trust the SSH keys of the hosts.", no_args_is_help=True, rich_markup_mode=None)
 

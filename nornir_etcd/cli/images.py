@@ -20,12 +20,12 @@ _FromOption = Annotated[
 def list_(
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    form: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
+    output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """List the images that the hosts need."""
     from nornir_etcd.cli.handlers.images import print_images  # noqa: PLC0415 - keeps --help quick
 
-    print_images(config, settings, form)
+    print_images(config, settings, output_format)
 
 
 @app.command()

@@ -18,7 +18,7 @@ from typing import NoReturn
 from nornir_etcd.report.exit_codes import INTERRUPTED
 
 UNCHANGED = "nothing was changed"
-CONTINUES = "run the same command again: it reads the hosts and continues with the steps that are missing"
+RERUN_ADVICE = "run the same command again: it reads the hosts and continues with the steps that are missing"
 MAX_EXIT_SECONDS = 3
 """The time limit for exiting after Ctrl-C. Printing can block, for example on a terminal stopped with Ctrl-S."""
 
@@ -55,7 +55,7 @@ def on_interrupt(
 
 
 @contextmanager
-def held() -> Iterator[None]:
+def ignore_interrupts() -> Iterator[None]:
     """Ignore Ctrl-C during the block, so that files that belong together are all written."""
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
@@ -65,7 +65,7 @@ def held() -> Iterator[None]:
 
 
 @contextmanager
-def answerable() -> Iterator[None]:
+def keep_prompt_interruptible() -> Iterator[None]:
     """Make sure that Ctrl-C works while the block waits for the user's answer.
 
     Python only handles a signal between two of its instructions. So a signal that arrives just before the wait would

@@ -8,7 +8,7 @@ from pathlib import Path
 from nornir_etcd.cli.saved_report import read_report
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
-from nornir_etcd.report.news import news, work
+from nornir_etcd.report.news import change_lines, news
 from nornir_etcd.report.outputs import check_outputs, save_report
 from nornir_etcd.util import textfile
 
@@ -16,7 +16,7 @@ NO_CLUSTER = "(workspace)"
 """The cluster name under which the error of a run that could not begin is saved. No inventory allows this name."""
 
 
-def checked(path: Path) -> Path:
+def check_report_path(path: Path) -> Path:
     """Check that a report can be saved as JSON at the path of --only-changes, and return the path.
 
     Raises:
@@ -37,17 +37,17 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
     Raises:
         NornirEtcdError: the file cannot be written.
     """
-    before = read(path)
+    before = read_last_report(path)
     if before and (error := _saved_error(before)):
-        yield [report.headline, f"the run works again; the last one failed with: {error}", *work(report)]
+        yield [report.headline, f"the run works again; the last one failed with: {error}", *change_lines(report)]
     else:
         yield news(before, report)
     save_report(report, path, as_json=True)
 
 
-def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
+def record_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
     """Save the error of a run that produced no report. Return False if the last run failed with the same error."""
-    before = read(path)
+    before = read_last_report(path)
     error = "; ".join(lines)
     now = datetime.now(tz=timezone.utc)
     failed = ClusterReport(name=NO_CLUSTER, outcome=Outcome.FAILED, members=[], error=error)
@@ -59,7 +59,7 @@ def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
     return before is None or _saved_error(before) != error
 
 
-def read(path: Path) -> Report | None:
+def read_last_report(path: Path) -> Report | None:
     """Read the report of the last run. Return None if it is missing or unreadable: then every problem is new."""
     with suppress(InventoryError):
         return read_report(path, lambda _: None)  # Warnings are dropped, because this run replaces the file.

@@ -27,7 +27,7 @@ def hold_lock_file(path: Path) -> Iterator[None]:
         LockHeld: another process holds it.
     """
     try:
-        descriptor = textfile.opened(path, os.O_RDWR | os.O_CREAT | os.O_NONBLOCK, 0o600)
+        descriptor = textfile.open_safely(path, os.O_RDWR | os.O_CREAT | os.O_NONBLOCK, 0o600)
     except OSError as error:
         raise InventoryError(f"--lock: cannot write {path}: {error.strerror}") from error
     with os.fdopen(descriptor):

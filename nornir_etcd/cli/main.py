@@ -14,14 +14,14 @@ from typer.main import get_command, get_group
 
 from nornir_etcd import runbooks
 from nornir_etcd.cli import adopt, backup, completion, hosts, images, prompts, report, safe_to_stop
-from nornir_etcd.cli.command import SETTINGS, command, commands, group, rarely_collect_garbage, run_app
-from nornir_etcd.cli.help import COMMAND_GROUPS, MORE, CommandWithHelp, GroupWithHelp
+from nornir_etcd.cli.command import CONTEXT_SETTINGS, command, commands, group, rarely_collect_garbage, run_app
+from nornir_etcd.cli.help import COMMAND_GROUPS, OTHER_COMMANDS_HEADING, CommandWithHelp, GroupWithHelp
 from nornir_etcd.runbooks import catalogue
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
-COMPLETED = "_NORNIR_ETCD_COMPLETES"
+COMPLETION_VARIABLE = "_NORNIR_ETCD_COMPLETES"
 """The environment variable that a shell sets to ask for completion. The arguments are the words up to the cursor."""
 
 
@@ -34,7 +34,7 @@ class _TopLevelCommands(GroupWithHelp):
 
     def command_groups(self, names: Sequence[str]) -> Mapping[str, Sequence[str]]:
         grouped = {name for group in COMMAND_GROUPS.values() for name in group}
-        return {**COMMAND_GROUPS, MORE: sorted(set(names) - grouped)}
+        return {**COMMAND_GROUPS, OTHER_COMMANDS_HEADING: sorted(set(names) - grouped)}
 
     def list_commands(self, ctx: Any) -> list[str]:
         self._add_module_commands()
@@ -66,7 +66,7 @@ app = typer.Typer(
     add_completion=False,
     pretty_exceptions_enable=False,
     rich_markup_mode=None,  # The help is plain text, because rich makes it 50 % slower.
-    context_settings=SETTINGS,
+    context_settings=CONTEXT_SETTINGS,
 )
 
 
@@ -84,9 +84,9 @@ def _handle_global_options(
     if version:
         from importlib.metadata import version as installed  # noqa: PLC0415 - keeps --help quick
 
-        prompts.say(f"nornir-etcd {installed('nornir-etcd')}")
+        prompts.print_line(f"nornir-etcd {installed('nornir-etcd')}")
     elif install_completion or show_completion:
-        with prompts.errors_reported():
+        with prompts.exit_on_error():
             sys.stdout.write(
                 completion.install() if install_completion else completion.completion_script(completion.shell())
             )
@@ -156,12 +156,14 @@ def init(
 
 @app.command()
 def checks(
-    form: Annotated[Literal["table", "markdown", "json"], typer.Option("--format", help="Output format.")] = "table",
+    output_format: Annotated[
+        Literal["table", "markdown", "json"], typer.Option("--format", help="Output format.")
+    ] = "table",
 ) -> None:
     """List the checks of verify, with severities and settings."""
     from nornir_etcd.cli.handlers.checks import print_checks  # noqa: PLC0415 - keeps --help quick
 
-    print_checks(form)
+    print_checks(output_format)
 
 
 @app.command()
@@ -176,7 +178,7 @@ def main() -> None:
     if not sys.warnoptions:
         warnings.simplefilter("ignore")
     rarely_collect_garbage()
-    if COMPLETED in os.environ:
+    if COMPLETION_VARIABLE in os.environ:
         raise SystemExit(completion.complete_words(app, sys.argv[1:]))
     # Keep only the command that is called. Typer would build the options of all commands, which takes 30 ms.
     if called := [info for info in app.registered_commands if [info.name] == sys.argv[1:2]]:

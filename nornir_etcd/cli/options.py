@@ -8,8 +8,7 @@ import typer
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.exit_codes import ExitStyle
-from nornir_etcd.runbooks.arguments import Option
-from nornir_etcd.runbooks.arguments import names_backup
+from nornir_etcd.runbooks.arguments import Option, names_backup
 
 ConfigOption = Annotated[Path, typer.Option(metavar="FILE", help="Path to the Nornir configuration file.")]
 SettingsOption = Annotated[

@@ -14,7 +14,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks.arguments import Option, option_of
 from nornir_etcd.runbooks.catalogue import commands
 
-NEEDS = (
+REQUIRED_ARGUMENTS = (
     {"filters": "hosts", "ask_ca_passphrase": "dry_run"}
     | dict.fromkeys(("endpoints", "cacert", "cert", "key", "lock", "quiet", "only_changes"), "ssh")
     | dict.fromkeys(("processes", "dask"), "executor")
@@ -23,12 +23,12 @@ NEEDS = (
 
 Every runbook gets the options that are not listed here.
 """
-ALSO = {
+EXTRA_OPTIONS = {
     ("members_plan", "ask_ca_passphrase"),  # Its preflight checks that the CA can sign the planned certificates.
 }
 """Pairs of a runbook and an option that it gets although it lacks the required argument."""
-JOBS = ("maintain", "nightly")
-FOR_JOBS = ("lock", "quiet", "only_changes")
+SCHEDULED_RUNBOOKS = ("maintain", "nightly")
+SCHEDULER_OPTIONS = ("lock", "quiet", "only_changes")
 """The options for scheduled runs. `maintain`, `nightly` and users' own runbooks always get them."""
 
 
@@ -67,18 +67,20 @@ def option_names() -> dict[str, str]:
     }
 
 
-def own_arguments(runbook: Callable[..., Any]) -> tuple[str, ...]:
+def user_argument_names(runbook: Callable[..., Any]) -> tuple[str, ...]:
     """Return the names of the arguments that a user's `@runbook` has added. Their values are passed on unchanged."""
     names: tuple[str, ...] = getattr(runbook, "own_arguments", ())
     return names
 
 
-def offered(runbook: Callable[..., Any]) -> list[Parameter]:
+def typer_parameters(runbook: Callable[..., Any]) -> list[Parameter]:
     """Return a runbook's options as Typer parameters. Options kept only for earlier releases are hidden in --help."""
     arguments = _annotated_parameters(runbook)
     built_in = _built_in_arguments()
     common = _common_parameters()
-    options = {name: common[name] for name in ("config", "filters") if NEEDS.get(name) in {None, *arguments}}
+    options = {
+        name: common[name] for name in ("config", "filters") if REQUIRED_ARGUMENTS.get(name) in {None, *arguments}
+    }
     for name, argument in arguments.items():
         if (declared := option_of(argument.annotation)) and not declared.text:
             continue
@@ -86,11 +88,17 @@ def offered(runbook: Callable[..., Any]) -> list[Parameter]:
         if declared or (name in built_in and _is_shared(built_in[name])):
             options[name] = argument if declared else built_in[name]
     options.setdefault("events", built_in["events"])
-    if taken := sorted(common.keys() & set(own_arguments(runbook))):
+    if taken := sorted(common.keys() & set(user_argument_names(runbook))):
         raise InventoryError(f"@runbook {runbook.__name__}: every script has the option {taken[0]}; rename it")
     for name, option in common.items():
-        is_for_jobs = name in FOR_JOBS and (runbook.__name__ in JOBS or getattr(runbook, "is_job", False))
-        if NEEDS.get(name) in {None, *arguments} or (runbook.__name__, name) in ALSO or is_for_jobs:
+        is_for_jobs = name in SCHEDULER_OPTIONS and (
+            runbook.__name__ in SCHEDULED_RUNBOOKS or getattr(runbook, "is_job", False)
+        )
+        if (
+            REQUIRED_ARGUMENTS.get(name) in {None, *arguments}
+            or (runbook.__name__, name) in EXTRA_OPTIONS
+            or is_for_jobs
+        ):
             options.setdefault(name, option)
     earlier = [name for name in EARLIER.get(runbook.__name__, ()) if name not in options]
     hidden = [_typer_option((built_in | common)[name], hidden=True) for name in earlier]

@@ -22,8 +22,8 @@ from nornir_etcd.engine.interruption import interrupt
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.figures import size
-from nornir_etcd.report.fleet import Standing
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.report.fleet import FleetTotals
+from nornir_etcd.util.escape import escape_controls
 
 LABELS = {action.value: action.value for action in Action} | {
     "observe_host": "reading the host",
@@ -86,7 +86,7 @@ class ProgressProcessor:
         self._counts: defaultdict[str, ClusterProgress] = defaultdict(ClusterProgress)
         self._transfers: defaultdict[str, _Transfer] = defaultdict(_Transfer)
         self._has_begun_changes = False
-        self._standing = Standing(0)
+        self._standing = FleetTotals(0)
 
     def __enter__(self) -> ProgressProcessor:  # noqa: PYI034 - Self came with Python 3.11
         self._display.start()
@@ -103,7 +103,7 @@ class ProgressProcessor:
         hosts: dict[str, list[str]] = {}
         for name, labels in sorted(self._doing.copy().items()):
             for latest in labels[-1:]:
-                hosts.setdefault(latest, []).append(harmless(name))
+                hosts.setdefault(latest, []).append(escape_controls(name))
         self._display.stop()
         return " and ".join(f"{names_or_count(names)}: {doing}" for doing, names in hosts.items())
 
@@ -127,7 +127,7 @@ class ProgressProcessor:
         with self._lock:
             if event.event == "notice":
                 with suppress(OSError):
-                    self._display.console.out(harmless(f"note: {event.cluster}: {event.text}"), highlight=False)
+                    self._display.console.out(escape_controls(f"note: {event.cluster}: {event.text}"), highlight=False)
             if event.event == "step-started":
                 self._has_begun_changes |= not event.step.endswith(_ABORTABLE_STEP_SUFFIXES)
             if event.event in {"step-started", "step-finished"}:
@@ -138,7 +138,7 @@ class ProgressProcessor:
             if event.event == "run-started":
                 self._counts.clear()
                 self._transfers.clear()
-                self._standing = Standing(event.total)
+                self._standing = FleetTotals(event.total)
                 self._display.begin(self._standing)
             if event.event == "cluster-sent":
                 self._has_begun_changes |= bool(event.status)
@@ -160,7 +160,7 @@ class ProgressProcessor:
         name = event.step.removeprefix(f"{event.host}/")
         if not event.host or name in LABELS:
             return
-        label = harmless(" ".join(name.split()))
+        label = escape_controls(" ".join(name.split()))
         doing = self._doing[event.host]
         if event.event == "step-started":
             doing.append(label)
@@ -222,5 +222,5 @@ class ResultProcessor:
             self._print_result(result)
         text = re.sub(r"\x1b\[\d+m", "", printed.getvalue())  # This removes the colours that print_result adds.
         with self._lock, suppress(OSError):
-            sys.stdout.write("".join(f"{harmless(line)}\n" for line in text.splitlines()))
+            sys.stdout.write("".join(f"{escape_controls(line)}\n" for line in text.splitlines()))
             sys.stdout.flush()

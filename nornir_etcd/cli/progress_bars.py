@@ -14,7 +14,7 @@ from rich.progress import (
     TransferSpeedColumn,
 )
 
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 
 def names_or_count(names: Sequence[str]) -> str:
@@ -54,7 +54,7 @@ class ProgressLines(Progress):
             super().refresh()
 
 
-class Transfers(ProgressLines):
+class TransferBars(ProgressLines):
     """A context manager that shows a progress bar for each file that is sent or read.
 
     Args:
@@ -78,5 +78,5 @@ class Transfers(ProgressLines):
             name: name to show.
             size: size in bytes.
         """
-        line = self.add_task(harmless(name), total=size)
+        line = self.add_task(escape_controls(name), total=size)
         return lambda done: self.update(line, completed=done, visible=done < size)

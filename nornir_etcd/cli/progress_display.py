@@ -15,9 +15,9 @@ from rich.text import Text
 
 from nornir_etcd.cli.progress_bars import ProgressLines
 from nornir_etcd.report.figures import plural
-from nornir_etcd.report.fleet import Standing
+from nornir_etcd.report.fleet import FleetTotals
 from nornir_etcd.report.layout import STYLES
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 MAX_DETAILED_CLUSTERS = 5
 """The most clusters that are shown with their hosts. In a larger run, only each running cluster gets a line."""
@@ -57,12 +57,12 @@ class TerminalDisplay(ProgressLines):
             yield Text(line, STYLES.get(word, "bold"), no_wrap=True, overflow="ellipsis")
         yield from super().get_renderables()
 
-    def begin(self, standing: Standing) -> None:
+    def begin(self, standing: FleetTotals) -> None:
         """Show the initial totals of a run, and decide whether it has too many clusters to show their hosts."""
         self.standing = standing.lines()
         self._has_many_clusters = standing.total > MAX_DETAILED_CLUSTERS
 
-    def show_finished(self, cluster: str, standing: Standing) -> None:
+    def show_finished(self, cluster: str, standing: FleetTotals) -> None:
         """Show that a cluster has ended."""
         self.standing = standing.lines()
         if self._has_many_clusters and cluster in self._clusters:
@@ -71,7 +71,7 @@ class TerminalDisplay(ProgressLines):
     def show_cluster(self, cluster: str, count: ClusterProgress) -> None:
         """Show how far a cluster is."""
         if cluster not in self._clusters:
-            self._clusters[cluster] = self.add_task(harmless(cluster), total=None, doing="")
+            self._clusters[cluster] = self.add_task(escape_controls(cluster), total=None, doing="")
         self.update(self._clusters[cluster], doing=str(count))
 
     def show_host(self, name: str, doing: Sequence[str]) -> None:
@@ -79,7 +79,7 @@ class TerminalDisplay(ProgressLines):
         if self._has_many_clusters:
             return
         if name not in self._hosts:
-            self._hosts[name] = self.add_task(harmless(name), total=None, doing="")
+            self._hosts[name] = self.add_task(escape_controls(name), total=None, doing="")
         elif len(doing) == 1:
             self.reset(self._hosts[name])
         self.update(self._hosts[name], doing=", ".join(dict.fromkeys(doing)))

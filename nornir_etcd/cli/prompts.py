@@ -10,50 +10,50 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from nornir_etcd.cli.interrupt import answerable
+from nornir_etcd.cli.interrupt import keep_prompt_interruptible
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.exit_codes import NAGIOS_UNKNOWN, USAGE, status_line
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
-ASKING = threading.Lock()
+QUESTION_LOCK = threading.Lock()
 """The lock that is held during a question. Clusters run in parallel, but only one may ask at a time."""
 OFFER_SECONDS = 60
 """The time to answer an optional question. A job in a terminal that nobody watches must continue."""
 
 
-def say(line: str) -> None:
+def print_line(line: str) -> None:
     """Print one line on stdout."""
-    print(harmless(line.replace("\n", " ")), flush=True)  # noqa: T201 - output of a command
+    print(escape_controls(line.replace("\n", " ")), flush=True)  # noqa: T201 - output of a command
 
 
 def warn(line: str) -> None:
     """Print a warning as one line on stderr."""
-    print("warning:", harmless(line.replace("\n", " ")), file=sys.stderr, flush=True)  # noqa: T201 - as above
+    print("warning:", escape_controls(line.replace("\n", " ")), file=sys.stderr, flush=True)  # noqa: T201 - as above
 
 
-def refuse(code: int, *lines: str) -> int:
+def print_errors(code: int, *lines: str) -> int:
     """Print errors on stderr, one line each, and return `code` for the caller to exit with."""
     for line in lines:
-        print("error:", harmless(line.replace("\n", " ")), file=sys.stderr, flush=True)  # noqa: T201 - as above
+        print("error:", escape_controls(line.replace("\n", " ")), file=sys.stderr, flush=True)  # noqa: T201 - as above
     return code
 
 
 def print_failure(style: str, code: int, *lines: str) -> int:
     """Print why the report is missing or incomplete, and return the exit code: 3 (unknown) for Nagios."""
-    refuse(code, *lines)
+    print_errors(code, *lines)
     if style != "nagios":
         return code
-    say(status_line(NAGIOS_UNKNOWN, "; ".join(lines)))
+    print_line(status_line(NAGIOS_UNKNOWN, "; ".join(lines)))
     return NAGIOS_UNKNOWN
 
 
 @contextmanager
-def errors_reported() -> Iterator[None]:
+def exit_on_error() -> Iterator[None]:
     """Catch a `NornirEtcdError` in the block, print each of its problems as one line, and exit with code 2."""
     try:
         yield
     except NornirEtcdError as error:
-        raise SystemExit(refuse(USAGE, *str(error).split("\n"))) from error
+        raise SystemExit(print_errors(USAGE, *str(error).split("\n"))) from error
 
 
 def is_interactive() -> bool:
@@ -63,25 +63,25 @@ def is_interactive() -> bool:
 
 def confirm(question: str) -> bool:
     """Print one line, ask whether to continue, and return whether the answer is yes. The default is no."""
-    with ASKING, answerable():
-        print(f"{harmless(question)}\nContinue? [y/N] ", end="", file=sys.stderr, flush=True)  # noqa: T201 - output of a command
+    with QUESTION_LOCK, keep_prompt_interruptible():
+        print(f"{escape_controls(question)}\nContinue? [y/N] ", end="", file=sys.stderr, flush=True)  # noqa: T201 - output of a command
         return sys.stdin.readline().strip().lower() in {"y", "yes"}
 
 
 def offer(question: str) -> bool:
     """Ask an optional question, and return whether the answer is yes. No answer in `OFFER_SECONDS` counts as no."""
-    with ASKING, answerable():
-        print(f"{harmless(question)} [y/N, no in {OFFER_SECONDS} s] ", end="", file=sys.stderr, flush=True)  # noqa: T201 - as above
+    with QUESTION_LOCK, keep_prompt_interruptible():
+        print(f"{escape_controls(question)} [y/N, no in {OFFER_SECONDS} s] ", end="", file=sys.stderr, flush=True)  # noqa: T201 - as above
         if select.select([sys.stdin], [], [], OFFER_SECONDS)[0]:
             return sys.stdin.readline().strip().lower() in {"y", "yes"}
         print(file=sys.stderr)  # noqa: T201 - as above
         return False
 
 
-def name(question: str) -> str:
+def ask_cluster_name(question: str) -> str:
     """Print the question, ask for the cluster's name, and return the answer."""
-    with ASKING, answerable():
-        prompt = f"{harmless(question)}\nType the cluster's name to continue: "
+    with QUESTION_LOCK, keep_prompt_interruptible():
+        prompt = f"{escape_controls(question)}\nType the cluster's name to continue: "
         print(prompt, end="", file=sys.stderr, flush=True)  # noqa: T201 - output of a command
         return sys.stdin.readline().strip()
 
@@ -101,7 +101,7 @@ def ask(option: str, secret: str, *, instead: str, twice: bool = False) -> str:
     if not is_interactive():
         raise InventoryError(f"{option}: there is no terminal to ask on; {instead}")
     try:
-        with answerable():
+        with keep_prompt_interruptible():
             answer = getpass.getpass(f"{secret[0].upper()}{secret[1:]}: ")
             again = getpass.getpass(f"The {secret} again: ") if answer and twice else answer
     except EOFError:

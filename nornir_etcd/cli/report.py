@@ -28,12 +28,12 @@ def show(
 def diff(
     before: Annotated[Path, typer.Argument(readable=False, help="Earlier report.")],
     after: Annotated[Path, typer.Argument(readable=False, help="Later report.")],
-    form: Annotated[Literal["text", "json"], typer.Option("--format", help="Output format.")] = "text",
+    output_format: Annotated[Literal["text", "json"], typer.Option("--format", help="Output format.")] = "text",
 ) -> None:
     """Show what got better or worse between two reports. The exit code is 1 if anything got worse."""
     from nornir_etcd.cli.handlers.report import print_differences  # noqa: PLC0415 - keeps --help quick
 
-    is_worse = print_differences(before, after, form)
+    is_worse = print_differences(before, after, output_format)
     raise SystemExit(WORSE if is_worse else 0)
 
 

@@ -22,7 +22,7 @@ def read_report(path: Path, warn: Callable[[str], None]) -> Report:
     Raises:
         InventoryError: the file cannot be read, or has no report.
     """
-    with textfile.errors_named(path):
+    with textfile.convert_read_errors(path):
         try:
             return from_json(_read_text(path), lambda note: warn(f"{path}: {note}"))
         except ValueError as error:
@@ -36,4 +36,4 @@ def _read_text(path: Path) -> str:
     content = textfile.read_bytes(path, MAX_BYTES)
     if not content:
         raise ValueError("no JSON: the file is empty")
-    return textfile.output_text(content, path)
+    return textfile.decode_output(content, path)

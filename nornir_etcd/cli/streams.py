@@ -17,7 +17,7 @@ class _Pipe(io.FileIO):
             return len(data)
 
 
-def outlive_readers() -> None:
+def ignore_broken_pipes() -> None:
     """Replace stdout and stderr with streams that ignore a broken pipe. Terminals are left as they are."""
     for name in ("stdout", "stderr"):
         stream = getattr(sys, name)

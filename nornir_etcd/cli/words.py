@@ -13,7 +13,7 @@ from typer.core import TyperGroup, TyperOption
 from typer.main import get_command
 
 from nornir_etcd.util.foreign_paths import is_remote
-from nornir_etcd.util.lists import items_in
+from nornir_etcd.util.lists import split_items
 
 _PATH_METAVARS = ("FILE", "DIR", "PATH", "BACKUP")
 _SELECTION_METAVARS = ("NAME,...", "ADDRESS,...", "ID,...", "ID", "CLUSTER", "BACKUP")
@@ -30,7 +30,7 @@ class CommandLine(NamedTuple):
     warnings: list[str]
 
 
-def read_words(app: typer.Typer, words: Sequence[str]) -> CommandLine:
+def preprocess_arguments(app: typer.Typer, words: Sequence[str]) -> CommandLine:
     """Return the arguments with ~ expanded in paths, and their warnings. No shell expands --output=~/report.json."""
     if _is_plain(words):  # The closer look builds the options a second time, which takes up to 30 ms.
         return CommandLine(list(words), [])
@@ -53,7 +53,7 @@ def _is_plain(words: Sequence[str]) -> bool:
     names = [word.partition("=")[0] for word in words if word.startswith("-")]
     are_different = len(set(names)) == len(names) and all(name.startswith("--") for name in names)
     values = [word.partition("=")[2] if word.startswith("--") and "=" in word else word for word in words]
-    return are_different and all(items_in(value) and value[0] != "~" and not is_remote(value) for value in values)
+    return are_different and all(split_items(value) and value[0] != "~" and not is_remote(value) for value in values)
 
 
 def _find_subcommand(app: typer.Typer, words: list[str]) -> tuple[Any, list[str]]:
@@ -90,7 +90,7 @@ def _ignored_value_warnings(options: Mapping[Any, Sequence[str]], repeatable: se
         name = max(option.opts, key=len)
         if option.name not in repeatable and len(set(values)) > 1:
             yield f"{name}: expected one value, found {', '.join(map(repr, values))}; using the last"
-        elif option.metavar in _SELECTION_METAVARS and not items_in(*values):
+        elif option.metavar in _SELECTION_METAVARS and not split_items(*values):
             yield f"{name}: the value is empty, so the option is ignored"
         elif name == "--set":
             settings = [value.partition("=") for value in dict.fromkeys(values)]

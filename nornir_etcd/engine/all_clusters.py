@@ -10,30 +10,37 @@ from nornir.core.inventory import Inventory
 
 from nornir_etcd.checks import KINDS, VERIFY_KINDS, waivers
 from nornir_etcd.checks.selection import Selection, select
-from nornir_etcd.engine.backup_ages import IdleStores
+from nornir_etcd.engine.backup_ages import StorePool
 from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.command import Command
-from nornir_etcd.engine.context import RunContext, tool
-from nornir_etcd.engine.dask import Sites
-from nornir_etcd.engine.fleet import QUEUED, Threads, Workers, rollout_for, schedule_as_batch, side_by_side, threads_for
+from nornir_etcd.engine.context import RunContext, tool_and_version
+from nornir_etcd.engine.dask import SiteExecutor
+from nornir_etcd.engine.fleet import (
+    MAX_QUEUED_CLUSTERS,
+    ThreadWorkers,
+    Workers,
+    rollout_for,
+    run_side_by_side,
+    threads_for,
+)
 from nornir_etcd.engine.interruption import RunInterrupted, interruptible
 from nornir_etcd.engine.inventory import check_selection, clusters_in, host_names, whole_inventory
 from nornir_etcd.engine.machines import shared_machines
 from nornir_etcd.engine.mistakes import check_access, common_refusal
-from nornir_etcd.engine.options import Fleet, Options
-from nornir_etcd.engine.workers import OtherProcesses
+from nornir_etcd.engine.options import FleetOptions, RunOptions
+from nornir_etcd.engine.workers import ProcessWorkers
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.report.events import Announcer, to_all
+from nornir_etcd.report.events import Announcer, broadcast_to
 from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
-from nornir_etcd.report.fleet import FLEET, brief
+from nornir_etcd.report.fleet import MAX_FULL_REPORTS, shorten_report
 from nornir_etcd.report.model import ClusterReport, Report, Severity
 from nornir_etcd.report.problems import headline
 from nornir_etcd.util.threads import ThreadPool
 from nornir_etcd.workspace import templates, workspace_folder
 
 
-def run_clusters(command: Command, nr: Nornir, options: Options) -> Report:
+def run_clusters(command: Command, nr: Nornir, options: RunOptions) -> Report:
     """Run a command on every cluster that has one of the selected hosts.
 
     A run always observes and plans whole clusters. The selection only limits what may change.
@@ -56,7 +63,7 @@ def run_clusters(command: Command, nr: Nornir, options: Options) -> Report:
     return report
 
 
-def _run_clusters(command: Command, nr: Nornir, options: Options, interrupted: Callable[[], bool]) -> Report:
+def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interrupted: Callable[[], bool]) -> Report:
     started = datetime.now(tz=timezone.utc)
     fleet = options.fleet
     users_kinds = added_kinds()
@@ -70,7 +77,7 @@ def _run_clusters(command: Command, nr: Nornir, options: Options, interrupted: C
     dry_run = bool(nr.data.dry_run) if options.dry_run is None else options.dry_run
     # A progress display is a Nornir processor. It also needs the events, because tasks do not show a plan's steps.
     listeners = (getattr(processor, "show_event", None) for processor in nr.processors)
-    options = options._replace(events=to_all(options.events, *listeners))
+    options = options._replace(events=broadcast_to(options.events, *listeners))
     workspace = workspace_folder(inventory.defaults.data)
     texts = templates(workspace)
     run = RunContext(
@@ -83,7 +90,7 @@ def _run_clusters(command: Command, nr: Nornir, options: Options, interrupted: C
         refused={},
         interrupted=interrupted,
         changes_hosts=command.changes_hosts and not dry_run,
-        stores=IdleStores(workspace),
+        stores=StorePool(workspace),
         clusters=tuple(clusters),
     )
     selected = [cluster for cluster in clusters if any(host.name in run.scope for host in cluster.hosts)]
@@ -99,13 +106,18 @@ def _run_clusters(command: Command, nr: Nornir, options: Options, interrupted: C
     announce = Announcer(options.events, command.name)
     warnings += tuple(line for cluster in selected for line in waivers.unmatched_waivers(cluster, kinds, names))
     report = Report(
-        tool=tool(), runbook=command.name, dry_run=dry_run, started_at=started, finished_at=started, clusters=[]
+        tool=tool_and_version(),
+        runbook=command.name,
+        dry_run=dry_run,
+        started_at=started,
+        finished_at=started,
+        clusters=[],
     )
     reports: dict[str, ClusterReport] = {}
     for result in _run_on_executor(command, nr, inventory, selected, run):
         if fleet.results:
             fleet.results(_final_report(report, [result]))
-        reports[result.name] = brief(result) if fleet.results and len(selected) > FLEET else result
+        reports[result.name] = shorten_report(result) if fleet.results and len(selected) > MAX_FULL_REPORTS else result
     report = _final_report(report, [reports[cluster.name] for cluster in selected], warnings)
     has_begun = any(step.started_at for step in report.plan)
     # A member ID shows that etcd has answered.
@@ -127,7 +139,7 @@ def _run_clusters(command: Command, nr: Nornir, options: Options, interrupted: C
     return report
 
 
-def selection_for(options: Options) -> Selection:
+def selection_for(options: RunOptions) -> Selection:
     """Return the selection of findings that the options `check`, `skip`, `min_severity` and `ssh` ask for.
 
     Raises:
@@ -148,7 +160,7 @@ def _final_report(report: Report, clusters: list[ClusterReport], warnings: Colle
     return report.model_copy(update={"clusters": clusters, "warnings": list(warnings), "finished_at": now})
 
 
-def _runs_in_process(fleet: Fleet) -> bool:
+def _runs_in_process(fleet: FleetOptions) -> bool:
     """Whether the clusters run in this process."""
     return fleet.executor is None or isinstance(fleet.executor, ThreadPoolExecutor)
 
@@ -164,19 +176,19 @@ def _run_on_executor(
     # must be able to keep further clusters from starting.
     at_once = getattr(executor, "_max_workers", threads_for(clusters))
     if executor is not None and not run.changes_hosts:
-        at_once = QUEUED
+        at_once = MAX_QUEUED_CLUSTERS
     with ExitStack() as stack:
         if executor is None:
             executor = ThreadPool(max(at_once, rollout.batch), "cluster")
             stack.callback(executor.shutdown, wait=False)
-        workers: Workers = Threads(executor, command, nr, inventory, run)
+        workers: Workers = ThreadWorkers(executor, command, nr, inventory, run)
         if not _runs_in_process(fleet):
             if type(executor).__module__.startswith("distributed."):
-                executor = stack.enter_context(Sites(executor._client))  # type: ignore[attr-defined] # noqa: SLF001 - no other way to it
-            workers = OtherProcesses(executor, command, inventory, run)
+                executor = stack.enter_context(SiteExecutor(executor._client))  # type: ignore[attr-defined] # noqa: SLF001 - no other way to it
+            workers = ProcessWorkers(executor, command, inventory, run)
         Announcer(run.options.events, run.name)("run-started", total=len(clusters))
         machines = shared_machines(inventory, clusters) if run.changes_hosts else {}
-        for result in side_by_side(clusters, workers, rollout, at_once, run, machines=machines):
+        for result in run_side_by_side(clusters, workers, rollout, at_once, run, machines=machines):
             announce = Announcer(run.options.events, run.name, result.name)
             announce("cluster-finished", status=result.outcome.value, text=": ".join(headline(result)))
             yield result

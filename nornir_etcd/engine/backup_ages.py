@@ -8,14 +8,14 @@ from pathlib import Path
 from queue import Empty, SimpleQueue
 from threading import Condition, Thread
 
-from nornir_etcd.backups.catalogue import newest
+from nornir_etcd.backups.catalogue import read_newest_backups
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.local import is_local
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.lineage import Newest
+from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.report.figures import duration
 from nornir_etcd.report.model import BackupReport
 from nornir_etcd.report.usage.encryption import secrets_text
@@ -25,12 +25,12 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 STORE_WAIT_SECONDS = 5.0
 """Seconds to wait for the backup store after the hosts have answered."""
-MOST_IDLE = 16
-TURN_SECONDS = 1.0
+MAX_IDLE_STORES = 16
+BUSY_STORE_WAIT_SECONDS = 1.0
 """Seconds for which a cluster waits for a store that is in use, before the cluster opens the store a second time."""
 
 
-class IdleStores:
+class StorePool:
     """A pool of open backup stores, which the clusters of a run reuse.
 
     A store in a folder is read by a child process, which takes 60 ms to start.
@@ -41,7 +41,7 @@ class IdleStores:
 
     def __init__(self, workspace: Path | None = None) -> None:
         self._workspace = workspace
-        self._idle: deque[tuple[object, Store]] = deque(maxlen=MOST_IDLE)
+        self._idle: deque[tuple[object, Store]] = deque(maxlen=MAX_IDLE_STORES)
         self._readers: Counter[object] = Counter()
         self._changed = Condition()
 
@@ -55,7 +55,7 @@ class IdleStores:
             return
         place = settings.etcd_backup_store, settings.etcd_backup_endpoint
         with self._changed:
-            self._changed.wait_for(lambda: self._idle_at(place) or not self._readers[place], TURN_SECONDS)
+            self._changed.wait_for(lambda: self._idle_at(place) or not self._readers[place], BUSY_STORE_WAIT_SECONDS)
             if entry := self._idle_at(place):
                 self._idle.remove(entry)
             self._readers[place] += 1
@@ -74,25 +74,25 @@ class IdleStores:
         return next((entry for entry in self._idle if entry[0] == place), None)
 
 
-def reading(
-    cluster: Cluster, stores: IdleStores | None = None, *, needed: bool = False
-) -> Callable[[], Maybe[Newest] | None]:
+def start_reading_backups(
+    cluster: Cluster, stores: StorePool | None = None, *, needed: bool = False
+) -> Callable[[], Maybe[NewestBackups] | None]:
     """Start reading the cluster's newest backups in a thread. Return a function that waits for the result.
 
     If the store is a folder that this user may not read, the result is None, because such a user only verifies. With
     `needed`, the result is `Unknown` in that case.
     """
     settings = cluster.members[0].settings
-    answers: SimpleQueue[Maybe[Newest] | None] = SimpleQueue()
+    answers: SimpleQueue[Maybe[NewestBackups] | None] = SimpleQueue()
 
-    def read() -> Maybe[Newest] | None:
+    def read() -> Maybe[NewestBackups] | None:
         try:
-            with (stores or IdleStores()).lent(settings, cluster.name) as store:
-                return newest(store, cluster.name, (member.peer_url for member in cluster.members))
+            with (stores or StorePool()).lent(settings, cluster.name) as store:
+                return read_newest_backups(store, cluster.name, (member.peer_url for member in cluster.members))
         except BackupError as error:
             return None if isinstance(error.__cause__, PermissionError) and not needed else Unknown(str(error))
 
-    def answer() -> Maybe[Newest] | None:
+    def answer() -> Maybe[NewestBackups] | None:
         try:
             return answers.get(timeout=STORE_WAIT_SECONDS)
         except Empty:
@@ -105,7 +105,7 @@ def reading(
     return answer
 
 
-def backup_report(newest: Maybe[Newest] | None) -> BackupReport | None:
+def backup_report(newest: Maybe[NewestBackups] | None) -> BackupReport | None:
     """Return the report on the newest backup and the last test restore, or None if no backup is known."""
     if newest is None or isinstance(newest, Unknown) or newest.begun is None:
         return None

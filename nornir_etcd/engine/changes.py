@@ -27,19 +27,19 @@ from dataclasses import dataclass, field, replace
 from nornir.core import Nornir
 
 from nornir_etcd.apply.applied import Applied
-from nornir_etcd.apply.deployment.writable import write_refusals
-from nornir_etcd.apply.gate import RESTARTS
+from nornir_etcd.apply.deployment.writable import check_files_writable
+from nornir_etcd.apply.gate import RESTART_ACTIONS
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
-from nornir_etcd.apply.steps import Context
-from nornir_etcd.apply.turns import Turn, finished, list_in_turns
-from nornir_etcd.apply.waves import JOINS, apply_in_turns, undo
+from nornir_etcd.apply.steps import ApplyContext
+from nornir_etcd.apply.turns import Turn, list_in_turns, run_to_end
+from nornir_etcd.apply.waves import JOIN_ACTIONS, apply_in_turns, plan_and_run_rollback
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.instructions import instructing_refusal
-from nornir_etcd.engine.lineage import guarded, record_start
-from nornir_etcd.engine.preflight import Preflight, preflighted
+from nornir_etcd.engine.instructions import refusal_with_instructions
+from nornir_etcd.engine.lineage import record_start, with_empty_start_consent
+from nornir_etcd.engine.preflight import Preflight, run_preflight
 from nornir_etcd.engine.reading import read_again, read_cluster
-from nornir_etcd.engine.situation import Progress, Situation
+from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal
@@ -48,22 +48,22 @@ from nornir_etcd.observe.containers import observe_registry
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.incidents import find_incidents
 from nornir_etcd.plan.outcome import harm, is_repeated, no_progress_reason
 from nornir_etcd.plan.planner import Planner, plan
-from nornir_etcd.plan.setbacks import setbacks
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.plan.upgrade.rollback import by_hand
+from nornir_etcd.plan.upgrade.rollback import manual_rollback_advice
 from nornir_etcd.report.model import Finding, StepStatus
 
-LOCK_PAUSE = 3.0
+LOCK_RETRY_SECONDS = 3.0
 """Seconds between two attempts to take the locks."""
-SETTLES = 3.0
+SETTLE_SECONDS = 3.0
 """Seconds to wait until the effect of a step is visible, or a leader election is over."""
-STOPPED = "stopped between two steps, as requested; run the same command again to continue"
+STOPPED_NOTE = "stopped between two steps, as requested; run the same command again to continue"
 
 
 @dataclass
-class Change:
+class ChangeRunner:
     """Drives a command that has a planner through its run on one cluster: first `prepare`, then `carry_out`.
 
     Attributes:
@@ -78,11 +78,11 @@ class Change:
     locks: ClusterLocks = field(default_factory=lambda: ClusterLocks({}))
     confirmed: set[tuple[str, str]] = field(default_factory=set)
 
-    def run(self, nr: Nornir, cluster: Cluster, run: RunContext) -> Progress:
+    def run(self, nr: Nornir, cluster: Cluster, run: RunContext) -> ClusterProgress:
         """Prepare and carry out the command without pausing between members. Return the input for the report."""
-        return finished(self.carry_out(self.prepare(nr, cluster, run)))
+        return run_to_end(self.carry_out(self.prepare(nr, cluster, run)))
 
-    def prepare(self, nr: Nornir, cluster: Cluster, run: RunContext) -> Progress:
+    def prepare(self, nr: Nornir, cluster: Cluster, run: RunContext) -> ClusterProgress:
         """Observe, plan, and ask the operator. Nothing is locked or changed.
 
         Args:
@@ -95,19 +95,19 @@ class Change:
         if remedy is not None and (refusal := tls_refusal(cluster, command.name, remedy)):
             situation = read_cluster(command, nr, cluster, run, deep=command.deep == "always")
             refused = Plan(refusals=(refusal, *situation.blocked), final=True)
-            return Progress(situation, self._with_instructions(refused, situation), is_unsupported=True)
+            return ClusterProgress(situation, self._with_instructions(refused, situation), is_unsupported=True)
         # A dry run has no final checks, so it needs no deep observation for them.
         deep = command.deep == "always" or (command.deep == "for checks" and not run.dry_run)
         situation = read_cluster(command, nr, cluster, run, deep=deep)
         planned, findings = self.make_plan(situation)
         # A hold of `safe-to-stop` refuses a dry run too.
-        if planned.steps and command.locks and (refusal := held(situation, command.locks)):
+        if planned.steps and command.locks and (refusal := refusal_for_hold(situation, command.locks)):
             planned = Plan(refusals=(refusal,))
         for ask in command.asks:
             situation = ask(planned, situation)
-        return Progress(situation, planned if run.dry_run else self._confirm(run, planned), findings)
+        return ClusterProgress(situation, planned if run.dry_run else self._confirm(run, planned), findings)
 
-    def carry_out(self, prepared: Progress) -> Generator[Turn, None, Progress]:
+    def carry_out(self, prepared: ClusterProgress) -> Generator[Turn, None, ClusterProgress]:
         """Lock, plan again and apply; in a dry run, list the steps. Yield before and after each member's turn."""
         situation = prepared.situation
         run = situation.run
@@ -116,7 +116,7 @@ class Change:
         deadline = time.monotonic() + run.options.lock_seconds
         progress = yield from self._attempt(prepared)
         while progress.is_locked_out and time.monotonic() < deadline and not run.interrupted():
-            time.sleep(LOCK_PAUSE)
+            time.sleep(LOCK_RETRY_SECONDS)
             progress = yield from self._attempt(self.prepare(situation.nr, situation.given, run))
         return progress
 
@@ -131,10 +131,10 @@ class Change:
         pods = {member.name for member in situation.cluster.members if not member.deploy_mode.uses_host_binaries}
         if pulling := pods & {step.host for step in planned.steps if step.action is Action.PULL_IMAGE}:
             observation = observe_registry(situation.nr, situation.cluster, observation, pulling)
-        planned, findings = preflighted(self.command.preflight or Preflight(), desired, observation, planned)
-        if refusals := write_refusals(situation.nr, situation.state, planned, desired.definitions):
+        planned, findings = run_preflight(self.command.preflight or Preflight(), desired, observation, planned)
+        if refusals := check_files_writable(situation.nr, situation.state, planned, desired.definitions):
             planned = Plan(refusals=tuple(refusals), notes=planned.notes)
-        planned = self._with_instructions(guarded(planned, situation), situation)
+        planned = self._with_instructions(with_empty_start_consent(planned, situation), situation)
         steps = () if planned.again and planned.horizon is None else tuple(step.id for step in planned.steps)
         situation.announce("planned", status="refused" if planned.refusals else "", steps=steps)
         return planned, findings
@@ -142,7 +142,7 @@ class Change:
     def _with_instructions(self, planned: Plan, situation: Situation) -> Plan:
         if not planned.refusals:
             return planned
-        refusals = (instructing_refusal(refusal, self.command, situation) for refusal in planned.refusals)
+        refusals = (refusal_with_instructions(refusal, self.command, situation) for refusal in planned.refusals)
         return planned._replace(refusals=tuple(refusals))
 
     def _confirm(self, run: RunContext, planned: Plan) -> Plan:
@@ -157,7 +157,7 @@ class Change:
                 self.confirmed.add((consent.kind, consent.subject))
         return Plan(refusals=tuple(refusals), notes=planned.notes) if refusals else planned
 
-    def _attempt(self, prepared: Progress) -> Generator[Turn, None, Progress]:
+    def _attempt(self, prepared: ClusterProgress) -> Generator[Turn, None, ClusterProgress]:
         situation = prepared.situation
         if not prepared.plan.steps:
             return prepared
@@ -165,7 +165,7 @@ class Change:
             applied = yield from apply_in_turns(self._context(situation), prepared.plan, situation.observation)
             return self._read_incidents(replace(prepared, applied=applied, notes=applied.notes))
         try:
-            with locked(situation, self.command.locks) as self.locks:
+            with hold_locks(situation, self.command.locks) as self.locks:
                 situation.announce("locked")
                 progress = yield from self._apply_rounds(situation)
         except LocksRefused as error:
@@ -176,7 +176,7 @@ class Change:
             progress = replace(progress, situation=read_again(self.command, progress.situation, deep=True))
         return _with_rollback_note(progress)
 
-    def _read_incidents(self, done: Progress) -> Progress:
+    def _read_incidents(self, done: ClusterProgress) -> ClusterProgress:
         """Observe the cluster after a run without locks, and add the incidents that happened during the run.
 
         If the cluster cannot be read, only a note is added, because the work, such as a backup, is already done.
@@ -188,16 +188,16 @@ class Change:
             after = read_again(self.command, before, deep=False)
         except NornirEtcdError as error:
             return replace(done, notes=(*done.notes, f"the cluster could not be read after the last step: {error}"))
-        return replace(done, situation=after, setbacks=setbacks(before.state, after.state))
+        return replace(done, situation=after, setbacks=find_incidents(before.state, after.state))
 
     @property
     def _checks_deeply(self) -> bool:
         return self.command.deep != "never"
 
-    def _context(self, situation: Situation) -> Context:
-        return step_context(situation, self.locks.lost)
+    def _context(self, situation: Situation) -> ApplyContext:
+        return apply_context_for(situation, self.locks.lost)
 
-    def _apply_rounds(self, before: Situation) -> Generator[Turn, None, Progress]:
+    def _apply_rounds(self, before: Situation) -> Generator[Turn, None, ClusterProgress]:
         """Plan and apply until there are no differences, a step fails or the operator stops the run."""
         deep = self._checks_deeply
         situation = read_again(self.command, before, deep=self.command.deep == "always")
@@ -220,19 +220,21 @@ class Change:
             if not planned.again or applied.has_ended:
                 break
         notes = [*applied.notes, *lasting_notes([earlier for earlier, _ in history], planned, applied)]
-        joins = [step for step in last_steps if step.host == applied.learner and step.action in JOINS]
+        joins = [step for step in last_steps if step.host == applied.learner and step.action in JOIN_ACTIONS]
         # The learner that this run has added must not start or become a voter, so it is removed again.
         if planned.refusals and joins:
-            if reason := self.locks.lost() or undo(self._context(situation), joins[0], applied):
+            if reason := self.locks.lost() or plan_and_run_rollback(self._context(situation), joins[0], applied):
                 notes.append(f"{applied.learner}: its learner was not removed: {reason}")
             situation = read_again(self.command, situation, deep=deep)
         if applied.stopped and not applied.failed:
-            notes.append(STOPPED)
+            notes.append(STOPPED_NOTE)
         if applied.steps and not applied.failed:
-            situation = settled(self.command, first_state, situation)
+            situation = reread_if_degraded(self.command, first_state, situation)
         degradation = harm(first_state, situation.state) if applied.steps else ""
-        incidents = setbacks(first_state, situation.state)
-        return Progress(situation, planned, findings, applied, tuple(notes), harm=degradation, setbacks=incidents)
+        incidents = find_incidents(first_state, situation.state)
+        return ClusterProgress(
+            situation, planned, findings, applied, tuple(notes), harm=degradation, setbacks=incidents
+        )
 
     def _next_plan(
         self, situation: Situation, history: list[tuple[Plan, StoreContent]]
@@ -240,7 +242,7 @@ class Change:
         """Plan the next round. Refuse a plan that repeats an earlier round, unless a second reading changes it."""
         planned, findings = self.make_plan(situation)
         if is_repeated(planned, situation.content, history):
-            time.sleep(SETTLES)
+            time.sleep(SETTLE_SECONDS)
             situation = read_again(self.command, situation, deep=situation.deep)
             planned, findings = self.make_plan(situation)
         if is_repeated(planned, situation.content, history):
@@ -255,14 +257,14 @@ def lasting_notes(plans: Iterable[Plan], last: Plan, applied: Applied) -> list[s
     return [note for note in dict.fromkeys(notes) if note not in last.notes]
 
 
-def held(situation: Situation, locks: Locks) -> Refusal | None:
+def refusal_for_hold(situation: Situation, locks: Locks) -> Refusal | None:
     """Return the refusal if a hold of `safe-to-stop` forbids the run, or else None."""
     if not locks.respects_hold or situation.state.phase != "live":
         return None
     return hold_refusal(situation.nr, situation.cluster, situation.state.healthy)
 
 
-def locked(situation: Situation, locks: Locks) -> AbstractContextManager[ClusterLocks]:
+def hold_locks(situation: Situation, locks: Locks) -> AbstractContextManager[ClusterLocks]:
     """Return a context manager that holds the cluster's locks. It raises LocksRefused if they cannot be taken."""
     return cluster_locks(
         situation.nr,
@@ -274,10 +276,10 @@ def locked(situation: Situation, locks: Locks) -> AbstractContextManager[Cluster
     )
 
 
-def step_context(situation: Situation, lost: Callable[[], str]) -> Context:
+def apply_context_for(situation: Situation, lost: Callable[[], str]) -> ApplyContext:
     """Return the context in which a plan's steps are applied. `lost` returns why a lock may have been lost."""
     run = situation.run
-    return Context(
+    return ApplyContext(
         situation.nr,
         situation.desired,
         situation.announce,
@@ -288,18 +290,22 @@ def step_context(situation: Situation, lost: Callable[[], str]) -> Context:
     )
 
 
-def settled(command: Command, first_state: ClusterState, situation: Situation) -> Situation:
+def reread_if_degraded(command: Command, first_state: ClusterState, situation: Situation) -> Situation:
     """Return the situation, or wait and read a new one if the cluster seems degraded: it may be in an election."""
     if not harm(first_state, situation.state):
         return situation
-    time.sleep(SETTLES)
+    time.sleep(SETTLE_SECONDS)
     return read_again(command, situation, deep=situation.deep)
 
 
-def _with_rollback_note(progress: Progress) -> Progress:
+def _with_rollback_note(progress: ClusterProgress) -> ClusterProgress:
     """Add a note on how to roll back the restarted members by hand, if the operator would need one."""
     steps = progress.applied.steps
-    restarted = [step.host for step in steps if step.action in RESTARTS and step.status is StepStatus.DONE]
-    if restarted and not progress.applied.failed and (rollback := by_hand(progress.situation.state, restarted)):
+    restarted = [step.host for step in steps if step.action in RESTART_ACTIONS and step.status is StepStatus.DONE]
+    if (
+        restarted
+        and not progress.applied.failed
+        and (rollback := manual_rollback_advice(progress.situation.state, restarted))
+    ):
         return replace(progress, notes=(*progress.notes, rollback))
     return progress

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from nornir_etcd.engine.situation import Situation
     from nornir_etcd.model.cluster import Cluster, Member
     from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.plan.desired import DesiredState
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.step import Plan
     from nornir_etcd.report.model import ClusterReport, Finding
@@ -82,7 +82,7 @@ class Command(NamedTuple):
     checks: tuple[Callable[[ClusterFacts], Iterable[Finding]], ...] = ()
     notes: tuple[Callable[[ClusterState], Iterable[str]], ...] = ()
     sequence: Callable[[Command, Nornir, Inventory, Cluster, RunContext], ClusterReport] | None = None
-    instead: Callable[[Desired, ClusterState], str] | None = None
+    instead: Callable[[DesiredState, ClusterState], str] | None = None
 
     @property
     def changes_hosts(self) -> bool:

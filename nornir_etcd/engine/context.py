@@ -6,20 +6,20 @@ from importlib.metadata import version
 from typing import NamedTuple
 
 from nornir_etcd.checks.selection import Selection
-from nornir_etcd.engine.backup_ages import IdleStores
-from nornir_etcd.engine.options import Options
+from nornir_etcd.engine.backup_ages import StorePool
+from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Announcer
 
 
 @cache
-def tool() -> str:
+def tool_and_version() -> str:
     """Return the name and the version of this program."""
     return f"nornir-etcd {version('nornir-etcd')}"
 
 
-def never() -> bool:
+def never_interrupted() -> bool:
     """Return False. This is the `interrupted` callback of a run that cannot be interrupted."""
     return False
 
@@ -43,15 +43,15 @@ class RunContext(NamedTuple):
     """
 
     name: str
-    options: Options
+    options: RunOptions
     scope: frozenset[str]
     dry_run: bool
     templates: Mapping[str, str]
     selection: Selection
     refused: dict[str, RemoteError]
-    interrupted: Callable[[], bool] = never
+    interrupted: Callable[[], bool] = never_interrupted
     changes_hosts: bool = False
-    stores: IdleStores | None = None
+    stores: StorePool | None = None
     surveyed: Mapping[str, object] = {}
     clusters: tuple[Cluster, ...] = ()
 

@@ -15,7 +15,7 @@ from nornir_etcd.engine.fleet import AGAIN
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.settings.addresses import is_loopback
 
-SITE = "site-"
+SITE_RESOURCE_PREFIX = "site-"
 """Prefix of the Dask resource that names a worker's site. `--resources site-berlin=16` allows 16 clusters at once."""
 CONNECT_SECONDS = 10
 WORKER_SECONDS = 30.0
@@ -28,7 +28,7 @@ _TLS_REMEDY = (
 
 
 @contextmanager
-def connected(address: str) -> Iterator[Executor]:
+def connect_scheduler(address: str) -> Iterator[Executor]:
     """Connect to a Dask scheduler, and yield its executor.
 
     Raises:
@@ -87,7 +87,7 @@ class _SubmittedJob(NamedTuple):
         self.task.release()
 
 
-class Sites(Executor):
+class SiteExecutor(Executor):
     """An executor that submits each job to the workers of its site, or to any worker if no worker has a site.
 
     Args:
@@ -103,7 +103,7 @@ class Sites(Executor):
         cluster = client.scheduler_info(n_workers=-1)
         for address in (cluster["address"], *cluster["workers"]):
             _require_tls(address)
-        self._has_sites = any(resource.startswith(SITE) for resource in self._resources())
+        self._has_sites = any(resource.startswith(SITE_RESOURCE_PREFIX) for resource in self._resources())
         self._pending: dict[Future[Any], _SubmittedJob] = {}
         self._ended = threading.Event()
         threading.Thread(target=self._watch, daemon=True, name="sites").start()
@@ -111,7 +111,7 @@ class Sites(Executor):
     def submit(self, function: Callable[..., Any], /, *arguments: Any, **_: Any) -> Future[Any]:
         """Submit a function whose only argument is a `Job`, and return the future of its result."""
         (job,) = arguments
-        resource = f"{SITE}{job.site}" if job.site and self._has_sites else ""
+        resource = f"{SITE_RESOURCE_PREFIX}{job.site}" if job.site and self._has_sites else ""
         executor = self._client.get_executor(pure=False, resources={resource: 1} if resource else None)
         answer = executor.submit(function, job)
         (task,) = executor._futures  # noqa: SLF001 - no other way to it

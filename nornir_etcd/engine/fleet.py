@@ -13,16 +13,16 @@ from nornir_etcd.checks.security import without_security
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.interruption import interrupt
-from nornir_etcd.engine.one_cluster import run_command, unfinished
+from nornir_etcd.engine.one_cluster import run_command, unfinished_report
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.plan.rollout import Rollout, Tally
+from nornir_etcd.plan.rollout import Rollout, RolloutProgress
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.util.threads import in_this_context
 
 MAX_SESSIONS = 50
 """Maximum SSH sessions at the same time for all clusters (30 hosts take 0.42 s with 20 sessions, 0.37 s with 50)."""
-QUEUED = 1000
+MAX_QUEUED_CLUSTERS = 1000
 """Maximum number of clusters that a read-only run queues in an executor. The executor decides how many run at once."""
 AGAIN = "run the same command again"
 
@@ -51,7 +51,7 @@ class Workers(Protocol):
         """Return the report of a cluster that has ended."""
 
 
-class Threads(NamedTuple):
+class ThreadWorkers(NamedTuple):
     """Workers that run each cluster in a thread of this process."""
 
     pool: Executor
@@ -75,7 +75,7 @@ def threads_for(clusters: Sequence[Cluster]) -> int:
     return max(1, MAX_SESSIONS // max(len(cluster.members) for cluster in clusters))
 
 
-def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
+def run_side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
     clusters: Sequence[Cluster],
     workers: Workers,
     rollout: Rollout,
@@ -90,7 +90,7 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
     machine never run at the same time, because each would lock the other out.
     """
     waiting = deque(clusters)
-    tally = Tally()
+    tally = RolloutProgress()
     running: dict[Future[Any], Cluster] = {}
     try:
         while True:
@@ -107,18 +107,18 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
             for future in [future for future in running if future.done()]:
                 report = workers.report(running[future], future)
                 del running[future]
-                tally = _counted(tally, report)
+                tally = _add_to_tally(tally, report)
                 yield report
     except KeyboardInterrupt:  # After a second Ctrl-C, the run no longer waits for steps in progress.
         interrupt()
     for cluster in running.values():
-        yield unfinished(cluster, f"{cluster.name}: interrupted while it was running; {AGAIN}")
+        yield unfinished_report(cluster, f"{cluster.name}: interrupted while it was running; {AGAIN}")
     for cluster in waiting:
         if run.interrupted():
-            yield unfinished(cluster, f"{cluster.name}: not started: the run was interrupted")
+            yield unfinished_report(cluster, f"{cluster.name}: not started: the run was interrupted")
         else:
             remedy = f"repair that and {AGAIN}, or raise {argument('max_failures')}"
-            yield unfinished(
+            yield unfinished_report(
                 cluster, f"not started, because {tally.bad[-1]} has failed or has problems; {remedy}", Outcome.SKIPPED
             )
 
@@ -134,7 +134,7 @@ def _without_shared_machines(
             yield cluster
 
 
-def _counted(tally: Tally, report: ClusterReport) -> Tally:
+def _add_to_tally(tally: RolloutProgress, report: ClusterReport) -> RolloutProgress:
     if without_security(report).exit_code:
         return tally._replace(bad=(*tally.bad, report.name))
     return tally._replace(changed=tally.changed + report.changed)

@@ -12,7 +12,7 @@ from nornir.core.inventory import Inventory
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings.problems import shown_name
 
-MAX_CHAIN = 100
+MAX_GROUP_DEPTH = 100
 """Maximum depth to which groups may be nested."""
 MAX_PATHS = 2000
 """Maximum number of groups from which a host or a group inherits. A group counts once for each path to it."""
@@ -57,10 +57,8 @@ def group_problem(hosts: Mapping[str, Sequence[str]], groups: Mapping[str, Seque
         parents = groups.get(name, ())
         chains[name] = 1 + max((chains[parent] for parent in parents), default=0)
         paths[name] = sum(1 + paths[parent] for parent in parents)
-        if chains[name] > MAX_CHAIN:
-            return (
-                f"group {shown_name(name)}: groups: expected a chain of at most {MAX_CHAIN} groups, found a longer one"
-            )
+        if chains[name] > MAX_GROUP_DEPTH:
+            return f"group {shown_name(name)}: groups: expected a chain of at most {MAX_GROUP_DEPTH} groups, found a longer one"
         if paths[name] > MAX_PATHS:
             return f"group {shown_name(name)}: {too_many}"
     for name, parents in hosts.items():

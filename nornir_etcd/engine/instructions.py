@@ -11,32 +11,32 @@ from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd_client.connection import FILE_EXTRAS
 from nornir_etcd.etcd_client.route import connection_extras
 from nornir_etcd.exceptions import PkiError
-from nornir_etcd.model.new_texts import JOIN
+from nornir_etcd.model.new_definitions import JOIN_REMEDY
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.instructions.deployment import change_flags
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.instructions.deployment import flag_instructions
 from nornir_etcd.plan.instructions.etcdctl import ControllerFiles
-from nornir_etcd.plan.instructions.members import change_members
+from nornir_etcd.plan.instructions.members import membership_instructions
 from nornir_etcd.report.model import Finding
 
 
-def instructing_findings(findings: Sequence[Finding], situation: Situation) -> list[Finding]:
+def findings_with_instructions(findings: Sequence[Finding], situation: Situation) -> list[Finding]:
     """Return the findings with remedies that spell out the commands for the operator to type."""
     desired = _with_controller_files(situation)
     return [with_commands(finding, desired, situation.state) if finding.remedy else finding for finding in findings]
 
 
-def instructing_refusal(refusal: Refusal, command: Command, situation: Situation) -> Refusal:
+def refusal_with_instructions(refusal: Refusal, command: Command, situation: Situation) -> Refusal:
     """Return the refusal with manual steps as its remedy, if the operator can do what this program cannot."""
     instead = command.instead if refusal.code in {"tls.not_mutual", "member.read_only"} else None
-    if refusal.remedy == JOIN and command.instead in {change_members, change_flags}:
-        instead = change_members
+    if refusal.remedy == JOIN_REMEDY and command.instead in {membership_instructions, flag_instructions}:
+        instead = membership_instructions
     if instead is None or situation.blocked:
         return refusal
     return replace(refusal, remedy=instead(_with_controller_files(situation), situation.state) or refusal.remedy)
 
 
-def _with_controller_files(situation: Situation) -> Desired:
+def _with_controller_files(situation: Situation) -> DesiredState:
     paths = {}
     for member in situation.state.hosts:
         with suppress(PkiError, KeyError):  # These errors are reported when the controller connects.

@@ -10,15 +10,15 @@ from nornir.core import Nornir
 from nornir.core.inventory import Host, Hosts, Inventory
 from nornir.init_nornir import load_inventory
 
-from nornir_etcd.backups.local import in_workspace
+from nornir_etcd.backups.local import is_in_workspace
 from nornir_etcd.engine import log
 from nornir_etcd.engine.groups import check_groups
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
-from nornir_etcd.etcd_client.plugin import variables_of
+from nornir_etcd.etcd_client.plugin import layered_variables
 from nornir_etcd.exceptions import InventoryError, PkiError, argument, one_line
 from nornir_etcd.model.cluster import Cluster, endpoint_cluster, load_clusters
 from nornir_etcd.pki.certificate import only_certificates
-from nornir_etcd.signers.private_files import SNAPSHOTS, ignore
+from nornir_etcd.signers.private_files import SNAPSHOTS, write_gitignore
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.workspace import workspace_folder
 
@@ -97,12 +97,12 @@ def clusters_in(
         hosts = []
         for number, host in enumerate(inventory.hosts.values(), 1):
             extras = host.connection_options[CONNECTION_NAME].extras or {}
-            hosts.append((variables_of(host)._replace(name=f"endpoint-{number}"), extras["port"]))
+            hosts.append((layered_variables(host)._replace(name=f"endpoint-{number}"), extras["port"]))
         ca = load_pem_file("", extras["cacert"], only_certificates) if "cacert" in extras else None
         cluster, warnings = endpoint_cluster(hosts, ca, overrides)
         return (cluster,), warnings
     check_groups(inventory)
-    members = [variables_of(host) for host in inventory.hosts.values() if host.has_parent_group(GROUP)]
+    members = [layered_variables(host) for host in inventory.hosts.values() if host.has_parent_group(GROUP)]
     clusters, warnings = load_clusters(members, overrides or {})
     for cluster in clusters:
         with suppress(PkiError):  # A user without write access can still read the workspace.
@@ -113,10 +113,10 @@ def clusters_in(
 def _ignore_secrets(cluster: Cluster, workspace: Path) -> None:
     """Add the .gitignore rules for the CA's key and for snapshots, which workspaces of release 927b9dc lack."""
     settings = cluster.members[0].settings
-    ignore(Path(settings.generate_certs_dir))
+    write_gitignore(Path(settings.generate_certs_dir))
     for folder in (Path(settings.etcd_backup_store), workspace / "snapshots" / cluster.name):
-        if in_workspace(folder.absolute(), workspace) and any(folder.glob(SNAPSHOTS)):
-            ignore(folder, f"{SNAPSHOTS}\n".encode())
+        if is_in_workspace(folder.absolute(), workspace) and any(folder.glob(SNAPSHOTS)):
+            write_gitignore(folder, f"{SNAPSHOTS}\n".encode())
 
 
 def named_ca(inventory: Inventory, cluster: Cluster) -> Path | None:

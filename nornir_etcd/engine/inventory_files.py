@@ -100,7 +100,7 @@ def check_files(options: Mapping[str, Any], folder: Path, warn: Callable[[str], 
     for option, path in paths.items():
         if not path.exists() and option != "host_file":  # Nornir works without groups and defaults.
             missing = f"{path}: this file ({option}) does not exist"
-            if option in options and (similar := textfile.nearest(path)):
+            if option in options and (similar := textfile.similar_file_hint(path)):
                 problems.append(f"{missing}{similar}")
             elif option in options:  # This is only a warning, because Nornir's own examples name missing files.
                 warn(f"{missing}; create it, or remove {option} from the configuration")

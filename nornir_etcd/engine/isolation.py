@@ -28,7 +28,7 @@ class _ContextRunner:
 
 
 @contextmanager
-def isolated(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False) -> Iterator[Nornir]:
+def isolated_nornir(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False) -> Iterator[Nornir]:
     """Yield a Nornir object with copies of these hosts, and a state of its own.
 
     An earlier task may have left failed hosts, a tunnel or a dead session, each of which would change what a run sees.

@@ -2,27 +2,27 @@
 
 from datetime import datetime
 
-from nornir_etcd.backups.catalogue import backups, history_of, save_start
-from nornir_etcd.engine.backup_ages import IdleStores
+from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, save_start_record
+from nornir_etcd.engine.backup_ages import StorePool
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import BackupError
-from nornir_etcd.model.lineage import History, present_of
+from nornir_etcd.model.lineage import BackupHistory, current_data_of
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.data.lineage import asking_first, start_of, starts_cluster, starts_empty
+from nornir_etcd.plan.data.lineage import cluster_start_record, confirm_empty_start, starts_cluster, starts_empty
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.unknown import Maybe, Unknown
 
 
-def own_backups(state: ClusterState, stores: IdleStores | None = None) -> tuple[datetime, ...]:
+def read_backup_times(state: ClusterState, stores: StorePool | None = None) -> tuple[datetime, ...]:
     """Return the times of a cluster's backups, or no times if the backups belong to a previous cluster.
 
     Raises:
         BackupError: the backup store cannot be read.
     """
-    stores = stores or IdleStores()
+    stores = stores or StorePool()
     with stores.lent(state.members[0].settings, state.name) as store:
-        times = tuple(backup.time for backup in backups(store, state.name))
-    present = present_of(state)
+        times = tuple(backup.time for backup in list_complete_backups(store, state.name))
+    present = current_data_of(state)
     if not times or present is None:
         return times
     history = _read_history(state, stores)
@@ -30,12 +30,12 @@ def own_backups(state: ClusterState, stores: IdleStores | None = None) -> tuple[
     return times if isinstance(history, Unknown) or not history.manifests or history.is_backed_up(present) else ()
 
 
-def guarded(planned: Plan, situation: Situation) -> Plan:
+def with_empty_start_consent(planned: Plan, situation: Situation) -> Plan:
     """Return the plan, which requires a confirmation if it starts an empty cluster although backups may exist."""
     if not starts_empty(planned, situation.desired, situation.state):
         return planned
-    history = _read_history(situation.state, situation.run.stores or IdleStores())
-    return asking_first(planned, situation.state, history, dry_run=situation.run.dry_run)
+    history = _read_history(situation.state, situation.run.stores or StorePool())
+    return confirm_empty_start(planned, situation.state, history, dry_run=situation.run.dry_run)
 
 
 def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
@@ -47,20 +47,20 @@ def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
     if not starts_cluster(planned, situation.desired, state):
         return ()
     try:
-        with (situation.run.stores or IdleStores()).lent(state.members[0].settings, state.name) as store:
-            history = history_of(store, state.name, (member.peer_url for member in state.members))
+        with (situation.run.stores or StorePool()).lent(state.members[0].settings, state.name) as store:
+            history = read_backup_history(store, state.name, (member.peer_url for member in state.members))
             if history.manifests:
-                save_start(store, state.name, start_of(situation.desired, state, history))
+                save_start_record(store, state.name, cluster_start_record(situation.desired, state, history))
     except BackupError as error:
         return (f"{state.name}: this start is not recorded, so the next backup may report a data reset: {error}",)
     return ()
 
 
-def _read_history(state: ClusterState, stores: IdleStores) -> Maybe[History]:
+def _read_history(state: ClusterState, stores: StorePool) -> Maybe[BackupHistory]:
     try:
         with stores.lent(state.members[0].settings, state.name) as store:
-            history = history_of(store, state.name, (member.peer_url for member in state.members))
-            if not history.manifests and backups(store, state.name):
+            history = read_backup_history(store, state.name, (member.peer_url for member in state.members))
+            if not history.manifests and list_complete_backups(store, state.name):
                 return Unknown(f"{store.place}: the manifests of its backups are damaged")
     except BackupError as error:
         return Unknown(str(error))

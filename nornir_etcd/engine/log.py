@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from nornir.core.exceptions import NornirSubTaskError
 
 from nornir_etcd.exceptions import NornirEtcdError
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 _FAILED_LOGS: set[str] = set()
 
@@ -20,13 +20,13 @@ class _EscapingFormatter(logging.Formatter):
         self._formatter = formatter
 
     def format(self, record: logging.LogRecord) -> str:
-        return harmless(self._formatter.format(record))
+        return escape_controls(self._formatter.format(record))
 
 
 def make_readable(loggers: Iterable[str]) -> None:
     """Make the handlers of these loggers shorten and escape all lines, and report a write error only once."""
     for handler in {handler for name in loggers for handler in logging.getLogger(name).handlers}:
-        if readable not in handler.filters:
+        if shorten_record not in handler.filters:
             _make_readable(handler)
 
 
@@ -37,9 +37,9 @@ def _make_readable(handler: logging.Handler) -> None:
             _FAILED_LOGS.add(path)
             error = sys.exc_info()[1]
             line = f"error: the log {path} cannot be written: {getattr(error, 'strerror', None) or error}"
-            print(harmless(line), file=sys.stderr, flush=True)  # noqa: T201 - instead of logging's traceback
+            print(escape_controls(line), file=sys.stderr, flush=True)  # noqa: T201 - instead of logging's traceback
 
-    handler.addFilter(readable)
+    handler.addFilter(shorten_record)
     handler.handleError = report_failure  # type: ignore[assignment, method-assign]  # Nornir creates the handler
     if handler.formatter is not None:
         handler.setFormatter(_EscapingFormatter(handler.formatter))
@@ -60,10 +60,10 @@ def _shorten_if_ours(record: logging.LogRecord) -> bool:
             while isinstance(error, NornirSubTaskError):
                 error = error.result.exception
             is_ours = isinstance(error, NornirEtcdError)
-    return not is_ours or readable(record)
+    return not is_ours or shorten_record(record)
 
 
-def readable(record: logging.LogRecord) -> bool:
+def shorten_record(record: logging.LogRecord) -> bool:
     """Shorten a record, and return whether to log it. This is a filter for loggers and their handlers.
 
     The start of an internal task is not logged, because the package logs its steps itself. Nor is the error of a task
@@ -77,7 +77,7 @@ def readable(record: logging.LogRecord) -> bool:
         case (str(host), str(), str()) if record.name == "nornir.core.task":
             error = sys.exc_info()[1]
             if isinstance(error, NornirEtcdError):
-                line = harmless(str(error))
+                line = escape_controls(str(error))
                 record.msg = "%s"
                 record.args = (line if line.startswith(host) else f"{host}: {line}",)
             return not isinstance(error, NornirSubTaskError)

@@ -10,7 +10,7 @@ from nornir_etcd.ssh.options import merged_options
 
 Machine = tuple[str, int]
 """The SSH address and port of a machine. Inventory hosts that have the same pair are the same machine."""
-AT_ONCE = 16
+MAX_PARALLEL_CLUSTERS = 16
 """Maximum number of clusters that are observed at the same time."""
 
 

@@ -10,7 +10,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
 from nornir_etcd.exceptions import HostKeyUnknown, InventoryError, NornirEtcdError, RemoteError
 from nornir_etcd.model.cluster import Member
-from nornir_etcd.ssh.files import session_files
+from nornir_etcd.ssh.files import session_file_checks
 from nornir_etcd.ssh.options import merged_options, option_problems
 
 
@@ -30,7 +30,7 @@ def check_access(hosts: Mapping[Host, Member | None], config: Config, *, ssh: bo
     for host, member in hosts.items():
         for problem in option_problems(merged_options(host)) if ssh else ():
             hosts_by_problem.setdefault(problem, []).append(host.name)
-        for check in [*_client_file_checks(host, member), *(session_files(host, config) if ssh else ())]:
+        for check in [*_client_file_checks(host, member), *(session_file_checks(host, config) if ssh else ())]:
             checks.setdefault(check, []).append(host.name)
     for (check, *arguments), names in checks.items():
         if problem := check(*arguments):

@@ -18,11 +18,11 @@ from nornir_etcd.engine.inventory import WholeInventory
 from nornir_etcd.engine.inventory_files import FILES, KINDS, check_files
 from nornir_etcd.exceptions import InventoryError, one_line
 from nornir_etcd.settings.load import WORKSPACE
-from nornir_etcd.settings.problems import shortened
+from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.spelling import current_options
 from nornir_etcd.util import textfile, yaml_document
-from nornir_etcd.util.quantities import number_in, whole
-from nornir_etcd.workspace import working_in
+from nornir_etcd.util.quantities import int_if_whole, parse_number
+from nornir_etcd.workspace import change_directory
 
 EXTRAS = {"netmiko": ("key_file", "alt_key_file", "ssh_config_file", "session_log"), "etcd": ("cacert", "cert", "key")}
 """The connection options whose values are paths on the controller, by connection plugin."""
@@ -64,7 +64,9 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
     if not path.is_file():
         option = current_options().get("config")
         remedy = f"; pass its path with {option}" if option else "; pass the folder that `nornir-etcd init` created"
-        raise InventoryError(f"{path}: the configuration file does not exist{textfile.nearest(path) or remedy}")
+        raise InventoryError(
+            f"{path}: the configuration file does not exist{textfile.similar_file_hint(path) or remedy}"
+        )
     content = textfile.read_yaml(path)
     if not isinstance(content, dict):
         raise InventoryError(f"{path}: the configuration file is empty, or is not a YAML mapping")
@@ -74,7 +76,7 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
         config = InventoryConfig(**sections.get("inventory", {}))
         if config.plugin == "SimpleInventory":
             check_files(config.options, folder, warn)
-        with working_in(folder):
+        with change_directory(folder):
             nr = InitNornir(**sections)
     except (InventoryError, UserWarning):
         raise  # These already have a clear message. A warning is raised if the program treats warnings as errors.
@@ -103,9 +105,9 @@ def _sections(path: Path, content: Mapping[str, Any]) -> dict[str, Any]:
     runner = sections.get("runner", {})
     options = runner.get("options")
     if runner.get("plugin", "threaded") == "threaded" and isinstance(options, dict) and _WORKERS in options:
-        workers = whole(number_in(options[_WORKERS]))
+        workers = int_if_whole(parse_number(options[_WORKERS]))
         if options[_WORKERS] is not None and (workers is None or workers < 1):
-            problem = f"expected a whole number from 1, found {shortened(options[_WORKERS])}"
+            problem = f"expected a whole number from 1, found {short_repr(options[_WORKERS])}"
             raise InventoryError(f"{path}: runner: options: {_WORKERS}: {problem}")
         options[_WORKERS] = workers
     return sections

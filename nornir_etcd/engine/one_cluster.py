@@ -10,13 +10,13 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.checks.data import backups
-from nornir_etcd.engine.backup_ages import reading
+from nornir_etcd.engine.backup_ages import start_reading_backups
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.isolation import isolated
+from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.engine.outcome import cluster_report
-from nornir_etcd.engine.reading import read_cluster, with_encryption
-from nornir_etcd.engine.situation import Progress
+from nornir_etcd.engine.reading import read_cluster, read_encryption_state
+from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.members import member_reports
@@ -29,12 +29,14 @@ logger = logging.getLogger(__name__)
 def run_command(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
     """Run a command on one cluster, and return the cluster's report. Errors go into the report and are not raised."""
     if run.interrupted():  # The interrupt came while the cluster was waiting for a thread.
-        return unfinished(cluster, f"{cluster.name}: not started: the run was interrupted")
-    sequence = command.sequence or run_alone
-    return reported(command, cluster, lambda: sequence(command, nr, inventory, cluster, run))
+        return unfinished_report(cluster, f"{cluster.name}: not started: the run was interrupted")
+    sequence = command.sequence or run_default_sequence
+    return run_and_report_errors(command, cluster, lambda: sequence(command, nr, inventory, cluster, run))
 
 
-def run_alone(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
+def run_default_sequence(
+    command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
+) -> ClusterReport:
     """Observe, plan, apply and check one cluster. This ignores `Command.sequence`, so a sequence may call it.
 
     Raises:
@@ -50,7 +52,7 @@ def nornir_of(
 ) -> Iterator[Nornir]:
     """Yield Nornir with exactly those hosts of the cluster that the command reads."""
     hosts = [inventory.hosts[member.name] for member in command.hosts_in(cluster)]
-    with isolated(nr, hosts, dry_run=run.dry_run) as limited:
+    with isolated_nornir(nr, hosts, dry_run=run.dry_run) as limited:
         yield limited
 
 
@@ -58,29 +60,33 @@ def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext)
     """Run a command and return the cluster's report. `nr` must have exactly the hosts of the cluster."""
     if command.plans is not None:
         # `verify` does without the planners and actions, whose import would add a third to its start.
-        from nornir_etcd.engine.changes import Change  # noqa: PLC0415 - see above
+        from nornir_etcd.engine.changes import ChangeRunner  # noqa: PLC0415 - see above
 
-        progress = Change(command, command.plans).run(nr, cluster, run)
+        progress = ChangeRunner(command, command.plans).run(nr, cluster, run)
     else:
-        ages = reading(cluster, run.stores) if backups.check in command.checks and cluster.declared else None
+        ages = (
+            start_reading_backups(cluster, run.stores) if backups.check in command.checks and cluster.declared else None
+        )
         situation = read_cluster(command, nr, cluster, run, deep=command.deep != "never")
-        progress = Progress(with_encryption(command, replace(situation, backups=ages and ages())))
+        progress = ClusterProgress(read_encryption_state(command, replace(situation, backups=ages and ages())))
     return cluster_report(command, progress)
 
 
-def reported(command: Command, cluster: Cluster, work: Callable[[], ClusterReport]) -> ClusterReport:
+def run_and_report_errors(command: Command, cluster: Cluster, work: Callable[[], ClusterReport]) -> ClusterReport:
     """Call `work` and return its report. If it raises an error, return a failed report with that error."""
     try:
         return work()
     except NornirEtcdError as error:
-        report = unfinished(cluster, str(error))
+        report = unfinished_report(cluster, str(error))
         return report if command.hosts_in(cluster) else report.model_copy(update={"members": []})
     except Exception as error:  # A bug must not prevent the reports of the other clusters.
         logger.exception("cluster %s", cluster.name)
-        return unfinished(cluster, f"{cluster.name}: internal error: {type(error).__name__}: {error}; see the log")
+        return unfinished_report(
+            cluster, f"{cluster.name}: internal error: {type(error).__name__}: {error}; see the log"
+        )
 
 
-def unfinished(cluster: Cluster, reason: str, outcome: Outcome = Outcome.FAILED) -> ClusterReport:
+def unfinished_report(cluster: Cluster, reason: str, outcome: Outcome = Outcome.FAILED) -> ClusterReport:
     """Return the report of a cluster whose run has not started or has no result, with the reason."""
     members = member_reports(cluster, None, changed=(), now=datetime.now(tz=timezone.utc), error=NOT_ASKED)
     return ClusterReport(name=cluster.name, outcome=outcome, members=members, error=reason)

@@ -77,7 +77,7 @@ class FindingFilter(NamedTuple):
     min_severity: MinSeverity | None = None
 
 
-class Fleet(NamedTuple):
+class FleetOptions(NamedTuple):
     """The options for running a command on many clusters. They are never sent to workers.
 
     Attributes:
@@ -95,7 +95,7 @@ class Fleet(NamedTuple):
     max_failures: int = 0
 
 
-class Options(NamedTuple):
+class RunOptions(NamedTuple):
     """The options that all commands have in common, as the caller has passed them.
 
     Attributes:
@@ -125,9 +125,9 @@ class Options(NamedTuple):
     lock_seconds: float = 0
     confirmations: Confirmations = Confirmations()
     findings: FindingFilter = FindingFilter()
-    fleet: Fleet = Fleet()
+    fleet: FleetOptions = FleetOptions()
 
-    def with_arguments(self, arguments: Mapping[str, Any]) -> Options:
+    def with_arguments(self, arguments: Mapping[str, Any]) -> RunOptions:
         """Return a copy with the options that `arguments` names. Overrides are merged, and other names are ignored.
 
         This is for arguments that only exist as a mapping: those of users' runbooks, and `Command.implies`.

@@ -5,15 +5,15 @@ from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 
 from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
-from nornir_etcd.checks.causes import RANKS, explained
+from nornir_etcd.checks.causes import RANKS, with_causes
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset
 from nornir_etcd.checks.security import without_security
-from nornir_etcd.engine.backup_ages import backup_lines, backup_report, reading
+from nornir_etcd.engine.backup_ages import backup_lines, backup_report, start_reading_backups
 from nornir_etcd.engine.command import Command
-from nornir_etcd.engine.situation import Progress, Situation
+from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
 from nornir_etcd.plan.data.restoration import Restoration
@@ -23,13 +23,13 @@ from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.members import connection_notes, controller_certificates, member_reports
 from nornir_etcd.report.mesh import mesh
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Severity, StepStatus
-from nornir_etcd.report.problems import SPLIT
+from nornir_etcd.report.problems import SPLIT_CODE
 from nornir_etcd.report.refusal import refusal_fields
-from nornir_etcd.report.summary import only_rehearsed, unreached
+from nornir_etcd.report.summary import rehearsal_only_count, unreached
 from nornir_etcd.signers.store import store_of
 
 
-def cluster_report(command: Command, progress: Progress) -> ClusterReport:
+def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport:
     """Run the command's final checks, and return the cluster's report."""
     if progress.is_unsupported:
         command = command._replace(checks=(), notes=())
@@ -95,7 +95,7 @@ def with_harm(report: ClusterReport, harm: str) -> ClusterReport:
 def _read_backups_if_empty(situation: Situation) -> Situation:
     """Read the backups if the cluster has no data, because the remedy then depends on whether a backup exists."""
     if situation.backups is None and backups.has_no_data(situation.state):
-        return replace(situation, backups=reading(situation.cluster, situation.run.stores, needed=True)())
+        return replace(situation, backups=start_reading_backups(situation.cluster, situation.run.stores, needed=True)())
     return situation
 
 
@@ -117,25 +117,27 @@ def _selected_findings(situation: Situation, findings: list[Finding], now: datet
         )
         return [finding for finding in results if situation.run.options.ssh or finding.code != "host.unreachable"]
 
-    if not any(finding.code == SPLIT for finding in findings):
+    if not any(finding.code == SPLIT_CODE for finding in findings):
         splits = consensus.clusters(situation.evidence)
         findings = [*findings, *(finding for finding in splits if finding.severity is Severity.CRITICAL)]
     findings = [finding for finding in findings if selection.selects(finding.code)]
     if any(finding.severity in RANKS for finding in findings):
-        findings = explained(findings, situation.evidence, (*KINDS, *plugins.check.kinds), shipped_checks)
+        findings = with_causes(findings, situation.evidence, (*KINDS, *plugins.check.kinds), shipped_checks)
     if situation.backups is not None:
-        findings = backups.advising_restore(findings, situation.evidence)
+        findings = backups.with_restore_advice(findings, situation.evidence)
     expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
     findings = [*waivers.waive(findings, cluster, now.date()), *expired]
     # A finding that was not selected is still shown if it is the cause of another finding.
     explained_by = [finding.cause for finding in findings if finding.cause and not finding.waiver]
     causes = {(cause.code, cause.subject) for cause in explained_by}
-    is_changeable = cluster.declared and cluster.has_mutual_tls and all(host.deploy_mode.can_start for host in cluster.hosts)
+    is_changeable = (
+        cluster.declared and cluster.has_mutual_tls and all(host.deploy_mode.can_start for host in cluster.hosts)
+    )
     if not is_changeable and any(finding.remedy for finding in findings):
         # Most runs of `verify` do without these planners, whose import would add 7 % to their start.
-        from nornir_etcd.engine.instructions import instructing_findings  # noqa: PLC0415 - see above
+        from nornir_etcd.engine.instructions import findings_with_instructions  # noqa: PLC0415 - see above
 
-        findings = instructing_findings(findings, situation)
+        findings = findings_with_instructions(findings, situation)
     return [
         with_onset(finding, situation.state)
         for finding in findings
@@ -143,7 +145,7 @@ def _selected_findings(situation: Situation, findings: list[Finding], now: datet
     ]
 
 
-def _notes(command: Command, progress: Progress) -> Iterator[str]:
+def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
     """Yield the notes for the cluster's report."""
     situation = progress.situation
     run = progress.situation.run
@@ -165,7 +167,7 @@ def _notes(command: Command, progress: Progress) -> Iterator[str]:
         yield f"not checked without access to the hosts ({argument('ssh', '=False')}): {', '.join(left_out)}"
 
 
-def _outcome(command: Command, progress: Progress) -> Outcome:
+def _outcome(command: Command, progress: ClusterProgress) -> Outcome:
     run = progress.situation.run
     plan = progress.plan
     applied = progress.applied
@@ -177,6 +179,6 @@ def _outcome(command: Command, progress: Progress) -> Outcome:
         return Outcome.CHECKED
     if all(step.status is StepStatus.SKIPPED for step in applied.steps):  # This is also true if there are no steps.
         return Outcome.UNCHANGED
-    if only_rehearsed(applied.steps):
+    if rehearsal_only_count(applied.steps):
         return Outcome.CHECKED
     return Outcome.PLANNED if run.dry_run else Outcome.CHANGED

@@ -16,7 +16,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.extra_flags import flag_refusals
 from nornir_etcd.plan.deployment.metrics import metrics_refusals
 from nornir_etcd.plan.deployment.stopped import start_refusals
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.model import Finding, Severity
 
@@ -28,15 +28,15 @@ class Readiness(NamedTuple):
     refusals: Sequence[Refusal]
 
 
-def ready_for_plan(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
+def check_ready_for_plan(facts: ClusterFacts, desired: DesiredState, plan: Plan) -> Readiness:
     """Check the hosts that a plan changes. If the plan is refused, check whether files could be written on them."""
-    findings = preflight.preflight(facts, preflight.concern(desired, plan, starts_members=False))
+    findings = preflight.preflight(facts, preflight.affected_hosts(desired, plan, starts_members=False))
     return Readiness(findings, preflight.preflight_refusals(findings))
 
 
-def ready_to_start(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
+def check_ready_to_start(facts: ClusterFacts, desired: DesiredState, plan: Plan) -> Readiness:
     """Check the hosts that a plan changes. If the plan is refused, also check whether their members could start."""
-    findings = preflight.preflight(facts, preflight.concern(desired, plan))
+    findings = preflight.preflight(facts, preflight.affected_hosts(desired, plan))
     return Readiness(findings, preflight.preflight_refusals(findings))
 
 
@@ -52,11 +52,11 @@ class Preflight(NamedTuple):
 
     without_tls: str | None = "use the tool that has built the cluster"
     access: Callable[[ClusterState, Plan], Refusal | None] | None = access_refusal
-    checks: tuple[Callable[[ClusterFacts, Desired, Plan], Readiness], ...] = (ready_for_plan,)
+    checks: tuple[Callable[[ClusterFacts, DesiredState, Plan], Readiness], ...] = (check_ready_for_plan,)
 
 
-def preflighted(
-    required: Preflight, desired: Desired, observation: ClusterObservation, plan: Plan
+def run_preflight(
+    required: Preflight, desired: DesiredState, observation: ClusterObservation, plan: Plan
 ) -> tuple[Plan, list[Finding]]:
     """Run the preflight checks. Return the plan, refused if a host or the controller is not ready, and the findings."""
     state = cluster_state(desired.cluster, observation)
@@ -96,7 +96,7 @@ def _store_refusals(state: ClusterState, plan: Plan) -> Iterator[Refusal]:
                 yield Refusal.of("backup.store", error).under(state.name)
 
 
-def _signing_refusals(desired: Desired, plan: Plan) -> Iterator[Refusal]:
+def _signing_refusals(desired: DesiredState, plan: Plan) -> Iterator[Refusal]:
     """Yield a refusal if the plan's certificates cannot be issued. This runs before any change, and in a dry run."""
     actions = {step.action for step in plan.steps}
     makes_ca = actions & {Action.MAKE_CA, Action.MAKE_ETCD_CA, Action.ADD_CA}

@@ -60,13 +60,13 @@ def read_again(command: Command, before: Situation, *, deep: bool) -> Situation:
     return read_cluster(command, before.nr, before.cluster, before.run, deep=deep, before=before)
 
 
-def with_encryption(command: Command, situation: Situation) -> Situation:
+def read_encryption_state(command: Command, situation: Situation) -> Situation:
     """Add the API servers' keys and a sample of values to the situation, if a check of encryption will run."""
     is_selected = any(situation.run.selection.selects(kind.code) for kind in encryption.check.kinds)
     has_apiserver = any(isinstance(host.apiserver, ApiServerState) for host in situation.observation.hosts.values())
     if encryption.check not in command.checks or not is_selected or not has_apiserver:
         return situation
-    counts = encryption.counts_of(situation.backups)
+    counts = encryption.last_encryption_counts(situation.backups)
     return replace(situation, encryption=observe_encryption(situation.nr, situation.state, counts))
 
 

@@ -9,7 +9,7 @@ from functools import cached_property
 from nornir.core import Nornir
 
 from nornir_etcd.apply.applied import Applied
-from nornir_etcd.apply.deployment.render import definitions_of
+from nornir_etcd.apply.deployment.render import render_definitions
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.inventory import named_ca
@@ -19,8 +19,8 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.encryption import EncryptionState
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.in_place import as_found, newest_tag
-from nornir_etcd.model.lineage import Newest
+from nornir_etcd.model.in_place import newest_tag, settings_as_found
+from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
@@ -28,7 +28,7 @@ from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.deployment.releases import with_present_releases
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.events import Announcer
@@ -59,13 +59,13 @@ class Situation:
     run: RunContext
     content: StoreContent
     observation: ClusterObservation
-    desired: Desired
+    desired: DesiredState
     given: Cluster
     deep: bool
     blocked: tuple[Refusal, ...] = ()
     notes: tuple[str, ...] = ()
     keeps_releases: bool = False
-    backups: Maybe[Newest] | None = None
+    backups: Maybe[NewestBackups] | None = None
     encryption: EncryptionState | None = None
 
     @property
@@ -135,7 +135,7 @@ class Situation:
 
 
 @dataclass(frozen=True)
-class Progress:
+class ClusterProgress:
     """All that a run has planned and done on one cluster so far. The cluster's report is built from it.
 
     Attributes:
@@ -179,14 +179,18 @@ def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Clus
         addresses = () if isinstance(state.host.sources, Unknown) else state.host.sources
         sources = tuple(address for address in addresses if address != member.address)
         members.append(
-            replace(member, sources=sources, settings=as_found(member, state.active_definition or any_definition, newest))
+            replace(
+                member,
+                sources=sources,
+                settings=settings_as_found(member, state.active_definition or any_definition, newest),
+            )
         )
     return replace(cluster, members=tuple(members))
 
 
 def desired_state(
     nr: Nornir, cluster: Cluster, run: RunContext, content: StoreContent, observation: ClusterObservation
-) -> Desired:
+) -> DesiredState:
     """Return the expected state of a cluster, with the CAs that are now in the controller's folder.
 
     Raises:
@@ -194,7 +198,7 @@ def desired_state(
     """
     cluster = with_host_details(cluster, observation)
     definitions, uneditable = _definitions(nr, cluster, run, content, observation)
-    return Desired(
+    return DesiredState(
         cluster,
         definitions,
         run.scope,
@@ -205,7 +209,7 @@ def desired_state(
     )
 
 
-def _definitions(  # noqa: PLR0913 - those of `definitions_of`
+def _definitions(  # noqa: PLR0913 - those of `render_definitions`
     nr: Nornir,
     cluster: Cluster,
     run: RunContext,
@@ -214,7 +218,7 @@ def _definitions(  # noqa: PLR0913 - those of `definitions_of`
     *,
     trusting_hosts: bool = False,
 ) -> tuple[dict[str, str], dict[str, Fault]]:
-    """Return the result of `definitions_of`. Without SSH it is empty, because no host's definition is read."""
+    """Return the result of `render_definitions`. Without SSH it is empty, because no host's definition is read."""
     if not run.options.ssh:
         return {}, {}
-    return definitions_of(nr, cluster, run.templates, content, observation, trusting_hosts=trusting_hosts)
+    return render_definitions(nr, cluster, run.templates, content, observation, trusting_hosts=trusting_hosts)

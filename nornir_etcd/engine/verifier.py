@@ -26,7 +26,7 @@ VARIABLES = ("group_vars", "host_vars")
 SESSION_FILES = ("alt_key_file", "ssh_config_file")
 
 
-def files_of(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
+def read_verifier_files(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
     """Return the workspace's files that `verify` needs, by relative path, and the paths of needed files outside it.
 
     Args:
@@ -50,7 +50,7 @@ def files_of(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
 
 
 def _read_file(path: Path) -> bytes:
-    with textfile.errors_named(path):
+    with textfile.convert_read_errors(path):
         return textfile.read_bytes(path)
 
 

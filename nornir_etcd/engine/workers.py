@@ -21,20 +21,20 @@ from nornir.core.inventory import Host, Hosts, Inventory
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.command import Command
-from nornir_etcd.engine.context import RunContext, never, tool
+from nornir_etcd.engine.context import RunContext, never_interrupted, tool_and_version
 from nornir_etcd.engine.fleet import AGAIN
 from nornir_etcd.engine.interruption import interruptible
 from nornir_etcd.engine.inventory import EndpointInventory, clusters_in
 from nornir_etcd.engine.mistakes import check_access
 from nornir_etcd.engine.nornir_config import load_workspace
-from nornir_etcd.engine.one_cluster import run_command, unfinished
-from nornir_etcd.engine.options import Confirmations, Fleet
+from nornir_etcd.engine.one_cluster import run_command, unfinished_report
+from nornir_etcd.engine.options import Confirmations, FleetOptions
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.settings.load import CONTROLLER_PATHS, NAMES
-from nornir_etcd.spelling import current_options, spelled_as_options
+from nornir_etcd.spelling import current_options, use_option_names
 from nornir_etcd.ssh.options import merged_options
 from nornir_etcd.workspace import templates, workspace_folder
 
@@ -45,7 +45,7 @@ LOCK_SECONDS = 75
 
 _LOADING = threading.Lock()
 
-Answer = tuple[str, list[Event]]
+WorkerAnswer = tuple[str, list[Event]]
 """A cluster's report as JSON, and the events of its run."""
 
 
@@ -77,7 +77,7 @@ class Job(NamedTuple):
     option_names: dict[str, str]
 
 
-class OtherProcesses:
+class ProcessWorkers:
     """Workers that run each cluster in another process, through an executor.
 
     Raises:
@@ -95,25 +95,25 @@ class OtherProcesses:
         self._config = str(config)
         self._token = secrets.token_hex(8)
 
-    def start(self, cluster: Cluster) -> Future[Answer]:
+    def start(self, cluster: Cluster) -> Future[WorkerAnswer]:
         """Submit the job for a cluster, and return its future."""
         self._run.announcer(cluster)("cluster-sent", status="may-change" if self._run.changes_hosts else "")
         try:
             return self._executor.submit(work, self._job(cluster))
         except (RuntimeError, OSError) as error:  # The executor is broken, or was shut down.
-            failed: Future[Answer] = Future()
+            failed: Future[WorkerAnswer] = Future()
             failed.set_exception(error)
             return failed
 
-    def report(self, cluster: Cluster, future: Future[Answer], /) -> ClusterReport:
+    def report(self, cluster: Cluster, future: Future[WorkerAnswer], /) -> ClusterReport:
         """Return the report of a cluster that has ended, and pass on its events."""
         try:
             text, events = future.result()
         except NornirEtcdError as error:
-            return unfinished(cluster, f"{cluster.name}: {error}")
+            return unfinished_report(cluster, f"{cluster.name}: {error}")
         except Exception as error:  # noqa: BLE001 - each executor has its own
             reason = f"{type(error).__name__}: {one_line(error)}".removesuffix(": ")
-            return unfinished(cluster, f"{cluster.name}: the worker returned no report: {reason}; {AGAIN}")
+            return unfinished_report(cluster, f"{cluster.name}: the worker returned no report: {reason}; {AGAIN}")
         for event in events:
             if self._run.options.events:
                 self._run.options.events(event)
@@ -133,14 +133,14 @@ class OtherProcesses:
             ),
             scrapes={name: scrapes[name] for name in names if name in scrapes},
             lock_seconds=LOCK_SECONDS,
-            fleet=Fleet(),
+            fleet=FleetOptions(),
         )
         plain = run._replace(
             options=options,
             scope=run.scope & set(names),
             templates={},
             refused={},
-            interrupted=never,
+            interrupted=never_interrupted,
             stores=None,
             surveyed={name: value for name, value in run.surveyed.items() if name == cluster.name},
             clusters=(),
@@ -150,7 +150,16 @@ class OtherProcesses:
         digests = _digests(cluster, self._inventory, run.templates)
         command = self._command._replace(checks=())
         return Job(
-            tool(), self._token, self._config, names, site, digests, command, plain, checks, dict(current_options())
+            tool_and_version(),
+            self._token,
+            self._config,
+            names,
+            site,
+            digests,
+            command,
+            plain,
+            checks,
+            dict(current_options()),
         )
 
 
@@ -164,7 +173,7 @@ def _executor_problem(executor: Executor, inventory: Inventory, config: Path, ru
     return f"cannot be used with {argument('pause')}, since workers cannot ask" if run.options.pause else ""
 
 
-def work(job: Job) -> Answer:
+def work(job: Job) -> WorkerAnswer:
     """Run the command of a job on its cluster. The executor calls this function in the worker's process.
 
     Raises:
@@ -172,15 +181,15 @@ def work(job: Job) -> Answer:
             changed.
     """
     try:
-        if job[0] != tool():  # The index is used because the other fields may differ in another version.
-            raise InventoryError(f"expected {job[0]}, found {tool()}; install the same version")
-        with spelled_as_options(job.option_names):
+        if job[0] != tool_and_version():  # The index is used because the other fields may differ in another version.
+            raise InventoryError(f"expected {job[0]}, found {tool_and_version()}; install the same version")
+        with use_option_names(job.option_names):
             nr, cluster, texts = _load_job(job)
     except NornirEtcdError as error:
         raise NornirEtcdError(f"worker on {os.uname().nodename}: {error}") from None
     events: list[Event] = []
     command = job.command._replace(checks=tuple(SUBJECTS[position] for position in job.checks))
-    with spelled_as_options(job.option_names), interruptible() as interrupted:
+    with use_option_names(job.option_names), interruptible() as interrupted:
         run = job.run._replace(
             options=job.run.options._replace(events=events.append),
             templates=texts,

@@ -78,7 +78,7 @@ class HashKv(NamedTuple):
     compact_revision: int
 
 
-SLOWEST = 3
+IGNORED_SLOWEST_SAMPLES = 3
 """The number of slowest samples that a percentile ignores. They may be chance, such as a pause of the machine."""
 
 

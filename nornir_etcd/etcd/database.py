@@ -32,7 +32,7 @@ _MAGIC: Final = 0xED0CDAED
 IS_BRANCH: Final = 1
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)  # bbolt uses the page size of the machine that created the file.
 _MAX_TREE_DEPTH: Final = 16
-MOST_PAGE_BYTES: Final = 256 * 2**20
+MAX_PAGE_BYTES: Final = 256 * 2**20
 """The maximum size of a page including its overflow pages, which are read into memory together.
 
 A page has only a few values, and by default a value has at most 1.5 MiB.
@@ -41,7 +41,7 @@ _COMPACTION_KEYS: Final = (b"scheduledCompactRev", b"finishedCompactRev")
 _DAMAGED: Final = "a damaged database of etcd"
 
 
-class Layout(NamedTuple):
+class BoltLayout(NamedTuple):
     """The binary structures of a bbolt file in one byte order."""
 
     is_big_endian: bool
@@ -53,7 +53,7 @@ class Layout(NamedTuple):
 
 
 LITTLE_ENDIAN, BIG_ENDIAN = (
-    Layout(order == ">", *(struct.Struct(order + fields) for fields in ("IIIIQQQQQQ", "QHHI", "IIQ", "IIII", "QQ")))
+    BoltLayout(order == ">", *(struct.Struct(order + fields) for fields in ("IIIIQQQQQQ", "QHHI", "IIQ", "IIII", "QQ")))
     for order in "<>"
 )
 
@@ -61,7 +61,7 @@ LITTLE_ENDIAN, BIG_ENDIAN = (
 class Meta(NamedTuple):
     """The content of bbolt's meta page for the latest transaction."""
 
-    layout: Layout
+    layout: BoltLayout
     page_size: int
     root: int  # The number of the page at the root of the tree of buckets.
     pages: int
@@ -72,7 +72,7 @@ class Meta(NamedTuple):
         return self.page_size * self.pages
 
 
-def reader(file: BinaryIO) -> Read:
+def file_reader(file: BinaryIO) -> Read:
     """Return a `Read` function for an open local file."""
 
     def read(start: int, size: int) -> bytes:
@@ -126,7 +126,7 @@ def _parse_member(key: bytes, value: bytes) -> MemberInfo:
     return MemberInfo(member_id, name, tuple(peers), tuple(clients), is_learner=bool(member.get("isLearner")))
 
 
-def is_of_etcd(read: Read) -> bool:
+def is_etcd_database(read: Read) -> bool:
     """Return whether a bbolt file has etcd's bucket `key`, since other programs use bbolt too.
 
     Raises:
@@ -188,7 +188,7 @@ def read_meta(read: Read) -> Meta:
         layout = BIG_ENDIAN if content.startswith(_MAGIC.to_bytes(4, "big")) else LITTLE_ENDIAN
         if len(content) == layout.meta.size:
             magic, _, page_size, _, root, _, _, pages, transaction, checksum = layout.meta.unpack(content)
-            has_page_size = 0 < page_size <= MOST_PAGE_BYTES and offset in {0, page_size}
+            has_page_size = 0 < page_size <= MAX_PAGE_BYTES and offset in {0, page_size}
             if magic == _MAGIC and has_page_size and checksum == _fnv(content[:-8]):
                 metas[transaction] = Meta(layout, page_size, root, pages)
                 if offset:
@@ -220,8 +220,8 @@ def check_page_size(meta: Meta, number: int, overflow_pages: int) -> None:
     """Raise ValueError if a page claims too many overflow pages. Call this before reading them into memory."""
     if overflow_pages >= meta.pages:
         raise ValueError(f"{_DAMAGED}: page {number} is larger than the file")
-    if overflow_pages * meta.page_size > MOST_PAGE_BYTES:
-        raise ValueError(f"{_DAMAGED}: page {number} is larger than the limit of {MOST_PAGE_BYTES // 2**20} MiB")
+    if overflow_pages * meta.page_size > MAX_PAGE_BYTES:
+        raise ValueError(f"{_DAMAGED}: page {number} is larger than the limit of {MAX_PAGE_BYTES // 2**20} MiB")
 
 
 def _walk_tree(

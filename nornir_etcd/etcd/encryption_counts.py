@@ -10,12 +10,12 @@ from typing import Annotated
 from pydantic import BaseModel, ConfigDict, Field
 
 from nornir_etcd.etcd.encryption import Encryption, encryption_of
-from nornir_etcd.etcd.keys import Place, key_text
+from nornir_etcd.etcd.keys import KeyLocation, key_text
 from nornir_etcd.etcd.prefixes import Prefixes
 
 SECRETS = "secrets"
 OTHER = "(other)"
-MOST_ROWS = 500
+MAX_ROWS = 500
 """The maximum number of rows for Secrets, and separately for all other resources together.
 
 Secrets have their own allowance, because hundreds of other resources may come before them in the order of keys.
@@ -63,7 +63,7 @@ class EncryptionTally:
         self._are_secrets = False
         self._counts_by_header: dict[str, _RowCount] = {}
 
-    def enter_folder(self, prefix: bytes, place: Place) -> None:
+    def enter_folder(self, prefix: bytes, place: KeyLocation) -> None:
         """Set the folder to which the keys of the next calls of `count` belong.
 
         Keys are sorted, so the previous resource can be forgotten if it had only plain values and is not Secrets.
@@ -84,7 +84,7 @@ class EncryptionTally:
         is_kept = self._resource in self._counts_by_resource
         if header or self._are_secrets or is_kept:
             needed = 1 if is_kept else 1 + len(self._counts_by_header)
-            if self._used_rows[self._are_secrets] + needed > MOST_ROWS:
+            if self._used_rows[self._are_secrets] + needed > MAX_ROWS:
                 self._overflow = self._overflow or _RowCount(key)
                 return self._overflow
             self._used_rows[self._are_secrets] += needed

@@ -9,11 +9,11 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from nornir_etcd.etcd.flags import BOOLEAN, DURATION, WHOLE_NUMBER, FlagFault, ValueForm, value_form
+from nornir_etcd.etcd.flags import BOOLEAN, DURATION, WHOLE_NUMBER, FlagFault, ValueSyntax, value_syntax
 from nornir_etcd.etcd.http_ports import HTTP_URLS, METRICS_URLS
 from nornir_etcd.etcd.urls import WILDCARDS, host_in, port_in, urls_in
 from nornir_etcd.etcd.versions import Version, has_feature
-from nornir_etcd.util.quantities import HOUR, MILLISECOND, MINUTE, SECOND, seconds_in
+from nornir_etcd.util.quantities import HOUR, MILLISECOND, MINUTE, SECOND, parse_seconds
 
 MODE: Final = "auto-compaction-mode"
 RETENTION: Final = "auto-compaction-retention"
@@ -40,20 +40,20 @@ _OTHER_LISTENERS: Final = ("listen-client-urls", "listen-peer-urls", METRICS_URL
 _V2_DEPRECATION_PHASES: Final = "not-yet|write-only|write-only-drop-data|gone"
 
 _SYNTAX_BY_FLAG: Final = {
-    "auth-token": ValueForm("simple or jwt, with options such as ,ttl=5m", r"((simple|jwt)(,[^,=]*=[^,=]*)*)?"),
-    MODE: ValueForm("periodic or revision", "(periodic|revision)?"),
-    RETENTION: ValueForm("a number, or a duration in h, m or s", f"({_COUNT}|{DURATION.pattern})?"),
-    "cipher-suites": ValueForm("Go's names of cipher suites, with commas and no spaces", f"{_CIPHER}(,{_CIPHER})*"),
-    "cors": ValueForm("*, or URLs with a port and no path", rf"(\*|{_URLS})(,(\*|{_URLS}))*"),
-    "discovery-fallback": ValueForm("exit or proxy", "exit|proxy"),
-    HTTP_URLS: ValueForm("URLs with a port and no path", f"({_URLS})?"),
-    "log-format": ValueForm("json or console", "(json|console)?"),
-    "log-level": ValueForm("debug, info, warn, error, panic or fatal", f"(?i)({_LEVELS}|warning)?"),
-    "log-outputs": ValueForm("default alone, or stderr, stdout and files", "default|(?!(.*,)?default(,|$)).+"),
-    "logger": ValueForm("zap", "zap|capnslog"),
-    "proxy": ValueForm("off, readonly or on", "off|readonly|on"),
-    "tls-max-version": ValueForm("TLS1.2 or TLS1.3", r"(TLS1\.[23])?"),
-    "v2-deprecation": ValueForm(
+    "auth-token": ValueSyntax("simple or jwt, with options such as ,ttl=5m", r"((simple|jwt)(,[^,=]*=[^,=]*)*)?"),
+    MODE: ValueSyntax("periodic or revision", "(periodic|revision)?"),
+    RETENTION: ValueSyntax("a number, or a duration in h, m or s", f"({_COUNT}|{DURATION.pattern})?"),
+    "cipher-suites": ValueSyntax("Go's names of cipher suites, with commas and no spaces", f"{_CIPHER}(,{_CIPHER})*"),
+    "cors": ValueSyntax("*, or URLs with a port and no path", rf"(\*|{_URLS})(,(\*|{_URLS}))*"),
+    "discovery-fallback": ValueSyntax("exit or proxy", "exit|proxy"),
+    HTTP_URLS: ValueSyntax("URLs with a port and no path", f"({_URLS})?"),
+    "log-format": ValueSyntax("json or console", "(json|console)?"),
+    "log-level": ValueSyntax("debug, info, warn, error, panic or fatal", f"(?i)({_LEVELS}|warning)?"),
+    "log-outputs": ValueSyntax("default alone, or stderr, stdout and files", "default|(?!(.*,)?default(,|$)).+"),
+    "logger": ValueSyntax("zap", "zap|capnslog"),
+    "proxy": ValueSyntax("off, readonly or on", "off|readonly|on"),
+    "tls-max-version": ValueSyntax("TLS1.2 or TLS1.3", r"(TLS1\.[23])?"),
+    "v2-deprecation": ValueSyntax(
         "not-yet, write-only, write-only-drop-data or gone", f"{_V2_DEPRECATION_PHASES}|write-only-skip-check"
     ),
 }
@@ -75,35 +75,35 @@ and so reject every certificate.
 """
 
 
-def expected_instead(flag: str, value: str) -> str:
+def expected_if_invalid(flag: str, value: str) -> str:
     """Return a description of a flag's valid values if no release accepts `value`.
 
     The result is empty if the value is valid, or if the flag's rules are unknown.
     """
     name = flag.removeprefix("experimental-")
-    syntax = _SYNTAX_BY_FLAG.get(flag, value_form(flag))
+    syntax = _SYNTAX_BY_FLAG.get(flag, value_syntax(flag))
     if not re.fullmatch(syntax.pattern, value):
         return syntax.expected
     maximum = _MAX_VALUES.get(name, 2**64 - 1)
     if syntax is WHOLE_NUMBER and (len(value) > len(f"{2**64:_}") or int(value, 0) > maximum):
         return f"a whole number up to {maximum}"
     if (syntax is DURATION or flag == RETENTION) and value.endswith(("s", "m", "h")):
-        seconds = seconds_in(value)
+        seconds = parse_seconds(value)
         if seconds is None or seconds * 10**9 > _MAX_INT64:
             return "a duration of at most 292 years"
-    if name == "compact-hash-check-time" and not seconds_in(value, SECOND):
+    if name == "compact-hash-check-time" and not parse_seconds(value, SECOND):
         return "a duration above 0"
     return ""
 
 
-def spelling(flag: str, value: str) -> str:
+def duration_spelling(flag: str, value: str) -> str:
     """Return a flag's duration in a spelling that etcd accepts, such as 24h for 1d; empty for other values."""
-    seconds = seconds_in(value, HOUR if flag == RETENTION else None)
-    if not seconds or seconds < 0 or not (flag == RETENTION or value_form(flag) is DURATION):
+    seconds = parse_seconds(value, HOUR if flag == RETENTION else None)
+    if not seconds or seconds < 0 or not (flag == RETENTION or value_syntax(flag) is DURATION):
         return ""
     units = {"h": HOUR, "m": MINUTE, "s": SECOND, "ms": MILLISECOND}
     spellings = (f"{seconds / unit}{name}" for name, unit in units.items() if seconds % unit == 0)
-    return next((text for text in spellings if not expected_instead(flag, text)), "")
+    return next((text for text in spellings if not expected_if_invalid(flag, text)), "")
 
 
 def never_compacts(flags: Mapping[str, str]) -> bool:
@@ -111,10 +111,10 @@ def never_compacts(flags: Mapping[str, str]) -> bool:
 
     etcd then starts, and keeps one revision for each nanosecond of the duration.
     """
-    return flags.get(MODE) == "revision" and bool(seconds_in(flags.get(RETENTION)))
+    return flags.get(MODE) == "revision" and bool(parse_seconds(flags.get(RETENTION)))
 
 
-def later_values(flags: Mapping[str, str], version: Version) -> Iterator[FlagFault]:
+def too_new_value_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFault]:
     """Yield a fault for each value that a release does not know yet, even if an older series has a backport."""
     for name, pattern, since in _NEWER_VALUES:
         if name in flags and not has_feature(version, since) and re.fullmatch(pattern, flags[name]):
@@ -149,9 +149,9 @@ def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFau
         flags: all flags of a member, by name without dashes.
         version: the release that would start with them.
     """
-    yield from later_values(flags, version)
+    yield from too_new_value_faults(flags, version)
     yield from _http_url_faults(flags)
-    if flags.get(MODE) == "" and (version.series >= (3, 6) or seconds_in(flags.get(RETENTION))):
+    if flags.get(MODE) == "" and (version.series >= (3, 6) or parse_seconds(flags.get(RETENTION))):
         yield FlagFault(MODE, _SYNTAX_BY_FLAG[MODE].expected, "no value")
     rotates = flags.get("enable-log-rotation", "")
     files = set(flags.get("log-outputs", "default").split(",")) - set(_STREAMS)

@@ -19,7 +19,7 @@ REQUEST_BYTES: Final = 1536 * 1024
 """etcd's default for --max-request-bytes. etcd refuses a write that might exceed the quota."""
 
 
-class FlagLife(NamedTuple):
+class FlagSupport(NamedTuple):
     """The range of etcd releases that accept a flag, and the flag's replacement."""
 
     since: tuple[Version, ...]  # The first release of each series that has the flag.
@@ -91,23 +91,23 @@ _IN_ALL_RELEASES: Final = (
 )
 
 
-class ValueForm(NamedTuple):
+class ValueSyntax(NamedTuple):
     """The values that a flag accepts."""
 
     expected: str  # A description of the values, for messages.
     pattern: str
 
 
-BOOLEAN: Final = ValueForm("true or false", "1|0|t|f|T|F|true|false|TRUE|FALSE|True|False")
+BOOLEAN: Final = ValueSyntax("true or false", "1|0|t|f|T|F|true|false|TRUE|FALSE|True|False")
 """The spellings of strconv.ParseBool in Go."""
-WHOLE_NUMBER: Final = ValueForm("a whole number", "0|[1-9](_?[0-9])*|0[xX](_?[0-9a-fA-F])+")
+WHOLE_NUMBER: Final = ValueSyntax("a whole number", "0|[1-9](_?[0-9])*|0[xX](_?[0-9a-fA-F])+")
 """A decimal or hexadecimal integer. A leading 0 is refused, because etcd would read the number as octal."""
-DURATION: Final = ValueForm(
+DURATION: Final = ValueSyntax(
     "a duration with a unit, such as 30s", r"0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|[u\xb5\u03bc]s|ms|s|m|h))+"
 )
 """A duration as Go's time.ParseDuration reads it, but without a sign."""
-TEXT: Final = ValueForm("text", r".*")
-UNKNOWN: Final = ValueForm("text, a number, true or false", r".*")
+TEXT: Final = ValueSyntax("text", r".*")
+UNKNOWN: Final = ValueSyntax("text, a number, true or false", r".*")
 """The syntax assumed for flags that are not in `FLAG_SUPPORT`: any value is accepted."""
 
 _BOOLEANS: Final = (
@@ -174,7 +174,7 @@ _SYNTAX_BY_FLAG: Final = {
 WATCH_PROGRESS_NOTIFY_INTERVAL: Final = "5s"
 """kubeadm's interval for progress notifications, which API servers need for consistent cached reads (KEP-2340)."""
 
-OWN_FLAGS: Final = frozenset(
+MANAGED_FLAGS: Final = frozenset(
     (
         "name",
         "data-dir",
@@ -245,25 +245,25 @@ _REMOVED_IN_3_6: Final = (
     "proxy-write-timeout",
 )
 
-FLAG_LIVES: Final = {
-    **dict.fromkeys((*_IN_ALL_RELEASES, *OWN_FLAGS), FlagLife(_3_4)),
-    **dict.fromkeys(_NEW_IN_3_5, FlagLife(_3_5)),
-    **dict.fromkeys(_REMOVED_IN_3_6, FlagLife(_3_4, Version(3, 6, 0))),
-    **dict.fromkeys((*_RENAMED, "log-format", "max-learners"), FlagLife(_3_6)),
-    "auth-token-ttl": FlagLife((Version(3, 4, 10), Version(3, 5, 0))),  # etcd#11980
-    "debug": FlagLife(_3_4, Version(3, 5, 0), "log-level"),
-    "experimental-backend-bbolt-freelist-type": FlagLife(_3_4, Version(3, 5, 0), "backend-bbolt-freelist-type"),
-    "feature-gates": FlagLife(FEATURE_GATES),
-    "listen-client-http-urls": FlagLife(TLS_MIN_VERSION),  # This flag came in the same releases (etcd#15589).
-    "log-output": FlagLife(_3_4, Version(3, 5, 0), "log-outputs"),
-    "log-package-levels": FlagLife(_3_4, Version(3, 5, 0), "log-level"),
-    "max-concurrent-streams": FlagLife((Version(3, 4, 20), Version(3, 5, 5))),  # etcd#14251, etcd#14219
-    "next-cluster-version-compatible": FlagLife((Version(3, 4, 31),), Version(3, 5, 0)),  # etcd#17330
-    "tls-max-version": FlagLife(TLS_MIN_VERSION),
-    "tls-min-version": FlagLife(TLS_MIN_VERSION),
-    **{f"experimental-{name}": FlagLife(since, _NO_EXPERIMENTS, name) for name, since in _RENAMED.items()},
+FLAG_SUPPORT: Final = {
+    **dict.fromkeys((*_IN_ALL_RELEASES, *MANAGED_FLAGS), FlagSupport(_3_4)),
+    **dict.fromkeys(_NEW_IN_3_5, FlagSupport(_3_5)),
+    **dict.fromkeys(_REMOVED_IN_3_6, FlagSupport(_3_4, Version(3, 6, 0))),
+    **dict.fromkeys((*_RENAMED, "log-format", "max-learners"), FlagSupport(_3_6)),
+    "auth-token-ttl": FlagSupport((Version(3, 4, 10), Version(3, 5, 0))),  # etcd#11980
+    "debug": FlagSupport(_3_4, Version(3, 5, 0), "log-level"),
+    "experimental-backend-bbolt-freelist-type": FlagSupport(_3_4, Version(3, 5, 0), "backend-bbolt-freelist-type"),
+    "feature-gates": FlagSupport(FEATURE_GATES),
+    "listen-client-http-urls": FlagSupport(TLS_MIN_VERSION),  # This flag came in the same releases (etcd#15589).
+    "log-output": FlagSupport(_3_4, Version(3, 5, 0), "log-outputs"),
+    "log-package-levels": FlagSupport(_3_4, Version(3, 5, 0), "log-level"),
+    "max-concurrent-streams": FlagSupport((Version(3, 4, 20), Version(3, 5, 5))),  # etcd#14251, etcd#14219
+    "next-cluster-version-compatible": FlagSupport((Version(3, 4, 31),), Version(3, 5, 0)),  # etcd#17330
+    "tls-max-version": FlagSupport(TLS_MIN_VERSION),
+    "tls-min-version": FlagSupport(TLS_MIN_VERSION),
+    **{f"experimental-{name}": FlagSupport(since, _NO_EXPERIMENTS, name) for name, since in _RENAMED.items()},
     **{
-        f"experimental-{name}": FlagLife(since, _NO_EXPERIMENTS, f"feature-gates={gate}")
+        f"experimental-{name}": FlagSupport(since, _NO_EXPERIMENTS, f"feature-gates={gate}")
         for name, (since, gate) in _GATED.items()
     },
 }
@@ -274,7 +274,7 @@ Sources: what the binaries of 3.4 to 3.7 accept (tests/contract/test_etcd_flags.
 table only knows so if these sources list it.
 """
 
-GONE_VALUES: Final = {
+REMOVED_VALUES: Final = {
     ("discovery-fallback", "proxy"): Version(3, 6, 0),
     ("logger", "capnslog"): Version(3, 5, 0),
     ("v2-deprecation", "not-yet"): Version(3, 6, 0),
@@ -295,15 +295,15 @@ def knows_flag(version: Version, name: str) -> bool | None:
     """
     if name.startswith("experimental-") and version >= _NO_EXPERIMENTS:
         return False
-    support = FLAG_LIVES.get(name)
+    support = FLAG_SUPPORT.get(name)
     if support is None:
         return None
     return has_feature(version, support.since) and (support.until is None or version < support.until)
 
 
-def value_form(name: str) -> ValueForm:
+def value_syntax(name: str) -> ValueSyntax:
     """Return which values a flag accepts."""
-    return _SYNTAX_BY_FLAG.get(name.removeprefix("experimental-"), TEXT if name in FLAG_LIVES else UNKNOWN)
+    return _SYNTAX_BY_FLAG.get(name.removeprefix("experimental-"), TEXT if name in FLAG_SUPPORT else UNKNOWN)
 
 
 class FlagFault(NamedTuple):
@@ -323,9 +323,9 @@ def flag_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFaul
         version: the release that would start with them.
     """
     for name, value in flags.items():
-        removed_in = GONE_VALUES.get((name, value))
+        removed_in = REMOVED_VALUES.get((name, value))
         if knows_flag(version, name) is False:
-            support = FLAG_LIVES.get(name, FlagLife(_3_4, _NO_EXPERIMENTS))
+            support = FLAG_SUPPORT.get(name, FlagSupport(_3_4, _NO_EXPERIMENTS))
             history, remedy = _describe_support(support, version)
             yield FlagFault(name, f"a flag that etcd {version} knows", f"one {history}", remedy)
         elif removed_in is not None and version >= removed_in:
@@ -333,7 +333,7 @@ def flag_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFaul
             yield FlagFault(name, f"a value that etcd {version} takes", found, "remove the flag from etcd_extra_args")
 
 
-def refused_with_tls_min(flags: Mapping[str, str]) -> list[str]:
+def tls_min_conflicts(flags: Mapping[str, str]) -> list[str]:
     """Return the flags that conflict with --tls-min-version, so that etcd does not start.
 
     See Config.Validate in server/embed/config.go: "cipher suites cannot be configured when only TLS1.3 is enabled".
@@ -344,7 +344,7 @@ def refused_with_tls_min(flags: Mapping[str, str]) -> list[str]:
     return [name for name, is_refused in refused.items() if is_refused and name in flags]
 
 
-def _describe_support(support: FlagLife, version: Version) -> tuple[str, str]:
+def _describe_support(support: FlagSupport, version: Version) -> tuple[str, str]:
     """Return two phrases for a message: when a flag was added or removed, and the remedy."""
     if support.until is None or version < support.until:
         since = " and ".join(map(str, support.since))
@@ -373,8 +373,8 @@ def translate_flags(flags: Mapping[str, str], version: Version) -> tuple[dict[st
     reasons = []
     gates = flags.get("feature-gates", "")
     for name, value in flags.items():
-        support = FLAG_LIVES.get(name, FlagLife(_3_4))
-        removed_in = GONE_VALUES.get((name, value), support.until)
+        support = FLAG_SUPPORT.get(name, FlagSupport(_3_4))
+        removed_in = REMOVED_VALUES.get((name, value), support.until)
         new_name, _, gate = support.replacement.partition("=")
         if not (removed_in and version >= removed_in) and not (new_name and knows_flag(version, new_name)):
             continue

@@ -24,7 +24,7 @@ _RESOURCES = {
 _GROUPS = {resource: group for group, resources in _RESOURCES.items() for resource in resources.split()}
 
 
-def with_group(resource: str) -> str:
+def qualified_resource(resource: str) -> str:
     """Return a resource's name with its API group, such as `deployments.apps`; empty if the group is unknown."""
     if "." in resource:
         return resource

@@ -9,11 +9,11 @@ from nornir_etcd.etcd.prefixes import Prefixes
 from nornir_etcd.etcd.resources import OPENSHIFT, RENAMED, RENAMED_IN_OPENSHIFT
 from nornir_etcd.util.escape import printable
 
-HELM = b"sh.helm.release.v1."
+HELM_SECRET_PREFIX = b"sh.helm.release.v1."
 """The name prefix of the Secrets in which Helm keeps the revisions of a release."""
-TOP = "(top level)"
+TOP_LEVEL = "(top level)"
 """The resource name that is shown for keys that are in no folder."""
-LONGEST = 300
+MAX_SHOWN_KEY_BYTES = 300
 """The number of bytes after which a key is cut for display. A Kubernetes object's name has at most 253."""
 
 StoredKey = tuple[bytes, int, int, int, str | None]
@@ -27,7 +27,7 @@ StoredKey = tuple[bytes, int, int, int, str | None]
 """
 
 
-class Place(NamedTuple):
+class KeyLocation(NamedTuple):
     """The resource and the namespace to which a key belongs.
 
     Attributes:
@@ -42,7 +42,7 @@ class Place(NamedTuple):
     is_kubernetes: bool
 
 
-def place_of(key: bytes, prefix: bytes | None = None) -> Place:
+def locate_key(key: bytes, prefix: bytes | None = None) -> KeyLocation:
     """Return the resource and the namespace of a key. The part after its last slash does not matter.
 
     Args:
@@ -58,15 +58,17 @@ def place_of(key: bytes, prefix: bytes | None = None) -> Place:
             resource = subfolders.pop(0) + b"." + resource
         elif subfolders and resource + b"/" + subfolders[0] in renamed:
             resource += b"/" + subfolders.pop(0)
-        return Place(key_text(renamed.get(resource, resource)), key_text(b"".join(subfolders[:1])), is_kubernetes=True)
+        return KeyLocation(
+            key_text(renamed.get(resource, resource)), key_text(b"".join(subfolders[:1])), is_kubernetes=True
+        )
     root = b"/" if key.startswith(b"/") else b""
     folders = key.removeprefix(root).split(b"/", 2)[:-1]
-    resource_name = key_text(root + folders[0]) + "/" if folders else TOP
-    return Place(resource_name, key_text(b"".join(folders[1:])), is_kubernetes=False)
+    resource_name = key_text(root + folders[0]) + "/" if folders else TOP_LEVEL
+    return KeyLocation(resource_name, key_text(b"".join(folders[1:])), is_kubernetes=False)
 
 
 def key_text(key: bytes) -> str:
     """Return a key, or a part of it, as one line of printable text of limited length."""
-    text = key[:LONGEST].decode(errors="backslashreplace")
+    text = key[:MAX_SHOWN_KEY_BYTES].decode(errors="backslashreplace")
     text = printable(text)
-    return f"{text}..." if len(key) > LONGEST else text
+    return f"{text}..." if len(key) > MAX_SHOWN_KEY_BYTES else text

@@ -12,14 +12,14 @@ from typing import Any
 
 from nornir_etcd.etcd.transport import ATTEMPT_NAME
 
-SHOWN = 200
+MAX_QUOTED_CHARACTERS = 200
 """The maximum number of characters to quote from a log message."""
-LAST = 20
+MAX_FATAL_MESSAGES = 20
 """The number of fatal messages at the end of a log that are searched for damage. An exit logs one or two."""
 
 _NO_IDENTITY = "its WAL does not identify its member"
 
-DAMAGED = (
+DAMAGE_PATTERNS = (
     # ErrCRCMismatch in server/storage/wal/walpb/record.go. Bytes of the WAL were flipped, or overwritten with zeros.
     (r"\bwalpb: crc mismatch\b", "a record of its WAL does not have the checksum it was written with"),
     # validate of Config in go.etcd.io/raft: the ID comes from the WAL's second record, its metadata. The WAL is empty.
@@ -97,7 +97,7 @@ def exit_reason(lines: Sequence[str]) -> str:
     return ""
 
 
-def damage(lines: Sequence[str]) -> str | None:
+def find_damage(lines: Sequence[str]) -> str | None:
     """Return the message in a log that shows damaged data, and its meaning; None if there is none.
 
     Args:
@@ -105,8 +105,8 @@ def damage(lines: Sequence[str]) -> str | None:
     """
     if any(READY in line for line in lines):
         return None
-    for message in fatal_messages(lines)[-LAST:]:
-        for pattern, meaning in DAMAGED:
+    for message in fatal_messages(lines)[-MAX_FATAL_MESSAGES:]:
+        for pattern, meaning in DAMAGE_PATTERNS:
             if re.search(pattern, message) and not re.search(NO_DAMAGE, message):
                 return f"{meaning} ({quoted_message(message)})"
         # With an empty WAL, 3.7 crashes in bootstrap, before raft can refuse the ID 0.
@@ -121,7 +121,7 @@ def _restarts_without_id(line: str) -> bool:
     return entry.get("msg") == _RESTARTING and entry.get("local-member-id") == "0"
 
 
-def initial_check(lines: Sequence[str]) -> dict[int, frozenset[str]] | None:
+def initial_check_hashes(lines: Sequence[str]) -> dict[int, frozenset[str]] | None:
     """Return the peers' URLs by their data hash, if etcd's initial corruption check stopped the member.
 
     The result is None if the check did not fail, or logged no hash. A difference does not show which hash is wrong.
@@ -138,7 +138,7 @@ def initial_check(lines: Sequence[str]) -> dict[int, frozenset[str]] | None:
     return {peer_hash: frozenset(urls) for peer_hash, urls in peers.items()} or None
 
 
-def unnamed_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
+def rejected_peer_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
     """Return the source addresses that etcd rejected because a peer's certificate lacks them, by peer name.
 
     Before a cluster forms, this is the only sign of NAT between members. The name is the first one in the certificate,
@@ -176,7 +176,7 @@ def begins_dump(line: str) -> bool:
 def quoted_message(message: str) -> str:
     """Return a log message for quoting: in one line, and shortened."""
     text = " ".join(message.split())
-    return text if len(text) <= SHOWN else f"{text[:SHOWN]}..."
+    return text if len(text) <= MAX_QUOTED_CHARACTERS else f"{text[:MAX_QUOTED_CHARACTERS]}..."
 
 
 def _exit_message(line: str) -> str:

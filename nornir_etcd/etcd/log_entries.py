@@ -9,19 +9,19 @@ from typing import Any, NamedTuple
 
 from nornir_etcd.etcd.log import begins_dump, is_own_attempt, zap_fields
 
-LOST = "peer became inactive"
+PEER_INACTIVE = "peer became inactive"
 """The message that a member logs once when it loses a peer (server/etcdserver/api/rafthttp/peer_status.go)."""
-REACHED = "peer became active"
+PEER_ACTIVE = "peer became active"
 """The message that a member logs once when it connects to a peer."""
-PROBED = "prober detected unhealthy status"
+PROBE_FAILED = "prober detected unhealthy status"
 """The message that a member logs within 30 s of a peer's failure, then every 5 s (rafthttp/probing_status.go).
 
 If a host loses power, this is the first sign: with 3.5.16, the leader lost the peer after 63 s, and a follower after
 165 s.
 """
-PROBE_GAP = 15
+MAX_PROBE_GAP_SECONDS = 15
 """The longest pause between two failed probes that still counts as the same outage."""
-RAISED = "alarm raised"
+ALARM_RAISED = "alarm raised"
 """The message that every member logs for the first alarm of a kind (Alarm in server/etcdserver/apply.go of 3.5)."""
 
 _STANDARD_FIELDS = ("level", "ts", "caller", "logger", "msg", "stacktrace")
@@ -52,7 +52,7 @@ class LogEntry(NamedTuple):
         return " ".join(f"{name}={value if isinstance(value, str) else json.dumps(value)}" for name, value in values)
 
 
-def entries(lines: Iterable[str]) -> Iterator[LogEntry]:
+def parse_log(lines: Iterable[str]) -> Iterator[LogEntry]:
     """Yield the entries of etcd's log, skipping stack traces, usage text and this program's test connections."""
     in_dump = False
     for line in lines:
@@ -68,7 +68,7 @@ def entries(lines: Iterable[str]) -> Iterator[LogEntry]:
             yield LogEntry(line)
 
 
-def folded(log: Iterable[LogEntry]) -> list[tuple[LogEntry, int]]:
+def fold_repeats(log: Iterable[LogEntry]) -> list[tuple[LogEntry, int]]:
     """Group entries with the same message and error, and return each group's last entry and size in log order.
 
     While a peer is down, a leader logs the same message ten times a second.
@@ -82,7 +82,7 @@ def folded(log: Iterable[LogEntry]) -> list[tuple[LogEntry, int]]:
     return list(counted.values())
 
 
-def lost_at(log: Sequence[LogEntry], member_id: str, now: float) -> datetime | None:
+def peer_lost_at(log: Sequence[LogEntry], member_id: str, now: float) -> datetime | None:
     """Return when a member first noticed that a peer is gone; None if its log does not show it.
 
     Args:
@@ -90,26 +90,26 @@ def lost_at(log: Sequence[LogEntry], member_id: str, now: float) -> datetime | N
         member_id: the peer's ID.
         now: the time on the member's host, in seconds since the epoch.
     """
-    changes = _matching_entries(log, (LOST, REACHED), "peer-id", member_id)
+    changes = _matching_entries(log, (PEER_INACTIVE, PEER_ACTIVE), "peer-id", member_id)
     if not changes:  # the peer was gone before the log begins, or the member has not noticed it yet
         return None
-    is_lost = changes[-1].message.startswith(LOST)
-    connect_times = [entry.time for entry in changes if entry.time and entry.message.startswith(REACHED)]
+    is_lost = changes[-1].message.startswith(PEER_INACTIVE)
+    connect_times = [entry.time for entry in changes if entry.time and entry.message.startswith(PEER_ACTIVE)]
     since = changes[-1].time if is_lost else None
-    for probe in reversed(_matching_entries(log, (PROBED,), "remote-peer-id", member_id)):
+    for probe in reversed(_matching_entries(log, (PROBE_FAILED,), "remote-peer-id", member_id)):
         later = since.timestamp() if since else now
         if (
             probe.time
-            and 0 <= later - probe.time.timestamp() <= PROBE_GAP
+            and 0 <= later - probe.time.timestamp() <= MAX_PROBE_GAP_SECONDS
             and not (connect_times and probe.time < connect_times[-1])
         ):
             since = probe.time
     return since
 
 
-def raised_at(log: Sequence[LogEntry], alarm: str) -> datetime | None:
+def alarm_raised_at(log: Sequence[LogEntry], alarm: str) -> datetime | None:
     """Return when an alarm of this kind was last raised; None if a member's log does not show it."""
-    return next((entry.time for entry in reversed(_matching_entries(log, (RAISED,), "alarm", alarm))), None)
+    return next((entry.time for entry in reversed(_matching_entries(log, (ALARM_RAISED,), "alarm", alarm))), None)
 
 
 def _matching_entries(log: Iterable[LogEntry], messages: tuple[str, ...], field: str, value: str) -> list[LogEntry]:

@@ -15,7 +15,7 @@ from itertools import islice, pairwise
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
-from nornir_etcd.etcd.answers import SLOWEST, Buckets, Median, Metrics, Quantile, Scrape
+from nornir_etcd.etcd.answers import IGNORED_SLOWEST_SAMPLES, Buckets, Median, Metrics, Quantile, Scrape
 from nornir_etcd.unknown import Maybe, Unknown
 
 WAL_FSYNC = "etcd_disk_wal_fsync_duration_seconds"
@@ -232,7 +232,7 @@ def _percentile(name: str, last: Scrape, first: Scrape | None, window: float) ->
             buckets = between
             covered = window
     samples = int(buckets.get(math.inf, 0))
-    seconds = histogram_quantile(max(0.5, min(QUANTILE, 1 - SLOWEST / max(samples, 1))), buckets)
+    seconds = histogram_quantile(max(0.5, min(QUANTILE, 1 - IGNORED_SLOWEST_SAMPLES / max(samples, 1))), buckets)
     return seconds if isinstance(seconds, Unknown) else Quantile(seconds, samples, covered)
 
 

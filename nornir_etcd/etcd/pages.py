@@ -11,9 +11,9 @@ from string import ascii_lowercase
 from typing import NamedTuple
 
 PAGE_BYTES = 512 * 1024
-MOST_KEYS = 256
+MAX_PAGE_KEYS = 256
 """The maximum number of keys in a page. Sizes are unknown before the values are read, and each may be 1.5 MiB."""
-MAX_RANGE_KEYS = 16 * MOST_KEYS
+MAX_RANGE_KEYS = 16 * MAX_PAGE_KEYS
 """The number of keys above which a range is narrowed for the next request."""
 NO_END = b"\0"
 _BOUNDARIES = tuple(f"/registry/{letter}".encode() for letter in ascii_lowercase)
@@ -50,7 +50,7 @@ class Page(NamedTuple):
             size: the size of the response in bytes.
             count: the number of keys in the range, regardless of the limit.
         """
-        limit = max(1, min(MOST_KEYS, 2 * self.limit, PAGE_BYTES * len(keys) // size)) if keys else self.limit
+        limit = max(1, min(MAX_PAGE_KEYS, 2 * self.limit, PAGE_BYTES * len(keys) // size)) if keys else self.limit
         prefix_counts = (*self.large_prefixes, (self.key[: self.depth], count))
         large = tuple(
             (prefix, unread - len(keys)) for prefix, unread in prefix_counts if unread - len(keys) > MAX_RANGE_KEYS

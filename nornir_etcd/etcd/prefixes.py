@@ -12,7 +12,7 @@ DEFAULT_PREFIXES = (b"/registry/", b"/kubernetes.io/", OPENSHIFT)
 """Kubernetes' default for --etcd-prefix, and the two prefixes that OpenShift uses."""
 SAMPLE_BYTES = 256
 """The number of bytes that are examined at the start of a value. They contain the object's group and kind."""
-MOST = 1000
+MAX_PREFIXES = 1000
 """The maximum number of prefixes to learn. Hosted control planes share one etcd among a few hundred clusters."""
 _ENCRYPTED = b"k8s:enc:"
 _BINARY = (b"k8s\0", _ENCRYPTED)
@@ -49,7 +49,7 @@ class Prefixes:
         """Record the prefix of a key if it looks like a Kubernetes object. One key of each folder is enough."""
         folders = _folders(key)
         known_prefix = self.prefix_of(key)
-        if not key.startswith(b"/") or not folders or len(self._is_certain) >= MOST:
+        if not key.startswith(b"/") or not folders or len(self._is_certain) >= MAX_PREFIXES:
             return
         is_binary = value.startswith(_BINARY)
         if not is_binary and not re.match(_JSON_OR_CBOR, value):
@@ -69,7 +69,7 @@ class Prefixes:
             return
         self._is_certain[prefix] = is_certain or self.is_certain(prefix)
         # With the prefix "/", only the top-level folders recorded here count as Kubernetes'.
-        if prefix == b"/" and len(self._root_folders) < MOST:
+        if prefix == b"/" and len(self._root_folders) < MAX_PREFIXES:
             self._root_folders.add(_join_folders(folders[:1]))
 
 

@@ -34,7 +34,7 @@ _MAX_OVERHEAD_BYTES: Final = 48
 _DAMAGED: Final = "a damaged database of etcd"
 
 
-def revisions(read: Read, length: int, sample: Callable[[bytes, bytes], None]) -> Iterator[Revision]:
+def read_revisions(read: Read, length: int, sample: Callable[[bytes, bytes], None]) -> Iterator[Revision]:
     """Yield all revisions of all keys. This takes one byte of memory for each page of the file.
 
     Args:
@@ -52,7 +52,7 @@ def revisions(read: Read, length: int, sample: Callable[[bytes, bytes], None]) -
         entry_at = meta.layout.leaf.unpack_from
         entry_size = meta.layout.leaf.size
         revision_at = _REVISION.unpack_from
-        for pages, first, count in leaves(read, meta, root, length):
+        for pages, first, count in read_leaf_pages(read, meta, root, length):
             for position in range(first, first + count * entry_size, entry_size):
                 _, offset, key_size, size = entry_at(pages, position)
                 start = position + offset
@@ -110,7 +110,7 @@ def _parse_key(value: bytearray) -> bytearray:
     """Return the key of an mvccpb.KeyValue, which is its first field."""
     if not value:
         raise ValueError(f"{_DAMAGED}: a revision is empty")
-    length, start = varint(value, 1)
+    length, start = decode_varint(value, 1)
     if value[0] != _KEY_FIELD or not length or start + length > len(value):
         raise ValueError(f"{_DAMAGED}: a revision has no key")
     return value[start : start + length]
@@ -121,7 +121,7 @@ def _value_head(pages: bytearray, position: int, size: int, max_bytes: int) -> b
     end = position + size
     while position < end:
         field = pages[position]
-        number, position = varint(pages, position + 1)
+        number, position = decode_varint(pages, position + 1)
         if field == _VALUE_FIELD:
             return bytes(pages[position : min(end, position + number, position + max_bytes)])
         if field == _KEY_FIELD:
@@ -129,7 +129,7 @@ def _value_head(pages: bytearray, position: int, size: int, max_bytes: int) -> b
     return b""
 
 
-def varint(data: bytearray, start: int) -> tuple[int, int]:
+def decode_varint(data: bytearray, start: int) -> tuple[int, int]:
     """Decode the protobuf varint at `start`, and return its value and the position after it."""
     if data[start] < _CONTINUATION_BIT:
         return data[start], start + 1
@@ -141,7 +141,7 @@ def varint(data: bytearray, start: int) -> tuple[int, int]:
     raise ValueError(f"{_DAMAGED}: a number in a revision has no end")
 
 
-def leaves(read: Read, meta: Meta, root: bytes, length: int) -> Iterator[tuple[bytearray, int, int]]:
+def read_leaf_pages(read: Read, meta: Meta, root: bytes, length: int) -> Iterator[tuple[bytearray, int, int]]:
     """Yield each leaf page of a bucket: a buffer that contains it, the offset of its elements, and their number."""
     if not root:
         raise ValueError("a database without etcd's keys")

@@ -15,7 +15,7 @@ Tls = Literal["mutual", "server", "auto", "none"]
 - none: the port serves plain HTTP.
 """
 
-WITH_FILES: tuple[Tls, ...] = ("mutual", "server")
+MODES_WITH_CERT_FILES: tuple[Tls, ...] = ("mutual", "server")
 """The TLS modes in which flags name the files of the port's certificate and key."""
 ATTEMPT_NAME = "nornir-etcd.invalid"
 """The TLS server name of this program's test connections without a client certificate.
@@ -43,7 +43,7 @@ def listen_urls(flags: Mapping[str, str], port: Port) -> list[str]:
     return [url.strip() for url in urls.split(",")]
 
 
-def tls_in(flags: Mapping[str, str], port: Port) -> Tls:
+def port_tls_mode(flags: Mapping[str, str], port: Port) -> Tls:
     """Return the TLS mode of the client or peer port, at the address that other hosts connect to.
 
     The scheme decides: for an http URL, etcd ignores the certificate files. It requires a certificate of the other side
@@ -51,10 +51,10 @@ def tls_in(flags: Mapping[str, str], port: Port) -> Tls:
     """
     if all(map(is_plain, _serving_urls(flags, port))):
         return "none"
-    return https_in(flags, port)
+    return https_tls_mode(flags, port)
 
 
-def https_in(flags: Mapping[str, str], port: Port) -> Tls:
+def https_tls_mode(flags: Mapping[str, str], port: Port) -> Tls:
     """Return the TLS mode that applies to the https URLs of the client or peer port."""
     prefix = _FLAG_PREFIXES[port]
     if not flags.get(f"{prefix}cert-file"):

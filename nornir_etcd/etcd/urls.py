@@ -71,7 +71,7 @@ def has_url(urls: Iterable[str], url: str) -> bool:
     return normal_url(url) in map(normal_url, urls)
 
 
-def with_hosts(text: str, addresses: Mapping[str, str]) -> str:
+def replace_url_hosts(text: str, addresses: Mapping[str, str]) -> str:
     """Return a text with the hosts in its URLs replaced. `addresses` maps each old, normalised host to a new host."""
 
     def replacement(host: re.Match[str]) -> str:

@@ -88,7 +88,7 @@ KNOWN_BAD: Final = (
 """Releases not to run in production."""
 
 
-class Floor(NamedTuple):
+class UpgradeFloor(NamedTuple):
     """The oldest release of a series that may run in one cluster with the next series, and the reason."""
 
     minimum: Version
@@ -98,11 +98,11 @@ class Floor(NamedTuple):
 
 _UPGRADE_3_6: Final = "https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/"
 
-STEP_FLOORS: Final = (
-    Floor(Version(3, 5, 24), "adding or promoting members may then fail for too many learners", "etcd#19557"),
-    Floor(Version(3, 5, 26), "members that were removed may then come back", "etcd#20967"),
-    Floor(Version(3, 5, 32), "etcd's upgrade guide requires it on every member first", _UPGRADE_3_6),
-    Floor(
+UPGRADE_FLOORS: Final = (
+    UpgradeFloor(Version(3, 5, 24), "adding or promoting members may then fail for too many learners", "etcd#19557"),
+    UpgradeFloor(Version(3, 5, 26), "members that were removed may then come back", "etcd#20967"),
+    UpgradeFloor(Version(3, 5, 32), "etcd's upgrade guide requires it on every member first", _UPGRADE_3_6),
+    UpgradeFloor(
         Version(3, 6, 11),
         "earlier releases may not work with the next minor version",
         "https://etcd.io/docs/v3.7/upgrades/upgrade_3_7/",
@@ -194,19 +194,21 @@ def security_floor(version: Version) -> Version | None:
     return next((floor for floor in SECURITY_FLOOR if floor.series == version.series), None)
 
 
-def has_ended(version: Version) -> bool:
+def is_end_of_life(version: Version) -> bool:
     """Return whether a release belongs to a series that no longer gets fixes."""
     return version.series < SECURITY_FLOOR[0].series
 
 
-def known_bad(version: Version) -> BadRelease | None:
+def find_bad_release(version: Version) -> BadRelease | None:
     """Return why a release is known to be bad, or None."""
     return next((bad for bad in KNOWN_BAD if bad.first <= version <= bad.last), None)
 
 
-def missed_floors(version: Version) -> tuple[Floor, ...]:
+def missed_floors(version: Version) -> tuple[UpgradeFloor, ...]:
     """Return the minimum releases for an upgrade to the next series that `version` is still below, lowest first."""
-    return tuple(floor for floor in STEP_FLOORS if floor.minimum.series == version.series and version < floor.minimum)
+    return tuple(
+        floor for floor in UPGRADE_FLOORS if floor.minimum.series == version.series and version < floor.minimum
+    )
 
 
 def version_or_none(tag: str) -> Version | None:

@@ -8,10 +8,10 @@ The invariant: every call has a time limit, and a failed gRPC call raises a subc
 cause. From that error, a caller can tell whether a write may have taken effect. For example, etcd rejects a request if
 it has no leader, but it may still apply a request that timed out:
 
->>> from nornir_etcd.etcd_client.errors import explain_rpc_error, is_doubtful
+>>> from nornir_etcd.etcd_client.errors import explain_rpc_error, may_have_taken_effect
 >>> for details in ("etcdserver: no leader", "etcdserver: request timed out"):
 ...     error = explain_rpc_error("UNAVAILABLE", details, endpoint="192.0.2.1:2379", timeout=3)
-...     print(type(error).__name__, is_doubtful(error))
+...     print(type(error).__name__, may_have_taken_effect(error))
 EtcdRefused False
 EtcdTimeout True
 

@@ -18,7 +18,7 @@ _UNREACHABLE_REVISION = 2**62
 """A revision so high that no cluster reaches it."""
 
 
-def refusal_in(error: Exception, certificate: str | None) -> Denial | None:
+def denial_from_error(error: Exception, certificate: str | None) -> Denial | None:
     """Return why etcd denied the client access, according to an error; None if the error has another cause.
 
     Args:
@@ -31,7 +31,7 @@ def refusal_in(error: Exception, certificate: str | None) -> Denial | None:
     return Denial(cause, _common_name(certificate)) if cause else None
 
 
-def root_refusal(client: MultiEndpointEtcd3Client, certificate: str | None, *, timeout: float) -> Denial | None:
+def check_root_access(client: MultiEndpointEtcd3Client, certificate: str | None, *, timeout: float) -> Denial | None:
     """Try a call that needs the role root, and return why etcd denies it; None if allowed or unanswered.
 
     Releases differ in what they refuse: 3.4.23 and 3.5.16 give their status to anyone, 3.5.30 only to root. All
@@ -48,7 +48,7 @@ def root_refusal(client: MultiEndpointEtcd3Client, certificate: str | None, *, t
     try:
         rpc.hash_kv(client, revision=_UNREACHABLE_REVISION, timeout=timeout)
     except EtcdError as error:
-        refusal = refusal_in(error, certificate)
+        refusal = denial_from_error(error, certificate)
         return refusal if refusal and refusal.is_about_user else None
     return None
 

@@ -15,15 +15,15 @@ from nornir_etcd.etcd_client.connection import Etcd
 from nornir_etcd.etcd_client.errors import refusal_cause
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError, NornirEtcdError
 from nornir_etcd.model.exposure import Answer, Scheme
-from nornir_etcd.settings.addresses import ip
+from nornir_etcd.settings.addresses import parse_ip
 
-KEY = b"health"
+HEALTH_KEY = b"health"
 """The key that `etcdctl endpoint health` reads. A serializable request only counts it, so no quorum is needed."""
-_RANGE_REQUEST = json.dumps({"key": base64.b64encode(KEY).decode(), "count_only": True, "serializable": True})
+_RANGE_REQUEST = json.dumps({"key": base64.b64encode(HEALTH_KEY).decode(), "count_only": True, "serializable": True})
 _NO_USER = b"user name is empty"
 
 
-class Reader(NamedTuple):
+class AnonymousClient(NamedTuple):
     """Sends requests without credentials to one port of a member.
 
     The `probe_` methods return None if the port does not use this scheme, or closes the connection. They raise a
@@ -47,7 +47,7 @@ class Reader(NamedTuple):
     listen: Callable[[str, int], str] | None = None
     host: str = ""
 
-    def as_peer(self) -> Answer | None:
+    def probe_as_peer(self) -> Answer | None:
         """Request /members, and return whether the port is open to anyone as a peer port.
 
         Only a peer port serves this path (etcdhttp/peer.go), and etcd's users and roles do not apply there.
@@ -59,7 +59,7 @@ class Reader(NamedTuple):
             return "closed" if _is_certificate_alert(error) else None
         return "open" if response.status == HTTPStatus.OK and b'"peerURLs"' in response.body else "closed"
 
-    def as_client(self) -> Answer | None:
+    def probe_as_client(self) -> Answer | None:
         """Count one key, and return whether the port is open to anyone as a client port.
 
         HTTP is tried first and then gRPC, because a port may serve only the JSON gateway (--listen-client-http-urls) or
@@ -76,17 +76,17 @@ class Reader(NamedTuple):
             return "authenticates"
         return self._probe_with_grpc() or "closed"
 
-    def release(self) -> str:
+    def read_release(self) -> str:
         """Read etcd's release from /version, which unlike Status never needs a user; empty after any error."""
         with suppress(NornirEtcdError, ValueError, RecursionError, TypeError, KeyError), self._session() as session:
             return str(json.loads(session.get("/version").body)["etcdserver"])
         return ""
 
-    def _session(self) -> AbstractContextManager[https.Session]:
+    def _session(self) -> AbstractContextManager[https.HttpSession]:
         if self.scheme == "http":
             return https.plain_session(self.address, self.number, timeout=self.timeout, dial=self.dial, host=self.host)
         # A proxy may need the real host name to find the member.
-        name = ATTEMPT_NAME if ip(self.address) else self.address
+        name = ATTEMPT_NAME if parse_ip(self.address) else self.address
         return https.session(
             self.address, self.number, {}, timeout=self.timeout, server_name=name, verify=False, dial=self.dial
         )
@@ -100,7 +100,9 @@ class Reader(NamedTuple):
         plugin.open(self.address, extras={"tls": mode, "target": target, "connect_timeout": self.timeout})
         with closing(plugin):
             try:
-                rpc.call_etcd(plugin.connection, "KV/Range", self.timeout, key=KEY, count_only=True, serializable=True)
+                rpc.call_etcd(
+                    plugin.connection, "KV/Range", self.timeout, key=HEALTH_KEY, count_only=True, serializable=True
+                )
             except EtcdError as error:
                 if refusal_cause(error) not in {None, "busy"}:
                     return "authenticates"

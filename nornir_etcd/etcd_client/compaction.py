@@ -22,7 +22,7 @@ SECONDS_TO_COMPACT = 1.0
 """The time that an API server is given between writing `COMPACTED_KEY` and compacting."""
 
 
-def has_noted_compaction(client: MultiEndpointEtcd3Client, compacted: int, *, timeout: float) -> bool:
+def is_compacted_by_apiserver(client: MultiEndpointEtcd3Client, compacted: int, *, timeout: float) -> bool:
     """Return whether an API server has written a revision to `COMPACTED_KEY`, and etcd is compacted up to it.
 
     Args:

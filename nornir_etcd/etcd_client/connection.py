@@ -13,14 +13,13 @@ from typing import TYPE_CHECKING, Any, TypeVar, get_args
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
-from nornir_etcd.etcd.transport import WITH_FILES, Tls
+from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES, Tls
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.exceptions import InventoryError, PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
 from nornir_etcd.util import textfile
-from nornir_etcd.util.memo import remembered
-from nornir_etcd.util.quantities import SECOND, seconds_in
+from nornir_etcd.util.quantities import SECOND, parse_seconds
 
 if TYPE_CHECKING:
     import grpc
@@ -30,15 +29,15 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-LOOKAHEAD = 4 * 1024 * 1024
+LOOKAHEAD_BYTES = 4 * 1024 * 1024
 """Bytes of a stream that may wait in memory: enough for 1 Gbit/s with a round trip of 30 ms."""
 CONNECTION_NAME = "etcd"
-DEFAULT_TIMEOUT = 5.0
+DEFAULT_TIMEOUT_SECONDS = 5.0
 """Seconds for a call of the client's own methods; the same as etcdctl's --command-timeout."""
-CONNECT_TIMEOUT = 2.0
+CONNECT_TIMEOUT_SECONDS = 2.0
 """Seconds for one connection attempt with TCP and TLS; the same as etcdctl's --dial-timeout."""
 
-FILES = "run `nornir-etcd certs`, or correct connection_options.etcd.extras"
+FILES_REMEDY = "run `nornir-etcd certs`, or correct connection_options.etcd.extras"
 """The remedy for an unusable file."""
 EXTRAS = ("cacert", "cert", "connect_timeout", "key", "port", "server_name", "target", "timeout", "tls")
 FILE_EXTRAS = ("cacert", "cert", "key")
@@ -86,14 +85,16 @@ class Etcd:
         host = hostname or ""
         options = _with_seconds(extras or {})
         _check_extras(host, options)
-        timeout = float(options.get("timeout", DEFAULT_TIMEOUT))
+        timeout = float(options.get("timeout", DEFAULT_TIMEOUT_SECONDS))
         target = options.get("target") or f"{url_host(host)}:{options.get('port', CLIENT_PORT)}"
-        connect_timeout = float(options.get("connect_timeout", min(timeout, CONNECT_TIMEOUT)))
-        credentials = channel_credentials(host, options) if options.get("tls", "mutual") in WITH_FILES else None
+        connect_timeout = float(options.get("connect_timeout", min(timeout, CONNECT_TIMEOUT_SECONDS)))
+        credentials = (
+            channel_credentials(host, options) if options.get("tls", "mutual") in MODES_WITH_CERT_FILES else None
+        )
         if options.get("tls") == "auto":
-            from nornir_etcd.etcd_client.relay import unverified_relay  # noqa: PLC0415 - few clusters need it
+            from nornir_etcd.etcd_client.relay import open_unverified_relay  # noqa: PLC0415 - few clusters need it
 
-            self.relay = unverified_relay(target, connect_timeout)
+            self.relay = open_unverified_relay(target, connect_timeout)
             target = self.relay.target
         # etcd3 joins host and port with a colon again, so this works with any gRPC target, including `unix:/path`.
         name, port = target.rpartition(":")[::2]
@@ -113,7 +114,7 @@ class Etcd:
 def _with_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
     """Return the extras with timeouts such as `5s` as numbers."""
     texts = {name: text for name in ("timeout", "connect_timeout") if isinstance(text := options.get(name), str)}
-    return {**options, **{name: float(time) for name, text in texts.items() if (time := seconds_in(text, SECOND))}}
+    return {**options, **{name: float(time) for name, text in texts.items() if (time := parse_seconds(text, SECOND))}}
 
 
 def _check_extras(host: str, options: dict[str, Any]) -> None:
@@ -130,9 +131,9 @@ def _check_extras(host: str, options: dict[str, Any]) -> None:
     tls = options.get("tls", "mutual")
     if tls not in get_args(Tls):
         problems.append(f"{label}.tls: expected one of {', '.join(get_args(Tls))}, found {tls!r}")
-    elif tls in WITH_FILES and not options.get("cacert"):
+    elif tls in MODES_WITH_CERT_FILES and not options.get("cacert"):
         problems.append(f"{label}.cacert is missing: the path of the CA certificate of etcd")
-    elif tls not in WITH_FILES and (files := [name for name in FILE_EXTRAS if options.get(name)]):
+    elif tls not in MODES_WITH_CERT_FILES and (files := [name for name in FILE_EXTRAS if options.get(name)]):
         problems.append(f"{label}: expected no files with tls: {tls}, found {', '.join(files)}; remove either")
     if bool(options.get("cert")) != bool(options.get("key")):
         problems.append(f"{label}: only one of cert and key is set; set both or neither")
@@ -155,7 +156,7 @@ def _channel_options(connect_timeout: float, server_name: str | None) -> list[tu
         # Limit what gRPC holds of a database that arrives faster than it is stored. By default the limit grows with the
         # measured bandwidth.
         ("grpc.http2.bdp_probe", 0),
-        ("grpc.http2.lookahead_bytes", LOOKAHEAD),
+        ("grpc.http2.lookahead_bytes", LOOKAHEAD_BYTES),
     ]
     if server_name:
         options.append(("grpc.ssl_target_name_override", server_name))
@@ -181,7 +182,7 @@ def channel_credentials(host: str, files: Mapping[str, str]) -> grpc.ChannelCred
     key, public_of_key = load_pem_file(host, files["key"], _read_key)
     if public_of_key != public:
         problem = f"file {files['key']} is not the key of the certificate {files['cert']}"
-        raise PkiError(problem, host=host, remedy=FILES)
+        raise PkiError(problem, host=host, remedy=FILES_REMEDY)
     return grpc.ssl_channel_credentials(cacert, key, cert)
 
 
@@ -217,13 +218,13 @@ def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
     """
     try:
         content = textfile.read_bytes(Path(path).expanduser())
-        return load(pem.text(content, path))
+        return load(pem.to_pem(content, path))
     except OSError as error:
         reason = error.strerror or str(error)
-        raise PkiError(f"file {path} cannot be read", host=host, found=reason, remedy=FILES) from error
+        raise PkiError(f"file {path} cannot be read", host=host, found=reason, remedy=FILES_REMEDY) from error
     except PkiError as error:
         error.host = host
         error.thing = f"file {path}"
-        error.remedy = error.remedy or FILES
-        error.found = pem.fault(content) or error.found
+        error.remedy = error.remedy or FILES_REMEDY
+        error.found = pem.describe_unloadable(content) or error.found
         raise

@@ -34,9 +34,9 @@ _REFUSALS: dict[str, Cause] = {
 }
 """etcd's error messages that concern the client's rights or the load, rather than the member's health."""
 
-QUORUM = "check that a majority of the members is running, and check their load and disks"
-ADDRESS = "check that address and port are those of etcd's client URL"
-RUNNING = "check that etcd runs and listens there"
+QUORUM_REMEDY = "check that a majority of the members is running, and check their load and disks"
+ADDRESS_REMEDY = "check that address and port are those of etcd's client URL"
+NOT_RUNNING_REMEDY = "check that etcd runs and listens there"
 _CREATE_USER = "create an etcd user with the client certificate's common name and the role root"
 _NAME_USER = "use a client certificate whose common name is an etcd user"
 
@@ -50,9 +50,9 @@ REMEDIES = {
     # mayAddMember and mayRemoveMember in server/etcdserver/server.go. A voter that is down can still be removed.
     UNHEALTHY: "this member must have been connected to the other voters for 5 s: check that they run, and "
     "that their peer ports are open to it; remove a voter only if it is lost for good",
-    LEADER_CHANGED: QUORUM,
-    NOT_LEADER: QUORUM,
-    NO_LEADER: QUORUM,
+    LEADER_CHANGED: QUORUM_REMEDY,
+    NOT_LEADER: QUORUM_REMEDY,
+    NO_LEADER: QUORUM_REMEDY,
     STOPPED: "see etcd's log: it is stopping",
     "etcdserver: given member URLs are invalid": "use a peer URL such as https://192.0.2.1:2380",
     "etcdserver: rpc not supported for learner": "ask a member that votes",
@@ -92,7 +92,7 @@ def is_temporary(error: Exception) -> bool:
     return is_refusal(error, LEARNER_NOT_READY, UNHEALTHY, LEADER_CHANGED, NOT_LEADER, NO_LEADER)
 
 
-def is_doubtful(error: Exception) -> bool:
+def may_have_taken_effect(error: Exception) -> bool:
     """Return whether the call may have taken effect, or may still do so, despite the error.
 
     Args:
@@ -131,9 +131,9 @@ _NO_GRPC = "the server does not speak gRPC, so it is not etcd"
 # and etcd 3.4.23, 3.5.1, 3.5.16 and 3.5.30) and from etcd's api/v3rpc/rpctypes/error.go, because etcd itself also sends
 # UNAVAILABLE.
 _CAUSES = (
-    _Cause("etcdserver: request timed out", EtcdTimeout, "", QUORUM),
+    _Cause("etcdserver: request timed out", EtcdTimeout, "", QUORUM_REMEDY),
     # gRPC also sends the deadline to the server. If etcd notices the expiry first, the error has the code UNKNOWN.
-    _Cause(_DEADLINE_EXCEEDED, EtcdTimeout, "", QUORUM),
+    _Cause(_DEADLINE_EXCEEDED, EtcdTimeout, "", QUORUM_REMEDY),
     _Cause("etcdserver: ", EtcdRefused, "", ""),
     _Cause("certificate has expired", EtcdTlsError, "its certificate, or a CA, has expired", _RENEW_REMEDY),
     _Cause("certificate is not yet valid", EtcdTlsError, "its certificate is not valid yet", _RENEW_REMEDY),
@@ -142,24 +142,26 @@ _CAUSES = (
     # In TLS 1.2, etcd's alert ends the handshake. In TLS 1.3, the alert comes later, and gRPC cannot read it.
     _Cause("_ALERT_", EtcdTlsError, _CLIENT_REFUSED, _CLIENT_CERTIFICATE_REMEDY),
     _Cause("TSI_DATA_CORRUPTED", EtcdTlsError, _CLIENT_REFUSED, _CLIENT_CERTIFICATE_REMEDY),
-    _Cause("missing selected ALPN", EtcdTlsError, _NO_HTTP2, ADDRESS, is_other_server=True),
-    _Cause("WRONG_VERSION_NUMBER", EtcdTlsError, "the server does not use TLS", ADDRESS),
+    _Cause("missing selected ALPN", EtcdTlsError, _NO_HTTP2, ADDRESS_REMEDY, is_other_server=True),
+    _Cause("WRONG_VERSION_NUMBER", EtcdTlsError, "the server does not use TLS", ADDRESS_REMEDY),
     # The connection attempt timed out after TCP had connected, but before the TLS handshake was done.
-    _Cause("Handshake read failed (Endpoint closing)", EtcdTimeout, "connected, but no TLS handshake", RUNNING),
-    _Cause("Handshake read failed", EtcdTlsError, "it closed the TLS handshake, so it serves no TLS", ADDRESS),
-    _Cause("handshake failed", EtcdTlsError, "", ADDRESS),
-    _Cause("before receiving SETTINGS frame", EtcdTimeout, "connected, but gRPC is silent", RUNNING),
-    _Cause("Connection refused", EtcdUnreachable, "connection refused", RUNNING),
+    _Cause(
+        "Handshake read failed (Endpoint closing)", EtcdTimeout, "connected, but no TLS handshake", NOT_RUNNING_REMEDY
+    ),
+    _Cause("Handshake read failed", EtcdTlsError, "it closed the TLS handshake, so it serves no TLS", ADDRESS_REMEDY),
+    _Cause("handshake failed", EtcdTlsError, "", ADDRESS_REMEDY),
+    _Cause("before receiving SETTINGS frame", EtcdTimeout, "connected, but gRPC is silent", NOT_RUNNING_REMEDY),
+    _Cause("Connection refused", EtcdUnreachable, "connection refused", NOT_RUNNING_REMEDY),
     _Cause("No such file or directory", EtcdUnreachable, "no such unix socket", "check that its tunnel is open"),
     _Cause("address lookup failed", EtcdUnreachable, "the name does not resolve", "check the address"),
     _Cause("timed out", EtcdUnreachable, "no answer to the TCP connection", _NETWORK_REMEDY),
     _Cause("handshaker shutdown", EtcdUnreachable, "no answer to the TCP connection", _NETWORK_REMEDY),
     _Cause("Failed to connect to remote host", EtcdUnreachable, "", _NETWORK_REMEDY),
-    _Cause("Failed parsing HTTP/2", EtcdUnreachable, _NO_GRPC, ADDRESS, is_other_server=True),
+    _Cause("Failed parsing HTTP/2", EtcdUnreachable, _NO_GRPC, ADDRESS_REMEDY, is_other_server=True),
 )
 
 _CAUSES_BY_CODE = {
-    "DEADLINE_EXCEEDED": _Cause("", EtcdTimeout, "", QUORUM),
+    "DEADLINE_EXCEEDED": _Cause("", EtcdTimeout, "", QUORUM_REMEDY),
     # In TLS 1.3, a rejected client certificate may show only as a TCP reset, which discards the preceding alert.
     "UNAVAILABLE": _Cause("", EtcdUnreachable, "", "see etcd's log: it is stopping, or refuses the client certificate"),
 }

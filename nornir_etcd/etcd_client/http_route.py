@@ -36,7 +36,7 @@ class _StoredMember(NamedTuple):
         """Do nothing: each request closes its own connection."""
 
 
-def note_flags(host: Host, member: MemberState) -> None:
+def remember_flags(host: Host, member: MemberState) -> None:
     """Store a member's newly observed flags on its Nornir host, so that HTTP requests use the right port."""
     host.connections[CONNECTION_NAME] = cast("ConnectionPlugin", _StoredMember(member))
 
@@ -65,7 +65,7 @@ def known_flags(host: Host) -> Mapping[str, str]:
     return {METRICS_URLS: metrics_urls(address) if address else "", **member.settings.etcd_extra_args}
 
 
-def over_http(route: Route, ask: Callable[[https.Session], T]) -> T:
+def request_over_http(route: Route, ask: Callable[[https.HttpSession], T]) -> T:
     """Call `ask` with an HTTP session to each of the member's ports in turn, and return the first result.
 
     `ask` must only read, because it may be repeated. The client port is always the last attempt, because the member's
@@ -78,7 +78,7 @@ def over_http(route: Route, ask: Callable[[https.Session], T]) -> T:
     member = _stored_member(route.host)
     has_ssh = member is not None and member.host.error is None
 
-    def ask_with_host_header(session: https.Session) -> T:
+    def ask_with_host_header(session: https.HttpSession) -> T:
         return ask(session._replace(host=whitelisted_host(flags)))
 
     ports = [
@@ -96,15 +96,15 @@ def over_http(route: Route, ask: Callable[[https.Session], T]) -> T:
     raise errors[0]
 
 
-def _ask_client_port(route: Route, ask: Callable[[https.Session], T]) -> T:
+def _ask_client_port(route: Route, ask: Callable[[https.HttpSession], T]) -> T:
     if route.kept is not None and route.kept.session is not None and route.kept.session.is_open:
         with suppress(EtcdRefused):  # The member may have closed the connection since its last use.
-            return ask(route.kept.session.renewed())
+            return ask(route.kept.session.with_new_deadline())
     with route.session() as session:
         return ask(session)
 
 
-def _ask_separate_port(route: Route, port: HttpPort, ask: Callable[[https.Session], T], *, has_ssh: bool) -> T:
+def _ask_separate_port(route: Route, port: HttpPort, ask: Callable[[https.HttpSession], T], *, has_ssh: bool) -> T:
     with closing(Tunnel(route.host, route.config)) as tunnel:
         dial = partial(_dial_from_host, route, tunnel) if has_ssh else tls.dial
         with route.session(dial, port) as session:

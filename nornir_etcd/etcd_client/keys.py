@@ -7,7 +7,7 @@ _SORT_BY_VALUE = 4
 """RangeRequest.SortTarget.VALUE in etcd's rpc.proto."""
 
 
-def with_leases(read_range: Callable[..., Any], answer: Any) -> list[Any]:
+def read_key_leases(read_range: Callable[..., Any], answer: Any) -> list[Any]:
     """Return the keys of a `keys_only` Range response with their leases, which may take a second request.
 
     From 3.7 on, etcd answers such a request from its index, which has no leases, unless it has to sort by value

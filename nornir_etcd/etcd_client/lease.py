@@ -6,7 +6,7 @@ import re
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir_etcd.etcd_client.rpc import call_etcd
-from nornir_etcd.etcd_client.scan import TOO_LARGE
+from nornir_etcd.etcd_client.scan import TOO_LARGE_PATTERN
 from nornir_etcd.exceptions import EtcdRefused
 
 if TYPE_CHECKING:
@@ -93,7 +93,7 @@ def count_leases(client: MultiEndpointEtcd3Client, *, timeout: float) -> tuple[i
     try:
         return len(call_etcd(client, "Lease/LeaseLeases", timeout).leases), False
     except EtcdRefused as error:
-        if not (too_large := re.match(TOO_LARGE, error.found)):
+        if not (too_large := re.match(TOO_LARGE_PATTERN, error.found)):
             raise
         return int(too_large[1]) // _BYTES_PER_LEASE, True
 

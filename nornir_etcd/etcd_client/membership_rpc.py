@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 _ALARM_DEACTIVATE = 2  # This is an AlarmRequest.AlarmAction of etcd's api/etcdserverpb/rpc.proto.
 
 
-def live_members(client: MultiEndpointEtcd3Client, *, timeout: float) -> MemberList:
+def read_current_members(client: MultiEndpointEtcd3Client, *, timeout: float) -> MemberList:
     """Return the cluster's current member list.
 
     3.4 returns the list that the queried member knows. So this function first makes a linearizable read: after it, the
@@ -140,7 +140,7 @@ def disarm_alarms_of_removed_members(client: MultiEndpointEtcd3Client, *, timeou
     Raises:
         EtcdError: a call failed; the subclass shows why.
     """
-    member_ids = {info.id for info in live_members(client, timeout=timeout).members}
+    member_ids = {info.id for info in read_current_members(client, timeout=timeout).members}
     for alarm in alarms(client, timeout=timeout):
         if alarm.member_id not in member_ids and alarm.kind in ALARM_KINDS.values():
             disarm_alarm(client, member_id=alarm.member_id, kind=alarm.kind, timeout=timeout)

@@ -50,18 +50,18 @@ class EtcdOfHost(Etcd):
         if host is None or config is None or extras != host.get_connection_parameters(CONNECTION_NAME).extras:
             super().open(hostname, extras=extras)
         else:
-            plugin = route_to(host, config, member_of(host)).open_plugin()
+            plugin = route_to(host, config, member_from_host(host)).open_plugin()
             self.connection = plugin.connection
             self.relay = plugin.relay
 
 
-def member_of(host: Host) -> Member:
+def member_from_host(host: Host) -> Member:
     """Build a host's `Member` from that host's variables alone, because a filtered inventory lacks other hosts.
 
     Raises:
         InventoryError: the variables are invalid; the error lists every problem.
     """
-    host_variables = variables_of(host)
+    host_variables = layered_variables(host)
     # An endpoint given without an inventory has a colon in its name, which the settings would reject.
     if ":" in host.name:
         host_variables = host_variables._replace(name="endpoint")
@@ -69,7 +69,7 @@ def member_of(host: Host) -> Member:
     return Member(host.name, settings.etcd_address, settings)
 
 
-def variables_of(host: Host) -> HostVariables:
+def layered_variables(host: Host) -> HostVariables:
     """Return a host's variables as layers in Nornir's order of precedence: host, groups, defaults."""
     groups = [(f"group {group.name}", group.data) for group in host.extended_groups()]
     layers = ((f"host {host.name}", host.data), *groups, ("defaults", host.defaults.data))

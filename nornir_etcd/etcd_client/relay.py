@@ -22,7 +22,7 @@ _POLL_MS = 1000
 """The longest wait for a socket event. TLS may have to write in order to read; that rare case waits this long."""
 
 
-def unverified_relay(target: str, timeout: float) -> TunnelSocket:
+def open_unverified_relay(target: str, timeout: float) -> TunnelSocket:
     """Open a Unix socket that takes plain gRPC, and forwards it to `target` over TLS without verification.
 
     Args:
@@ -36,13 +36,13 @@ def unverified_relay(target: str, timeout: float) -> TunnelSocket:
 
 
 def _forward(target: str, timeout: float, local: socket.socket) -> None:
-    context = tls.unverified()
+    context = tls.unverified_context()
     context.set_alpn_protocols(["h2"])
     try:
         with _connect(target, timeout) as connection:  # The TLS socket takes over the file descriptor.
             remote = context.wrap_socket(connection)
     except OSError as error:
-        raise EtcdTlsError(f"etcd at {target}", found=str(error), remedy=errors.RUNNING) from error
+        raise EtcdTlsError(f"etcd at {target}", found=str(error), remedy=errors.NOT_RUNNING_REMEDY) from error
     threading.Thread(target=_copy_both_ways, args=(local, remote), daemon=True, name="relay").start()
 
 

@@ -13,21 +13,20 @@ from nornir.core.inventory import Host
 from nornir.core.plugins.connections import ConnectionPlugin
 
 from nornir_etcd.etcd.http_ports import HttpPort
-from nornir_etcd.etcd.transport import WITH_FILES
+from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES
 from nornir_etcd.etcd_client import https, tls
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.signers.store import CertificateStore
-from nornir_etcd.ssh.tunnel import Tunnel, open_tunnel, opened_tunnel
-from nornir_etcd.unknown import Unknown, maybe
-from nornir_etcd.util.memo import remembered
+from nornir_etcd.ssh.tunnel import Tunnel, existing_tunnel, open_tunnel
+from nornir_etcd.unknown import Unknown, read_or_unknown
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-CONNECT_SHARE = 2 / 3
+CONNECT_TIMEOUT_SHARE = 2 / 3
 """Share of `etcd_timeout` for one gRPC connection attempt."""
-DIRECT_SHARE = 0.5
+DIRECT_TIMEOUT_SHARE = 0.5
 """Share of `etcd_timeout` for the attempt that decides `etcd_via: auto`. With 3 s, this is enough to resend a lost
 packet after 1 s (RFC 6298)."""
 
@@ -39,10 +38,10 @@ class KeptSession:
     """
 
     def __init__(self) -> None:
-        self.session: https.Session | None = None
+        self.session: https.HttpSession | None = None
         self._opened = ExitStack()
 
-    def open(self, opening: AbstractContextManager[https.Session]) -> https.Session:
+    def open(self, opening: AbstractContextManager[https.HttpSession]) -> https.HttpSession:
         """Keep a new session."""
         self.close()
         self.session = self._opened.enter_context(opening)
@@ -100,7 +99,7 @@ class Route(NamedTuple):
 
     def session(
         self, dial: tls.Dial | None = None, port: HttpPort | None = None
-    ) -> AbstractContextManager[https.Session]:
+    ) -> AbstractContextManager[https.HttpSession]:
         """Connect for HTTP requests.
 
         Args:
@@ -129,7 +128,7 @@ class Route(NamedTuple):
         """Return a new gRPC connection."""
         extras = {
             # This is shorter than the time for the request, so that the error shows the connection's problem.
-            "connect_timeout": self.timeout * CONNECT_SHARE,
+            "connect_timeout": self.timeout * CONNECT_TIMEOUT_SHARE,
             "port": self.member.client_port,
             "timeout": self.timeout,
             **connection_extras(self.host, self.member),
@@ -142,7 +141,7 @@ class Route(NamedTuple):
         return plugin
 
 
-def reroute(host: Host, config: Config) -> Tunnel:
+def switch_to_tunnel(host: Host, config: Config) -> Tunnel:
     """Return the host's tunnel. From now on, RPCs use it."""
     disconnect(host)
     return open_tunnel(host, config)
@@ -161,18 +160,18 @@ def etcd_client(host: Host, config: Config, member: Member) -> MultiEndpointEtcd
 
 def route_to(host: Host, config: Config, member: Member) -> Route:
     """Return how to connect to a member: as in the last observation. Without an observation, this is decided now."""
-    tunnel = opened_tunnel(host)
+    tunnel = existing_tunnel(host)
     via = member.settings.etcd_via
     if tunnel is None and CONNECTION_NAME not in host.connections:
-        timeout = member.settings.etcd_timeout * DIRECT_SHARE
-        is_open = partial(tls.port_open, member.address, member.client_port, timeout=timeout)
-        if via == "ssh" or (via == "auto" and isinstance(maybe(is_open), Unknown)):
-            tunnel = reroute(host, config)
+        timeout = member.settings.etcd_timeout * DIRECT_TIMEOUT_SHARE
+        is_open = partial(tls.is_port_open, member.address, member.client_port, timeout=timeout)
+        if via == "ssh" or (via == "auto" and isinstance(read_or_unknown(is_open), Unknown)):
+            tunnel = switch_to_tunnel(host, config)
     return Route(host, config, member, tunnel)
 
 
 @contextmanager
-def separate_client(host: Host, config: Config, member: Member) -> Iterator[MultiEndpointEtcd3Client]:
+def open_separate_client(host: Host, config: Config, member: Member) -> Iterator[MultiEndpointEtcd3Client]:
     """Yield a separate etcd connection for another thread, with the current certificate files, and close it.
 
     It connects directly or through SSH, as in the last observation; without an observation, directly unless `etcd_via`
@@ -188,7 +187,7 @@ def separate_client(host: Host, config: Config, member: Member) -> Iterator[Mult
         InventoryError: an option is invalid.
         RemoteError: the configured tunnel cannot be opened.
     """
-    tunnel = opened_tunnel(host) or (open_tunnel(host, config) if member.settings.etcd_via == "ssh" else None)
+    tunnel = existing_tunnel(host) or (open_tunnel(host, config) if member.settings.etcd_via == "ssh" else None)
     with closing(Route(host, config, member, tunnel).open_plugin()) as plugin:
         yield plugin.connection
 
@@ -199,7 +198,7 @@ def disconnect(host: Host) -> None:
         host.close_connection(CONNECTION_NAME)
 
 
-def ask_again(host: Host, address: str) -> None:
+def reset_connection(host: Host, address: str) -> None:
     """Make the next call open a new connection, because the member restarts, maybe with other files or another address.
 
     Args:
@@ -207,8 +206,8 @@ def ask_again(host: Host, address: str) -> None:
         address: its address after the restart.
     """
     disconnect(host)
-    if tunnel := opened_tunnel(host):
-        tunnel.aim(address)
+    if tunnel := existing_tunnel(host):
+        tunnel.set_address(address)
 
 
 def connection_extras(host: Host, member: Member) -> Mapping[str, Any]:
@@ -219,7 +218,7 @@ def connection_extras(host: Host, member: Member) -> Mapping[str, Any]:
     """
     extras = host.get_connection_parameters(CONNECTION_NAME).extras or {}
     client_tls = extras.get("tls", member.tls("client"))
-    if client_tls not in WITH_FILES:  # the files may be set for a group whose other members need them
+    if client_tls not in MODES_WITH_CERT_FILES:  # the files may be set for a group whose other members need them
         return {name: value for name, value in extras.items() if name not in FILE_EXTRAS} | {"tls": client_tls}
     if "cacert" in extras:
         return extras

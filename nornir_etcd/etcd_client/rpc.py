@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from etcd3 import MultiEndpointEtcd3Client
 
-MOST_MEMBERS = 100
+MAX_LISTED_MEMBERS = 100
 """The longest member list that is accepted. Real clusters are far smaller, and a fake list would slow every loop."""
 # These numbers are from AlarmRequest.AlarmAction and AlarmType in etcd's api/etcdserverpb/rpc.proto.
 _ALARM_GET = 0
@@ -31,7 +31,7 @@ _DOWNGRADE_ACTIONS = {"validate": 0, "enable": 1, "cancel": 2}
 # These messages are ErrGRPCAuthNotEnabled and ErrGRPCAuthFailed in etcd's api/v3rpc/rpctypes/error.go.
 _AUTH_IS_OFF = "etcdserver: authentication is not enabled"
 _LOGIN_FAILED = "etcdserver: authentication failed"
-ELECTION_PAUSE = 0.1
+ELECTION_PAUSE_SECONDS = 0.1
 """Seconds before a read is repeated after an election interrupted it. An election takes one to two seconds."""
 
 
@@ -81,9 +81,9 @@ def member_list(client: MultiEndpointEtcd3Client, *, linearizable: bool, timeout
         EtcdError: a call failed; the subclass shows why.
     """
     answer = call_etcd(client, "Cluster/MemberList", timeout, linearizable=linearizable)
-    if (count := len(answer.members)) > MOST_MEMBERS:
+    if (count := len(answer.members)) > MAX_LISTED_MEMBERS:
         source = f"member list of {client.endpoint_in_use.netloc}"
-        expected = f"at most {MOST_MEMBERS} members"
+        expected = f"at most {MAX_LISTED_MEMBERS} members"
         raise EtcdRefused(source, expected=expected, found=str(count), remedy="check what answers there")
     members = tuple(
         MemberInfo(member.ID, member.name, tuple(member.peerURLs), tuple(member.clientURLs), member.isLearner)
@@ -264,14 +264,14 @@ def linearizable_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> fl
     return timed_read(client, timeout=timeout).seconds
 
 
-class Read(NamedTuple):
+class TimedRead(NamedTuple):
     """The duration of a linearizable read, and whether etcd's authentication denied the client the key."""
 
     seconds: float
     is_denied: bool
 
 
-def timed_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> Read:
+def timed_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> TimedRead:
     """Read like `linearizable_read`; return the duration, and whether etcd denied the client the key.
 
     Args:
@@ -287,14 +287,14 @@ def timed_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> Read:
         try:
             call_etcd(client, "KV/Range", remaining, key=b"health")
         except EtcdRefused as error:
-            remaining = start + timeout - time.monotonic() - ELECTION_PAUSE
+            remaining = start + timeout - time.monotonic() - ELECTION_PAUSE_SECONDS
             if is_refusal(error, LEADER_CHANGED) and remaining > 0:
-                time.sleep(ELECTION_PAUSE)
+                time.sleep(ELECTION_PAUSE_SECONDS)
                 continue
             if refusal_cause(error) in {None, "busy"}:
                 raise
-            return Read(time.monotonic() - start, is_denied=True)
-        return Read(time.monotonic() - start, is_denied=False)
+            return TimedRead(time.monotonic() - start, is_denied=True)
+        return TimedRead(time.monotonic() - start, is_denied=False)
 
 
 def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[Any, None, None]:

@@ -10,9 +10,9 @@ from nornir_etcd.etcd_client.rpc import call_etcd
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-LISTED = 200
+MAX_LISTED_KEYS = 200
 """The number of keys from which a sample is chosen. etcd loads their values even if it returns only the keys."""
-SAMPLED = 10
+MAX_SAMPLED_KEYS = 10
 
 
 def sample_keys(client: MultiEndpointEtcd3Client, folder: str, *, timeout: float) -> list[str]:
@@ -22,14 +22,16 @@ def sample_keys(client: MultiEndpointEtcd3Client, folder: str, *, timeout: float
         EtcdError: a call failed; the subclass shows why.
     """
     key_range = {"key": f"{folder}/".encode(), "range_end": f"{folder}0".encode()}
-    answer = call_etcd(client, "KV/Range", timeout, **key_range, limit=LISTED, keys_only=True, serializable=True)
+    answer = call_etcd(
+        client, "KV/Range", timeout, **key_range, limit=MAX_LISTED_KEYS, keys_only=True, serializable=True
+    )
     keys = [pair.key.decode(errors="replace") for pair in sorted(answer.kvs, key=lambda pair: pair.mod_revision)]
-    if len(keys) <= SAMPLED:
+    if len(keys) <= MAX_SAMPLED_KEYS:
         return keys
-    return [keys[step * (len(keys) - 1) // (SAMPLED - 1)] for step in range(SAMPLED)]
+    return [keys[step * (len(keys) - 1) // (MAX_SAMPLED_KEYS - 1)] for step in range(MAX_SAMPLED_KEYS)]
 
 
-def encrypted_head(client: MultiEndpointEtcd3Client, key: str, *, timeout: float) -> bytes | None:
+def read_encryption_header(client: MultiEndpointEtcd3Client, key: str, *, timeout: float) -> bytes | None:
     """Read the first bytes of a key's encrypted value; empty if it is unencrypted, None if the key is missing.
 
     Raises:

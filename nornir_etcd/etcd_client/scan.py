@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.etcd.encryption import header_of
 from nornir_etcd.etcd.keys import StoredKey
-from nornir_etcd.etcd.pages import MOST_KEYS, Page
+from nornir_etcd.etcd.pages import MAX_PAGE_KEYS, Page
 from nornir_etcd.etcd.prefixes import SAMPLE_BYTES, Prefixes
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.rpc import call_etcd
@@ -19,16 +19,16 @@ from nornir_etcd.exceptions import EtcdRefused
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-PAUSE = 2
+PAUSE_FACTOR = 2
 """The pause after a response, as a multiple of the time that the member took. A busy member is asked less often."""
-LONGEST_PAUSE = 1.0
-ATTEMPTS = 5
+MAX_PAUSE_SECONDS = 1.0
+MAX_ATTEMPTS = 5
 """The number of attempts to read a page if compactions interrupt it. An API server compacts every five minutes."""
-TOO_LARGE = r"RESOURCE_EXHAUSTED .*larger than max \((\d+) vs"
+TOO_LARGE_PATTERN = r"RESOURCE_EXHAUSTED .*larger than max \((\d+) vs"
 """The pattern of gRPC's error for a response of more than 4 MiB. Its group captures the size of the response."""
 
 
-class Scan:
+class KeyScan:
     """Iterates over all keys of a member at one revision.
 
     If a compaction removes that revision, the remaining keys are read at the newest revision.
@@ -73,7 +73,7 @@ class Scan:
             page = page.next_page([key[0] for key in keys], size, count)
 
     def _read_with_retries(self, page: Page) -> tuple[Page, list[StoredKey], int]:
-        for _ in range(ATTEMPTS):
+        for _ in range(MAX_ATTEMPTS):
             try:
                 return self._read(page)
             except EtcdRefused as error:  # noqa: PERF203 - a retry
@@ -82,7 +82,7 @@ class Scan:
                 self._find_revisions()
         raise EtcdRefused(
             f"etcd at {self._client.endpoint_in_use.netloc}",
-            found=f"a compaction interrupted each of {ATTEMPTS} attempts to read a page of keys",
+            found=f"a compaction interrupted each of {MAX_ATTEMPTS} attempts to read a page of keys",
             remedy="compact less often, or count the keys in a backup",
         )
 
@@ -93,7 +93,7 @@ class Scan:
         try:
             answer = self._range(**request)
         except EtcdRefused as error:
-            if not (too_large := re.match(TOO_LARGE, error.found)):
+            if not (too_large := re.match(TOO_LARGE_PATTERN, error.found)):
                 raise
             if page.limit > 1:
                 return self._read(page._replace(limit=1))
@@ -123,7 +123,7 @@ class Scan:
         versions: dict[bytes, int] = {}
         while keys:
             key_range = {"key": keys[0], "range_end": keys[-1] + b"\0"}
-            answer = self._range(**key_range, limit=MOST_KEYS, revision=self.compact_revision, keys_only=True)
+            answer = self._range(**key_range, limit=MAX_PAGE_KEYS, revision=self.compact_revision, keys_only=True)
             at_compaction = {pair.key: pair.version for pair in answer.kvs}
             versions |= {key: at_compaction[key] for key in keys if key in at_compaction}
             keys = [key for key in keys if answer.more and key > answer.kvs[-1].key]
@@ -157,4 +157,4 @@ class Scan:
             seconds = time.monotonic() - start
             # The fastest response approximates the network's latency, which must not count as load on the member.
             self._round_trip_seconds = min(self._round_trip_seconds, seconds)
-            time.sleep(min(LONGEST_PAUSE, PAUSE * (seconds - self._round_trip_seconds)))
+            time.sleep(min(MAX_PAUSE_SECONDS, PAUSE_FACTOR * (seconds - self._round_trip_seconds)))

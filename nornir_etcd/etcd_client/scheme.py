@@ -19,7 +19,7 @@ They follow the three bytes of the frame's length.
 def serves_tls(address: str, port: int, *, timeout: float, dial: tls.Dial) -> bool:
     """Return whether a port answers a TLS handshake with a certificate."""
     with suppress(NornirEtcdError):
-        return bool(tls.served_certificate(address, port, timeout=timeout, dial=dial))
+        return bool(tls.fetch_certificate(address, port, timeout=timeout, dial=dial))
     return False
 
 

@@ -48,7 +48,7 @@ def dial(address: str, port: int, timeout: float) -> socket.socket:
     return connection
 
 
-def port_open(address: str, port: int, *, timeout: float, dial: Dial = dial) -> bool:
+def is_port_open(address: str, port: int, *, timeout: float, dial: Dial = dial) -> bool:
     """Return whether a TCP connection succeeds; False if it is refused.
 
     Args:
@@ -68,7 +68,7 @@ def port_open(address: str, port: int, *, timeout: float, dial: Dial = dial) -> 
     return True
 
 
-def served_certificate(address: str, port: int, *, timeout: float, dial: Dial = dial) -> bytes:
+def fetch_certificate(address: str, port: int, *, timeout: float, dial: Dial = dial) -> bytes:
     """Return the certificate that a port serves, regardless of its issuer and names.
 
     It sends no client certificate, so this also works if ours has expired. A server that requires one ends the
@@ -92,12 +92,12 @@ def served_certificate(address: str, port: int, *, timeout: float, dial: Dial = 
         plain = dial(address, port, timeout)
     except ConnectionRefusedError as error:
         raise _unreachable_error(address, port, "connection refused") from error
-    return certificate_on(plain, address, port, timeout=timeout)
+    return read_server_certificate(plain, address, port, timeout=timeout)
 
 
-def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: float) -> bytes:
+def read_server_certificate(plain: socket.socket, address: str, port: int, *, timeout: float) -> bytes:
     """Do a TLS handshake on a newly connected socket, close it, and return the server's certificate as PEM."""
-    tls = SSL.Connection(without_certificate(), plain)
+    tls = SSL.Connection(anonymous_context(), plain)
     failure = ""
     with plain:
         try:
@@ -116,7 +116,7 @@ def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: fl
 
 
 @cache
-def without_certificate() -> SSL.Context:
+def anonymous_context() -> SSL.Context:
     """Return a pyOpenSSL context that sends no client certificate, and accepts any server certificate.
 
     Unlike the module ssl, pyOpenSSL exposes the server's certificates after a failed handshake. Its bundled OpenSSL
@@ -140,7 +140,7 @@ def _shake_hands(tls: SSL.Connection, plain: socket.socket, deadline: float) -> 
                 raise TimeoutError from None
 
 
-def unverified() -> ssl.SSLContext:
+def unverified_context() -> ssl.SSLContext:
     """Return a TLS context that accepts any certificate, for servers that are not trusted, or not yet."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
@@ -165,7 +165,7 @@ def use_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> 
         context.load_cert_chain(path, password=lambda: "")
 
 
-def presenting(certificate: bytes, key: bytes) -> SSL.Context:
+def context_with_certificate(certificate: bytes, key: bytes) -> SSL.Context:
     """Return a pyOpenSSL context that sends this PEM client certificate, and accepts any server certificate.
 
     Raises:

@@ -6,10 +6,10 @@ gets the name that the inventory uses. An image that the target already has is n
 
 For example, an archive with the public image matches the inventory's private image, because name and tag agree:
 
->>> from nornir_etcd.images.reference import short
->>> short("registry.k8s.io/etcd:3.5.16-0")
+>>> from nornir_etcd.images.reference import name_and_tag
+>>> name_and_tag("registry.k8s.io/etcd:3.5.16-0")
 'etcd:3.5.16-0'
->>> short("registry.example.com/platform/etcd:3.5.16-0")
+>>> name_and_tag("registry.example.com/platform/etcd:3.5.16-0")
 'etcd:3.5.16-0'
 
 Begin reading at `archive.py`, which reads the files, and `choice.py`, which selects an image. Then `push.py` sends the

@@ -16,12 +16,12 @@ from typing import NamedTuple
 
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
-from nornir_etcd.images.blob import Blob, blobs
+from nornir_etcd.images.blob import Blob, list_blobs
 
 SUFFIX = ".tar"
-LIMIT = 4 * 1024 * 1024
+MAX_DOCUMENT_BYTES = 4 * 1024 * 1024
 """Maximum bytes of a document; registries accept no larger ones (maxManifestBodyBytes, distribution/distribution)."""
-DEPTH = 3
+MAX_INDEX_DEPTH = 3
 """Maximum depth of nested indexes; Docker writes two levels."""
 
 
@@ -99,7 +99,7 @@ def archives_in(directory: Path) -> list[Path]:
     return archives
 
 
-def images_in(path: Path) -> tuple[Image, ...]:
+def read_archive_images(path: Path) -> tuple[Image, ...]:
     """Return the images in an archive, after checking the digests of all blobs.
 
     Args:
@@ -120,8 +120,8 @@ class _ImageArchiveReader:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._files = blobs(path)
-        self._config = cache(partial(self._read_document, documents.Config))
+        self._files = list_blobs(path)
+        self._config = cache(partial(self._read_document, documents.ImageConfig))
         self._builds = cache(self._read_builds)
 
     def error(self, expected: str, actual: str) -> ImageError:
@@ -131,7 +131,7 @@ class _ImageArchiveReader:
         if "index.json" in self._files:
             yield from self._images_in_layout()
         elif "manifest.json" in self._files:
-            for entry in self._read_document(list[documents.Saved], "manifest.json")[1]:
+            for entry in self._read_document(list[documents.DockerSaveEntry], "manifest.json")[1]:
                 yield Image(self._path, tuple(entry.repo_tags or ()), (self._saved_build(entry),))
         else:
             raise self.error("index.json or manifest.json, as in an archive of images", "a tar file without them")
@@ -144,8 +144,8 @@ class _ImageArchiveReader:
     def _read_document(self, kind: type[documents.Kind], name: str, digest: str = "") -> tuple[bytes, documents.Kind]:
         """Read a JSON document from the archive, check its digest if given, and return it as bytes and parsed."""
         blob = self._file(name, name)
-        if blob.size > LIMIT:
-            raise self.error(f"{name} of at most {LIMIT} bytes", f"{blob.size}")
+        if blob.size > MAX_DOCUMENT_BYTES:
+            raise self.error(f"{name} of at most {MAX_DOCUMENT_BYTES} bytes", f"{blob.size}")
         raw = blob.read()
         if digest:
             self._require_digest(name, digest, digest_of(raw))
@@ -164,7 +164,7 @@ class _ImageArchiveReader:
         for entry in self._read_document(documents.Index, "index.json")[1].manifests:
             names_by_digest.setdefault(entry.digest, []).extend(_names(entry))
         for digest, names in names_by_digest.items():
-            builds = tuple(self._builds(digest, DEPTH).values())
+            builds = tuple(self._builds(digest, MAX_INDEX_DEPTH).values())
             if any(build.is_runnable for build in builds):
                 raw, document = self._read_manifest_or_index(digest)
                 manifests = document.manifests if isinstance(document, documents.Index) else []
@@ -173,7 +173,7 @@ class _ImageArchiveReader:
 
     def _read_manifest_or_index(self, digest: str) -> tuple[bytes, documents.Index | documents.ImageManifest]:
         """Read the manifest or nested index with this digest, and return its bytes and its parsed form."""
-        raw, document = self._read_document(documents.Listed, path_of(digest), digest)
+        raw, document = self._read_document(documents.IndexOrManifest, blob_path(digest), digest)
         return raw, document.root
 
     def _read_builds(self, digest: str, depth: int) -> Mapping[str, ImageBuild]:
@@ -182,27 +182,27 @@ class _ImageArchiveReader:
         if isinstance(document, documents.ImageManifest):
             return {digest: self._build(raw, document)}
         if not depth:
-            raise self.error(f"indexes nested at most {DEPTH} deep", "deeper ones")
+            raise self.error(f"indexes nested at most {MAX_INDEX_DEPTH} deep", "deeper ones")
         builds: dict[str, ImageBuild] = {}
         for inner in dict.fromkeys(manifest.digest for manifest in document.manifests):
-            if path_of(inner) in self._files:
+            if blob_path(inner) in self._files:
                 builds |= self._builds(inner, depth - 1)
         return builds
 
     def _build(self, raw: bytes, manifest: documents.ImageManifest) -> ImageBuild:
-        _, config = self._config(path_of(manifest.config.digest), manifest.config.digest)
+        _, config = self._config(blob_path(manifest.config.digest), manifest.config.digest)
         parts = {part.digest: self._checked_blob(part) for part in (manifest.config, *manifest.layers)}
         return ImageBuild(f"{config.system}/{config.architecture}", raw, manifest, parts)
 
     def _checked_blob(self, part: documents.Descriptor) -> Blob:
         name = f"the layer {part.digest[:19]}"
-        blob = self._file(path_of(part.digest), name)
+        blob = self._file(blob_path(part.digest), name)
         if blob.size != part.size:
             raise self.error(f"{part.size} bytes of {name}", f"{blob.size}")
         self._require_digest(name, part.digest, blob.digest)
         return blob
 
-    def _saved_build(self, entry: documents.Saved) -> ImageBuild:
+    def _saved_build(self, entry: documents.DockerSaveEntry) -> ImageBuild:
         """Return the build for an entry in the manifest.json of `docker save`.
 
         The file name of the image's configuration is the digest of that configuration.
@@ -215,7 +215,7 @@ class _ImageArchiveReader:
         for name, blob, diff_id in zip(entry.layers, layers, diff_ids, strict=True):
             self._require_digest(name, diff_id, blob.unpacked_digest)
         config = self._files[entry.config]
-        self._files |= {path_of(blob.digest): blob for blob in (config, *layers)}
+        self._files |= {blob_path(blob.digest): blob for blob in (config, *layers)}
         document = {
             "schemaVersion": 2,
             "mediaType": documents.OCI_MANIFEST,
@@ -234,7 +234,7 @@ def _descriptor(blob: Blob, media_type: str) -> dict[str, object]:
     return {"mediaType": media_type, "digest": blob.digest, "size": blob.size}
 
 
-def path_of(digest: str) -> str:
+def blob_path(digest: str) -> str:
     """Return the path of a blob in an OCI layout."""
     return f"blobs/sha256/{digest.removeprefix('sha256:')}"
 

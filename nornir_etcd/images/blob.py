@@ -12,14 +12,14 @@ from pathlib import Path
 
 from nornir_etcd.exceptions import ImageError
 
-PIECE = 1024 * 1024
-GZIP = b"\x1f\x8b"
-MEMBERS = 20_000
+CHUNK_BYTES = 1024 * 1024
+GZIP_MAGIC = b"\x1f\x8b"
+MAX_FILES = 20_000
 """Maximum number of files in an archive. An image with 127 layers in the oldest format has about 400."""
-HEADERS = 32 * PIECE
+MAX_HEADER_BYTES = 32 * CHUNK_BYTES
 """Maximum bytes of all headers in an archive. tarfile keeps them in memory."""
 _MAX_LINK_DEPTH = 8
-_COMPRESSION_BY_MAGIC = {GZIP: "gzip", b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ\x00": "xz", b"BZh": "bzip2"}
+_COMPRESSION_BY_MAGIC = {GZIP_MAGIC: "gzip", b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ\x00": "xz", b"BZh": "bzip2"}
 _TAR_ERRORS = (tarfile.TarError, ValueError, OverflowError, EOFError, LookupError, RecursionError)
 
 
@@ -58,7 +58,7 @@ class Blob:
             with self.archive.open("rb") as stream:
                 stream.seek(self.offset + start)
                 while missing > 0:
-                    piece = stream.read(min(PIECE, missing))
+                    piece = stream.read(min(CHUNK_BYTES, missing))
                     if not piece:
                         expected = f"{self.size} bytes of {self.name}"
                         actual = f"{missing} bytes fewer"
@@ -67,7 +67,7 @@ class Blob:
                     missing -= len(piece)
                     yield piece
         except OSError as error:
-            raise unreadable_file(self.archive, error) from error
+            raise unreadable_file_error(self.archive, error) from error
 
     def read(self) -> bytes:
         """Return the whole content of the blob. Use this only for small blobs."""
@@ -90,7 +90,7 @@ class Blob:
     @property
     def is_gzipped(self) -> bool:
         """Whether the blob is compressed with gzip."""
-        return b"".join(self.pieces(0, min(len(GZIP), self.size))) == GZIP
+        return b"".join(self.pieces(0, min(len(GZIP_MAGIC), self.size))) == GZIP_MAGIC
 
     @cached_property
     def unpacked_digest(self) -> str:
@@ -108,7 +108,7 @@ class Blob:
                 packed = piece
                 # Decompress one MiB at a time, because a file of zeros expands a thousandfold.
                 while packed and not unpacker.eof:
-                    yield unpacker.decompress(packed, PIECE)
+                    yield unpacker.decompress(packed, CHUNK_BYTES)
                     packed = unpacker.unconsumed_tail
             yield unpacker.flush()
         except zlib.error as error:
@@ -121,12 +121,12 @@ def local_file(path: Path, name: str = "the file") -> Blob:
     return Blob(path, name, 0, path.stat().st_size)
 
 
-def unreadable_file(path: Path, error: OSError) -> ImageError:
+def unreadable_file_error(path: Path, error: OSError) -> ImageError:
     """Return the error for a file that cannot be read."""
     return ImageError(str(path), found=f"cannot be read: {error.strerror or type(error).__name__}")
 
 
-def blobs(path: Path) -> dict[str, Blob]:
+def list_blobs(path: Path) -> dict[str, Blob]:
     """Return the files in an archive by name, without reading their content. A link counts as its target.
 
     Args:
@@ -139,7 +139,7 @@ def blobs(path: Path) -> dict[str, Blob]:
         _refuse_other_types(path)
         files, links = _files_and_links(path)
     except OSError as error:
-        raise unreadable_file(path, error) from error
+        raise unreadable_file_error(path, error) from error
     except _TAR_ERRORS as error:
         actual = "a truncated one" if "unexpected end" in str(error) else f"no tar: {error}"
         expected = "a complete tar of images"
@@ -174,11 +174,11 @@ class _TarHeaderReader(io.FileIO):
     The limit is needed because tarfile reads a long file name into memory at once, whatever size its header claims.
     """
 
-    _allowed_bytes = HEADERS
+    _allowed_bytes = MAX_HEADER_BYTES
 
     def read(self, size: int | None = -1, /) -> bytes:
         if size is None or not 0 <= size <= self._allowed_bytes:
-            raise tarfile.ReadError(f"more than the limit of {HEADERS // PIECE} MiB in its headers")
+            raise tarfile.ReadError(f"more than the limit of {MAX_HEADER_BYTES // CHUNK_BYTES} MiB in its headers")
         self._allowed_bytes -= size
         return super().read(size)
 
@@ -190,8 +190,8 @@ def _files_and_links(path: Path) -> tuple[dict[str, Blob], dict[str, str]]:
     size = path.stat().st_size
     with _TarHeaderReader(path) as file, tarfile.open(fileobj=file, mode="r:") as tar:
         for count, member in enumerate(tar):
-            if count >= MEMBERS:
-                raise ImageError(str(path), found=f"it has more than {MEMBERS} files, so it is not an image")
+            if count >= MAX_FILES:
+                raise ImageError(str(path), found=f"it has more than {MAX_FILES} files, so it is not an image")
             if member.size < 0:  # tarfile would go back, and read the same files again
                 raise tarfile.ReadError("a negative size")
             name = posixpath.normpath(member.name)

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from functools import cached_property
 
 from nornir_etcd.images import documents
-from nornir_etcd.images.archive import ImageBuild, path_of
+from nornir_etcd.images.archive import ImageBuild, blob_path
 from nornir_etcd.images.blob import Blob, sha256
 from nornir_etcd.images.reference import Reference
 
@@ -26,7 +26,7 @@ class Bundle:
     """
 
     def __init__(self, reference: Reference, build: ImageBuild) -> None:
-        files = _documents(reference, build) | {path_of(digest): blob for digest, blob in build.blobs.items()}
+        files = _documents(reference, build) | {blob_path(digest): blob for digest, blob in build.blobs.items()}
         self._parts: list[bytes | Blob] = []
         for name, content in files.items():
             entry = tarfile.TarInfo(name)
@@ -72,14 +72,14 @@ def _size(part: bytes | Blob) -> int:
 def _documents(reference: Reference, build: ImageBuild) -> dict[str, bytes | Blob]:
     names = {documents.FULL_NAME: reference.tagged, documents.REF_NAME: reference.tag}
     saved = {
-        "Config": path_of(build.config_digest),
+        "Config": blob_path(build.config_digest),
         "RepoTags": [reference.tagged],
-        "Layers": [path_of(layer.digest) for layer in build.image_manifest.layers],
+        "Layers": [blob_path(layer.digest) for layer in build.image_manifest.layers],
     }
     index = {"schemaVersion": 2, "manifests": [{**build.descriptor, "annotations": names}]}
     return {
         "oci-layout": json.dumps({"imageLayoutVersion": "1.0.0"}).encode(),
         "index.json": json.dumps(index).encode(),
         "manifest.json": json.dumps([saved]).encode(),
-        path_of(build.digest): build.raw,
+        blob_path(build.digest): build.raw,
     }

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
 from nornir_etcd.images.archive import Image, ImageBuild, digest_of
-from nornir_etcd.images.reference import Reference, parse_reference, short
+from nornir_etcd.images.reference import Reference, name_and_tag, parse_reference
 from nornir_etcd.model.cluster import Cluster
 
 
@@ -50,7 +50,7 @@ class ChosenImage:
         raise ImageError(str(self.reference), host=host, expected=expected, found=actual, remedy=remedy)
 
 
-def needed(clusters: Iterable[Cluster]) -> dict[Reference, list[str]]:
+def hosts_by_image(clusters: Iterable[Cluster]) -> dict[Reference, list[str]]:
     """Return every image that the members need, with the names of their hosts.
 
     Raises:
@@ -66,7 +66,7 @@ def needed(clusters: Iterable[Cluster]) -> dict[Reference, list[str]]:
     return dict(sorted(hosts.items(), key=lambda pair: str(pair[0])))
 
 
-def choose(reference: Reference, images: Sequence[Image]) -> ChosenImage:
+def choose_image(reference: Reference, images: Sequence[Image]) -> ChosenImage:
     """Return the image for a reference from the archives.
 
     Prefers the image with the same full name. If there is none, name and tag must match, and the registry is ignored.
@@ -76,9 +76,9 @@ def choose(reference: Reference, images: Sequence[Image]) -> ChosenImage:
         ImageError: no archive has it, or two archives have different builds for the same platform.
     """
     tag = reference.tagged
-    short_tag = short(reference.tagged)
+    short_tag = name_and_tag(reference.tagged)
     matching = [image for image in images if tag in image.names] or [
-        image for image in images if short_tag in map(short, image.names)
+        image for image in images if short_tag in map(name_and_tag, image.names)
     ]
     if not matching:
         names = ", ".join(sorted({name for image in images for name in image.names})) or "images without a name"

@@ -14,7 +14,7 @@ OCI_MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 OCI_CONFIG = "application/vnd.oci.image.config.v1+json"
 OCI_LAYER = "application/vnd.oci.image.layer.v1.tar"
 _DOCKER = "application/vnd.docker.distribution.manifest"
-ACCEPTED = ", ".join((OCI_INDEX, OCI_MANIFEST, f"{_DOCKER}.list.v2+json", f"{_DOCKER}.v2+json"))
+ACCEPT_HEADER = ", ".join((OCI_INDEX, OCI_MANIFEST, f"{_DOCKER}.list.v2+json", f"{_DOCKER}.v2+json"))
 """All types of indexes and manifests, for the Accept header."""
 
 FULL_NAME = "io.containerd.image.name"
@@ -55,7 +55,7 @@ class ImageManifest(_Document):
     layers: list[Descriptor]
 
 
-class Saved(_Document):
+class DockerSaveEntry(_Document):
     """The entry for one image in the manifest.json that `docker save` writes."""
 
     model_config = ConfigDict(alias_generator=to_pascal)
@@ -65,7 +65,7 @@ class Saved(_Document):
     layers: list[str]
 
 
-class Config(_Document):
+class ImageConfig(_Document):
     """An image's configuration: its platform, and the digests of its uncompressed layers."""
 
     system: Annotated[str, Field(alias="os", min_length=1)]
@@ -73,7 +73,7 @@ class Config(_Document):
     diff_ids: Annotated[list[Digest], Field(validation_alias=AliasPath("rootfs", "diff_ids"))]
 
 
-class Listed(RootModel[Annotated[Index | ImageManifest, Field(union_mode="left_to_right")]]):
+class IndexOrManifest(RootModel[Annotated[Index | ImageManifest, Field(union_mode="left_to_right")]]):
     """A document that is either an index or a manifest. Its fields decide, because `mediaType` is optional."""
 
 

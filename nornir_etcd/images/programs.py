@@ -20,15 +20,15 @@ from threading import Lock
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
 from nornir_etcd.images.archive import digest_of
-from nornir_etcd.images.blob import Blob, local_file, unreadable_file
+from nornir_etcd.images.blob import Blob, local_file, unreadable_file_error
 from nornir_etcd.images.reference import Reference
-from nornir_etcd.images.registry import ANSWER_LIMIT, Registry, RegistryAnswer, named_url, path_and_query
+from nornir_etcd.images.registry import MAX_RESPONSE_BYTES, Registry, RegistryAnswer, path_and_query, resolve_url
 
-NAMES = ("etcd", "etcdctl", "etcdutl")
+BINARY_NAMES = ("etcd", "etcdctl", "etcdutl")
 """The names of etcd's binaries. Releases before 3.5 have no etcdutl."""
 KEPT_DAYS = 30
 """Archives that were not used for this many days are removed."""
-REDIRECTS = 3
+MAX_REDIRECTS = 3
 """Maximum number of redirects in a row. Registries send clients to the storage of their blobs."""
 _ARCHITECTURES = {3: "386", 22: "s390x", 21: "ppc64le", 40: "arm", 62: "amd64", 183: "arm64", 243: "riscv64"}
 """The GOARCH names by the number in an ELF file's header (e_machine in elf.h)."""
@@ -36,7 +36,7 @@ _ELF_MAGIC = b"\x7fELF"
 _cache_lock = Lock()  # Hosts of the same platform share an archive, so only one thread may create it.
 
 
-def from_image(reference: Reference, platform: str) -> tuple[Path, str]:
+def pack_from_image(reference: Reference, platform: str) -> tuple[Path, str]:
     """Pack the binaries of an image in a registry, and return the archive's path and the digest of the image's tag.
 
     Args:
@@ -55,7 +55,7 @@ def from_image(reference: Reference, platform: str) -> tuple[Path, str]:
         return _ensure_archive(hashlib.sha256(raw).hexdigest(), unpack, str(reference), platform), digest
 
 
-def from_layers(layers: Iterable[Blob], source: str, platform: str) -> Path:
+def pack_from_layers(layers: Iterable[Blob], source: str, platform: str) -> Path:
     """Pack the binaries in the layers of an image, or in a single tar, and return the archive's path.
 
     Args:
@@ -70,7 +70,7 @@ def from_layers(layers: Iterable[Blob], source: str, platform: str) -> Path:
     return _ensure_archive(_sha256_of(blobs), partial(_unpack, blobs), source, platform)
 
 
-def from_path(path: Path, platform: str) -> Path:
+def pack_from_path(path: Path, platform: str) -> Path:
     """Pack the binaries in a directory or in a file like etcd-v3.5.16-linux-amd64.tar.gz. Return the archive's path.
 
     Raises:
@@ -78,12 +78,12 @@ def from_path(path: Path, platform: str) -> Path:
     """
     try:
         if not path.is_dir():
-            return from_layers([local_file(path, "the archive")], str(path), platform)
-        files = {name: path / name for name in NAMES if (path / name).is_file()}
+            return pack_from_layers([local_file(path, "the archive")], str(path), platform)
+        files = {name: path / name for name in BINARY_NAMES if (path / name).is_file()}
         blobs = [local_file(file, name) for name, file in files.items()]
         return _ensure_archive(_sha256_of(blobs), lambda _: files, str(path), platform)
     except OSError as error:
-        raise unreadable_file(path, error) from error
+        raise unreadable_file_error(path, error) from error
 
 
 def _fetch_image_manifest(
@@ -111,11 +111,11 @@ def _fetch_document(
     registry: Registry, reference: Reference, name: str
 ) -> tuple[bytes, documents.Index | documents.ImageManifest]:
     target = f"/v2/{reference.path}/manifests/{name}"
-    raw = _get(registry, target, {"Accept": documents.ACCEPTED}).require_status(200).body
+    raw = _get(registry, target, {"Accept": documents.ACCEPT_HEADER}).require_status(200).body
     if name.startswith("sha256:") and digest_of(raw) != name:
         raise ImageError(str(reference), expected=f"a manifest with the digest {name}", found=digest_of(raw))
     try:
-        return raw, documents.load_document(documents.Listed, raw).root
+        return raw, documents.load_document(documents.IndexOrManifest, raw).root
     except ValueError as error:
         raise ImageError(str(reference), expected="the manifest of an image", found=str(error)) from error
 
@@ -126,7 +126,7 @@ def _download_layer(registry: Registry, reference: Reference, layer: documents.D
     received_bytes = 0
     with path.open("wb") as file:
         while received_bytes < layer.size:
-            last = min(received_bytes + ANSWER_LIMIT, layer.size) - 1
+            last = min(received_bytes + MAX_RESPONSE_BYTES, layer.size) - 1
             target = f"/v2/{reference.path}/blobs/{layer.digest}"
             answer = _get(registry, target, {"Range": f"bytes={received_bytes}-{last}"})
             # A server without support for ranges sends the whole layer, which works if it fits into one response.
@@ -143,10 +143,10 @@ def _download_layer(registry: Registry, reference: Reference, layer: documents.D
 def _get(registry: Registry, target: str, headers: Mapping[str, str]) -> RegistryAnswer:
     """Send a GET request to a registry, and follow redirects to its blob storage. The storage gets no credentials."""
     answer = registry.ask("GET", target, headers=headers)
-    for _ in range(REDIRECTS):
+    for _ in range(MAX_REDIRECTS):
         if not answer.is_redirect:
             break
-        url = named_url(answer.url, str(answer.headers.get("Location", "")))
+        url = resolve_url(answer.url, str(answer.headers.get("Location", "")))
         plain = url.scheme == "http" and answer.url.startswith("http:")
         with closing(Registry(url.netloc, plain_http=plain)) as storage:
             answer = storage.ask("GET", path_and_query(url), headers=headers)
@@ -190,7 +190,7 @@ def _unpack_layer(layer: Blob, folder: Path) -> dict[str, Path]:
             with tarfile.open(fileobj=stream, mode="r|*") as tar:
                 for entry in tar:
                     name = entry.name.rpartition("/")[2]
-                    if name in NAMES and entry.isreg() and (content := tar.extractfile(entry)):
+                    if name in BINARY_NAMES and entry.isreg() and (content := tar.extractfile(entry)):
                         binaries[name] = folder / name
                         with binaries[name].open("wb") as file:
                             shutil.copyfileobj(content, file)
@@ -221,7 +221,7 @@ def _pack(binaries: Mapping[str, Path], source: str, platform: str, archive: Pat
         gzip.GzipFile("", "wb", 1, file, mtime=0) as zipped,
         tarfile.open(fileobj=zipped, mode="w|") as tar,
     ):
-        for name in filter(binaries.__contains__, NAMES):
+        for name in filter(binaries.__contains__, BINARY_NAMES):
             entry = tarfile.TarInfo(name)
             entry.size = binaries[name].stat().st_size
             entry.mode = 0o755

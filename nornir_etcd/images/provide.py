@@ -13,7 +13,7 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
 from nornir_etcd.deployment.runtimes import runtime
-from nornir_etcd.deployment.runtimes.systemd import PROGRAMS, Systemd
+from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER, Systemd
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import programs
@@ -22,26 +22,26 @@ from nornir_etcd.images.bundle import Bundle
 from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import naming_timeout
+from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.ssh.transfer import upload, use_upload
 from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
     from nornir_etcd.images.choice import ChosenImage
 
-ROOM = 5
+FREE_SPACE_FACTOR = 5
 """Required free space on the host, as a multiple of the archive's size.
 
 The space is for the archive, the runtime's copy, and the unpacked layers or binaries.
 """
-ASK_DEADLINE = 30.0
-LOAD_DEADLINE = 600.0
+UNAME_SECONDS = 30.0
+LOAD_SECONDS = 600.0
 """Seconds for a runtime to unpack an image on a slow disk."""
-UNPACK_DEADLINE = 120.0
-LISTED_WITHIN = 10.0
+UNPACK_SECONDS = 120.0
+LISTING_TIMEOUT_SECONDS = 10.0
 """Time for the runtime to list a loaded image. After an import with `ctr`, the CRI only learns of it from an event."""
-LISTED_PAUSE = 0.2
-RELEASES = Systemd("etcd.service", runtime("containerd"))
+LISTING_PAUSE_SECONDS = 0.2
+SERVICE_RUNTIME = Systemd("etcd.service", runtime("containerd"))
 """The systemd runtime, used here only to list the etcd releases that are installed on a host."""
 _UNREACHABLE = r"dial tcp|no such host|connection refused|timeout exceeded|cannot connect:|no answer within"
 """Matches the error for a failed connection, as containerd, Docker and `images.registry` word it."""
@@ -81,20 +81,20 @@ def load_image(
         raise error(found=cause, remedy=remedy)
     host_runtime = runtime(settings.container_runtime)
     purpose = f"load {reference}"
-    build = chosen.build_for(host.name, platform_of(host, config))
+    build = chosen.build_for(host.name, read_platform(host, config))
     is_listed = partial(_is_listed, host, config, settings, reference.tagged, {build.config_digest, build.digest})
     if is_listed():
         return False
     bundle = Bundle(reference, build)
-    path = upload(host, config, bundle, room=ROOM * bundle.size, purpose=purpose, tell=begin(bundle.size))
-    use_upload(host, config, bundle.sha256, host_runtime.load(path), deadline=LOAD_DEADLINE, purpose=purpose)
-    deadline = time.monotonic() + LISTED_WITHIN
+    path = upload(host, config, bundle, room=FREE_SPACE_FACTOR * bundle.size, purpose=purpose, tell=begin(bundle.size))
+    use_upload(host, config, bundle.sha256, host_runtime.load(path), deadline=LOAD_SECONDS, purpose=purpose)
+    deadline = time.monotonic() + LISTING_TIMEOUT_SECONDS
     while not is_listed():
         if time.monotonic() >= deadline:
             cause = f"the runtime does not list the image (ID {build.config_digest[:19]}) after importing it"
             remedy = "check the runtime's images and log on the host"
             raise error(found=cause, remedy=remedy)
-        time.sleep(LISTED_PAUSE)
+        time.sleep(LISTING_PAUSE_SECONDS)
     return True
 
 
@@ -105,7 +105,7 @@ def _is_listed(host: Host, config: Config, settings: Settings, name: str, digest
     """
     host_runtime = runtime(settings.container_runtime)
     timeout = settings.etcd_host_timeout
-    with naming_timeout():
+    with add_timeout_remedy():
         answer = run_script(host, config, host_runtime.list_images(), deadline=timeout, purpose="list the images")
     try:
         listed = host_runtime.parse_digests(answer.stdout.decode(errors="replace"))
@@ -116,13 +116,15 @@ def _is_listed(host: Host, config: Config, settings: Settings, name: str, digest
     return not digests.isdisjoint(listed.get(name, ()))
 
 
-def platform_of(host: Host, config: Config) -> str:
+def read_platform(host: Host, config: Config) -> str:
     """Return the platform of a host, such as linux/amd64."""
-    machine = run_script(host, config, "uname -m", deadline=ASK_DEADLINE, purpose="read the host's architecture").stdout
-    return of_machine(machine.decode(errors="replace").strip())
+    machine = run_script(
+        host, config, "uname -m", deadline=UNAME_SECONDS, purpose="read the host's architecture"
+    ).stdout
+    return platform_from_uname(machine.decode(errors="replace").strip())
 
 
-def of_machine(machine: str) -> str:
+def platform_from_uname(machine: str) -> str:
     """Return the platform of a Linux host from its `uname -m`. Unknown machine names are kept."""
     return f"linux/{_ARCHITECTURES.get(machine, machine)}"
 
@@ -141,7 +143,7 @@ def public_registry_advice(image: str, cause: str) -> str:
     return f"{default} is only the default, a private registry: to use the public one, set {public}"
 
 
-def provide(
+def upload_etcd_binaries(
     host: Host, config: Config, image: str, source: str | None, tell: Callable[[int, int], None] = lambda *_: None
 ) -> None:
     """Upload the etcd binaries of an image to a host, into the folder of their release. This does not activate them.
@@ -157,13 +159,13 @@ def provide(
         ImageError: the binaries cannot be found, or are for another platform or release.
         RemoteError: the binaries cannot be uploaded.
     """
-    platform = platform_of(host, config)
+    platform = read_platform(host, config)
     digest = ""
     try:
         if source:
-            archive = programs.from_path(Path(source), platform)
+            archive = programs.pack_from_path(Path(source), platform)
         else:
-            archive, digest = programs.from_image(parse_reference(image), platform)
+            archive, digest = programs.pack_from_image(parse_reference(image), platform)
     except ImageError as error:
         error.host = host.name
         error.remedy = "set etcd_programs to a directory or an archive with the programs of this release and platform"
@@ -172,7 +174,7 @@ def provide(
     _install(host, config, image, digest, archive, lambda done: tell(done, size))
 
 
-def load_programs(
+def load_binaries(
     host: Host, config: Config, settings: Settings, chosen: ChosenImage, begin: Callable[[int], Callable[[int], None]]
 ) -> bool:
     """Upload the binaries in an archived image to a host, and return False if the host already had them.
@@ -182,13 +184,13 @@ def load_programs(
     image = str(chosen.reference)
     purpose = "list the installed releases"
     timeout = settings.etcd_host_timeout
-    with naming_timeout():
-        listed = run_script(host, config, RELEASES.list_images(), deadline=timeout, purpose=purpose).stdout
-    if image in RELEASES.parse_images(listed.decode(errors="replace")):
+    with add_timeout_remedy():
+        listed = run_script(host, config, SERVICE_RUNTIME.list_images(), deadline=timeout, purpose=purpose).stdout
+    if image in SERVICE_RUNTIME.parse_images(listed.decode(errors="replace")):
         return False
-    build = chosen.build_for(host.name, platform_of(host, config))
+    build = chosen.build_for(host.name, read_platform(host, config))
     layers = [build.blobs[layer.digest] for layer in build.image_manifest.layers]
-    archive = programs.from_layers(layers, image, build.platform)
+    archive = programs.pack_from_layers(layers, image, build.platform)
     _install(host, config, image, chosen.digest, archive, begin(archive.stat().st_size))
     return True
 
@@ -200,11 +202,11 @@ def _install(  # noqa: PLR0913, PLR0917 - host, image and its programs
     content = local_file(archive)
     purpose = f"upload the programs of {image}"
     tag = parse_reference(image).tag
-    upload(host, config, content, room=ROOM * content.size, purpose=purpose, tell=tell)
+    upload(host, config, content, room=FREE_SPACE_FACTOR * content.size, purpose=purpose, tell=tell)
     release = parse_version(tag)
-    values = {"target": f"{PROGRAMS}/{tag}", "image": f"{image} {digest}".strip(), "release": release}
+    values = {"target": f"{RELEASES_FOLDER}/{tag}", "image": f"{image} {digest}".strip(), "release": release}
     script = load_scripts("images/provide.sh", **values)
-    result = use_upload(host, config, content.sha256, script, deadline=UNPACK_DEADLINE, purpose=purpose)
+    result = use_upload(host, config, content.sha256, script, deadline=UNPACK_SECONDS, purpose=purpose)
     if actual := result.stdout.decode(errors="replace").strip():
         remedy = "correct etcd_programs, etcd_version or etcd_image"
         raise ImageError(

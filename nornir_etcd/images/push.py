@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from nornir_etcd.images.blob import Blob
     from nornir_etcd.images.choice import ChosenImage
 
-CHUNK = 8 * 1024 * 1024
+CHUNK_BYTES = 8 * 1024 * 1024
 """Bytes per request: above the 5 MiB minimum of registries on object storage."""
-TRIES = 4
+MAX_INTERRUPTIONS = 4
 """Maximum interruptions in a row without progress, for each blob."""
-PAUSE = 1.0
+RETRY_SECONDS = 1.0
 """Seconds before the first retry. The second retry waits twice as long, and the third three times as long."""
 _RANGE = r"(?:bytes=)?0-(\d{1,15})"
 
@@ -66,12 +66,12 @@ def image_size(chosen: ChosenImage) -> int:
 def _fetch_tag_digest(registry: Registry, repository: str, tag: str) -> str:
     """Return the digest that a tag refers to; empty if the tag does not exist."""
     target = f"/v2/{repository}/manifests/{tag}"
-    answer = registry.ask("HEAD", target, headers={"Accept": documents.ACCEPTED}).require_status(200, 404)
+    answer = registry.ask("HEAD", target, headers={"Accept": documents.ACCEPT_HEADER}).require_status(200, 404)
     return str(answer.headers.get("Docker-Content-Digest", "")) if answer.status == 200 else ""  # noqa: PLR2004 - HTTP's own
 
 
 def _put_manifest(registry: Registry, repository: str, name: str, raw: bytes) -> None:
-    headers = {"Content-Type": documents.load_document(documents.Listed, raw).root.media_type}
+    headers = {"Content-Type": documents.load_document(documents.IndexOrManifest, raw).root.media_type}
     registry.ask("PUT", f"/v2/{repository}/manifests/{name}", raw, headers).require_status(201)
 
 
@@ -98,9 +98,9 @@ class _BlobUpload:
                     self._send()
             except Interrupted:  # noqa: PERF203 - a retry
                 self.failures += 1
-                if self.failures >= TRIES:
+                if self.failures >= MAX_INTERRUPTIONS:
                     raise
-                time.sleep(PAUSE * self.failures)
+                time.sleep(RETRY_SECONDS * self.failures)
             else:
                 self._report(self.blob.size)
                 return
@@ -110,7 +110,7 @@ class _BlobUpload:
 
         Google's registry takes no chunks, and GitHub's only small ones.
         """
-        if self.registry.takes_chunks and self.blob.size > CHUNK:
+        if self.registry.takes_chunks and self.blob.size > CHUNK_BYTES:
             try:
                 self._begin()
                 self._send_chunks()
@@ -146,10 +146,12 @@ class _BlobUpload:
 
     def _send_chunks(self) -> None:
         while self.sent_bytes < self.blob.size:
-            stop = min(self.sent_bytes + CHUNK, self.blob.size)
+            stop = min(self.sent_bytes + CHUNK_BYTES, self.blob.size)
             body = b"".join(self.blob.pieces(self.sent_bytes, stop))
             headers = {"Content-Type": "application/octet-stream", "Content-Range": f"{self.sent_bytes}-{stop - 1}"}
-            self._save_location(self.registry.ask("PATCH", self.location, body, headers).require_status(202), self.location)
+            self._save_location(
+                self.registry.ask("PATCH", self.location, body, headers).require_status(202), self.location
+            )
             self.sent_bytes = stop
             self._report(stop)
         self.registry.ask("PUT", self._completion_url).require_status(201)

@@ -41,7 +41,7 @@ def parse_reference(text: str) -> Reference:
     return Reference(registry, repository, tag, digest)
 
 
-def short(name: str) -> str:
+def name_and_tag(name: str) -> str:
     """Return the last part of a name with its tag: etcd:3.5.16-0 for registry.k8s.io/etcd:3.5.16-0.
 
     Companies change registry and project when they copy an image. Name and tag stay the same.

@@ -24,15 +24,15 @@ from socket import socket
 from typing import Any, NamedTuple
 from urllib.parse import SplitResult, urlencode, urljoin, urlsplit
 
-from nornir_etcd.etcd_client.connection import FILES, load_pem_file
-from nornir_etcd.etcd_client.https import Bounded
+from nornir_etcd.etcd_client.connection import FILES_REMEDY, load_pem_file
+from nornir_etcd.etcd_client.https import BoundedReader
 from nornir_etcd.exceptions import ImageError, PkiError
 from nornir_etcd.pki.certificate import only_certificates
-from nornir_etcd.settings.problems import shortened
+from nornir_etcd.settings.problems import short_repr
 
-TIMEOUT = 60.0
+TIMEOUT_SECONDS = 60.0
 """Seconds to wait for data from a registry."""
-ANSWER_LIMIT = 1024 * 1024
+MAX_RESPONSE_BYTES = 1024 * 1024
 """Maximum bytes to read from a response."""
 _EXCHANGE_ERRORS = (OSError, HTTPException, ValueError, OverflowError, MemoryError)
 """Errors from a broken connection or an invalid response. The last two come from a length that exceeds the memory."""
@@ -150,7 +150,7 @@ class Registry:
         self._authorization: Mapping[str, str] = {}
         host = urlsplit(self.base)
         kind = HTTPConnection if plain_http else partial(HTTPSConnection, context=_tls_context(ca))
-        self._connection = kind(host.hostname or "", host.port, timeout=TIMEOUT)
+        self._connection = kind(host.hostname or "", host.port, timeout=TIMEOUT_SECONDS)
 
     def close(self) -> None:
         """Close the connection, if it is open."""
@@ -217,7 +217,7 @@ class Registry:
         is_sent = True
         try:
             if connection.sock:
-                connection.sock.settimeout(TIMEOUT)
+                connection.sock.settimeout(TIMEOUT_SECONDS)
             content = body() if callable(body) else body or None
             try:
                 connection.request(method, target, content, {**headers, "User-Agent": "nornir-etcd"})
@@ -225,11 +225,11 @@ class Registry:
                 if connection.sock is None:
                     raise
                 is_sent = False  # the server may have answered before it has read the whole body
-            bounded = Bounded(connection.sock, time.monotonic() + TIMEOUT)
+            bounded = BoundedReader(connection.sock, time.monotonic() + TIMEOUT_SECONDS)
             connection.response_class = partial(_response, bounded)  # type: ignore[assignment]  # it is only ever called
             response = connection.getresponse()
             url = f"{self.base}{target.partition('?')[0]}"
-            answer = RegistryAnswer(url, response.status, response.headers, response.read(ANSWER_LIMIT))
+            answer = RegistryAnswer(url, response.status, response.headers, response.read(MAX_RESPONSE_BYTES))
         except _EXCHANGE_ERRORS as error:
             connection.close()
             raise self._connection_error(error) from error
@@ -249,7 +249,7 @@ class Registry:
             remedy = "check the port; --plain-http connects without TLS"
             return ImageError(self.base, found=f"the TLS handshake failed: {actual}", remedy=remedy)
         if isinstance(error, TimeoutError):
-            return Interrupted(self.base, found=f"no answer within {TIMEOUT:g} s")
+            return Interrupted(self.base, found=f"no answer within {TIMEOUT_SECONDS:g} s")
         message = " ".join(str(getattr(error, "strerror", None) or error).split())[:200].lower()
         message = message or type(error).__name__.lower()
         if isinstance(error, (ConnectionError, ssl.SSLError)) or not isinstance(error, OSError):
@@ -263,7 +263,7 @@ class Registry:
         Raises:
             ImageError: it redirects to another host.
         """
-        url = named_url(f"{self.base}{target}", location)
+        url = resolve_url(f"{self.base}{target}", location)
         if url.hostname != urlsplit(self.base).hostname:
             raise _unexpected_response_error(
                 self.base, "an upload to the same host", f"one to {url.scheme}://{url.netloc}"
@@ -294,7 +294,7 @@ class Registry:
         scheme = location.partition("://")[0].lower()
         if scheme != "https" and not (scheme == "http" and self.base.startswith("http:")):
             raise _unexpected_response_error(url, "a token service over https", location or "none")
-        realm = named_url(url, location)
+        realm = resolve_url(url, location)
         query = urlencode({name: challenge[name] for name in ("service", "scope") if name in challenge})
         target = f"{realm.path or '/'}?{'&'.join(filter(None, (realm.query, query)))}"
         headers = {"Authorization": self._login.basic} if self._login else {}
@@ -326,7 +326,9 @@ def _tls_context(ca: Path | None) -> ssl.SSLContext:
             cadata=load_pem_file("", str(ca), only_certificates).decode() if ca else None
         )
     except PkiError as error:
-        remedy = error.remedy.replace(FILES, "")  # That part of the remedy only applies to files in an inventory.
+        remedy = error.remedy.replace(
+            FILES_REMEDY, ""
+        )  # That part of the remedy only applies to files in an inventory.
         raise ImageError(f"--ca {ca}", expected="certificates as PEM", found=error.found, remedy=remedy) from error
     except ssl.SSLError as error:
         raise ImageError(f"--ca {ca}", expected="certificates as PEM", found=str(error.reason)) from error
@@ -334,7 +336,7 @@ def _tls_context(ca: Path | None) -> ssl.SSLContext:
     return context
 
 
-def named_url(request_url: str, location: str) -> SplitResult:
+def resolve_url(request_url: str, location: str) -> SplitResult:
     """Resolve a URL from a registry's response, such as a redirect, against the URL of the request.
 
     Raises:
@@ -345,7 +347,7 @@ def named_url(request_url: str, location: str) -> SplitResult:
         if url.scheme in {"http", "https"} and re.fullmatch(r"[\w.:-]+", url.hostname or "") and url.port != 0:
             return url
     raise _unexpected_response_error(
-        request_url.partition("?")[0], "an HTTP or HTTPS URL", shortened(location.partition("?")[0])
+        request_url.partition("?")[0], "an HTTP or HTTPS URL", short_repr(location.partition("?")[0])
     )
 
 
@@ -359,6 +361,6 @@ def _unexpected_response_error(url: str, expected: str, actual: str) -> ImageErr
     return ImageError(url, expected=expected, found=actual, remedy=remedy)
 
 
-def _response(bounded: Bounded, _socket: socket, **options: Any) -> HTTPResponse:
+def _response(bounded: BoundedReader, _socket: socket, **options: Any) -> HTTPResponse:
     """Return a response that is read within limits of bytes and time, even if data arrives slowly."""
     return HTTPResponse(bounded, **options)  # type: ignore[arg-type]  # it only needs makefile

@@ -11,9 +11,9 @@ from nornir_etcd.lab.debian import REPOSITORY, version_key
 from nornir_etcd.lab.machine import LabError, replace_file
 from nornir_etcd.lab.registry_storage import PROGRAM_DIRECTORY, RegistryStorage, image_architecture
 
-VARIABLE = "LAB_ETCD_ARCHIVES"
+FOLDER_VARIABLE = "LAB_ETCD_ARCHIVES"
 """The environment variable that names the folder, for the command line and for the tests."""
-PROGRAMS = ("etcd", "etcdctl", "etcdutl")
+BINARY_NAMES = ("etcd", "etcdctl", "etcdutl")
 
 
 def find_archives(folder: Path) -> dict[str, Path]:
@@ -32,7 +32,7 @@ def find_archives(folder: Path) -> dict[str, Path]:
     return {tag: archives[tag] for tag in sorted(archives, key=version_key)}
 
 
-def unpack_programs(archive: Path, directory: Path) -> list[Path]:
+def unpack_binaries(archive: Path, directory: Path) -> list[Path]:
     """Extract etcd, etcdctl and, from 3.5 on, etcdutl into a directory. These binaries need no shared library.
 
     Raises:
@@ -43,7 +43,7 @@ def unpack_programs(archive: Path, directory: Path) -> list[Path]:
         with gzip.open(archive) as stream, tarfile.open(fileobj=stream, mode="r:") as tar:
             for member in tar:
                 name = Path(member.name).name
-                if name in PROGRAMS and member.isfile() and (file := tar.extractfile(member)):
+                if name in BINARY_NAMES and member.isfile() and (file := tar.extractfile(member)):
                     binaries[name] = file.read()
             stream.read()  # gzip compares its checksum at the end, and tarfile stops before that
     except (OSError, EOFError, tarfile.TarError, zlib.error) as error:
@@ -60,5 +60,5 @@ def unpack_programs(archive: Path, directory: Path) -> list[Path]:
 def add_etcd_image(storage: RegistryStorage, tag: str, archive: Path) -> None:
     """Build an image from a release archive, and add it to a registry. It replaces Debian's image of that release."""
     with tempfile.TemporaryDirectory() as directory:
-        files = {f"{PROGRAM_DIRECTORY}/{path.name}": path for path in unpack_programs(archive, Path(directory))}
+        files = {f"{PROGRAM_DIRECTORY}/{path.name}": path for path in unpack_binaries(archive, Path(directory))}
         storage.add_image(REPOSITORY, tag, files, ["etcd"])

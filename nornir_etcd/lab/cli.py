@@ -85,14 +85,14 @@ def up(  # noqa: PLR0913, PLR0917 - one parameter for each option
         Optional[Path],  # noqa: UP045
         typer.Option(
             metavar="DIR",
-            envvar=programs.VARIABLE,
+            envvar=programs.FOLDER_VARIABLE,
             help="Folder with the programs for --kubernetes. Without it, micromamba or conda installs them.",
         ),
     ] = None,
     etcd_archives: Annotated[
         Optional[Path],  # noqa: UP045
         typer.Option(
-            metavar="DIR", envvar=archives.VARIABLE, help="Add the releases of etcd's archives in this folder."
+            metavar="DIR", envvar=archives.FOLDER_VARIABLE, help="Add the releases of etcd's archives in this folder."
         ),
     ] = None,
 ) -> None:

@@ -28,17 +28,17 @@ FURTHER_SUITES = ("bookworm", "sid")
 ETCD_PACKAGES = ("etcd-server", "etcd-client", "libc6")
 MIRROR_VARIABLE = "LAB_DEBIAN_MIRROR"
 REPOSITORY = "ikubeops/etcd"
-PAUSE = "pause"
+PAUSE_REPOSITORY = "pause"
 PAUSE_TAG = "3.6"
 # The Ansible role's default version of etcd. The hosts' etcdctl has this version too.
 DEFAULT_VERSION = "3.5.16"
-DAY = 24 * 3600
-MAX_AGE = 7 * DAY
-RETRY = 3600
-FORMAT = 2
+DAY_SECONDS = 24 * 3600
+MAX_AGE_SECONDS = 7 * DAY_SECONDS
+RETRY_SECONDS = 3600
+CACHE_FORMAT = 2
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 # Seconds to download a suite's index (10 MB for sid), and its packages (about 20 MB).
-DOWNLOAD_TIMEOUT = 600
+DOWNLOAD_SECONDS = 600
 
 
 class DebianBuild(NamedTuple):
@@ -59,7 +59,7 @@ class DebianBuild(NamedTuple):
 def build_directory() -> Path:
     """Return the directory of the build for this machine's architecture."""
     cache = os.environ.get("XDG_CACHE_HOME") or str(Path.home() / ".cache")
-    return Path(cache) / "nornir-etcd/lab" / f"{FORMAT}-{image_architecture()}"
+    return Path(cache) / "nornir-etcd/lab" / f"{CACHE_FORMAT}-{image_architecture()}"
 
 
 def ready_build() -> DebianBuild:
@@ -73,7 +73,7 @@ def ready_build() -> DebianBuild:
     with directory.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         cached = valid_build(directory)
-        if cached and time.time() - (directory / "build.json").stat().st_mtime < MAX_AGE:
+        if cached and time.time() - (directory / "build.json").stat().st_mtime < MAX_AGE_SECONDS:
             return cached
         for unfinished in directory.parent.glob(f"{directory.name}.new-*"):
             shutil.rmtree(unfinished)
@@ -95,7 +95,7 @@ def ready_build() -> DebianBuild:
         build = valid_build(directory)
         if build and (build.missing or not is_replaced):
             # Backdate the build, so that the next attempt comes after RETRY_SECONDS instead of at every start.
-            os.utime(directory / "build.json", times=(time.time(), time.time() - MAX_AGE + RETRY))
+            os.utime(directory / "build.json", times=(time.time(), time.time() - MAX_AGE_SECONDS + RETRY_SECONDS))
     if not build:
         raise LabError(f"lab: {directory}: the build is not valid; remove the directory and try again")
     return build
@@ -138,7 +138,7 @@ def _build_from_packages(directory: Path) -> None:
         storage.add_image(REPOSITORY, tag, etcd_files(files_root), ["etcd"])
     # catatonit -P does the same as a pause container: it waits, and reaps ended processes.
     pause = {"usr/local/bin/pause": root / "usr/bin/catatonit"}
-    storage.add_image(PAUSE, PAUSE_TAG, pause, ["/usr/local/bin/pause", "-P"])
+    storage.add_image(PAUSE_REPOSITORY, PAUSE_TAG, pause, ["/usr/local/bin/pause", "-P"])
     (build / "bin").mkdir()
     for tool in (root / "usr/bin").glob("etcd[cu]tl"):
         shutil.copy2(tool, build / "bin")
@@ -198,10 +198,10 @@ def _unpack_packages(suite: str, uri: str, directory: Path, packages: list[str])
     }
     options = [f"-o{name}={value}" for name, value in settings.items()]
     # Without --error-on, apt only warns of an index that it cannot download, and the next error names a package.
-    run_program("apt-get", "-qq", "update", "--error-on=any", *options, timeout=DOWNLOAD_TIMEOUT)
+    run_program("apt-get", "-qq", "update", "--error-on=any", *options, timeout=DOWNLOAD_SECONDS)
     # apt-get downloads to the current directory.
     download = ("env", f"--chdir={debs}", "apt-get", "-qq", "download")
-    run_program(*download, *options, *packages, timeout=DOWNLOAD_TIMEOUT)
+    run_program(*download, *options, *packages, timeout=DOWNLOAD_SECONDS)
     for deb in debs.iterdir():
         run_program("dpkg-deb", "-x", str(deb), str(root))
     (server,) = debs.glob("etcd-server_*.deb")

@@ -22,12 +22,12 @@ from pathlib import Path
 
 from nornir_etcd.lab import archives, debian, network, processes, provision, records
 from nornir_etcd.lab.host.cri_client import DELAY_FILE
-from nornir_etcd.lab.kubernetes.programs import Programs
+from nornir_etcd.lab.kubernetes.programs import KubernetesBinaries
 from nornir_etcd.lab.machine import LabError, run_program
 from nornir_etcd.lab.node import REGISTRY, Node
 
 # Seconds to pull all images.
-PULL_TIMEOUT = 600
+PULL_SECONDS = 600
 _DELAY_PATTERN = r"\d+(\.\d+)?(-\d+(\.\d+)?)?"
 # The watcher process for `until_exit`. If its parent ends without calling `down`, the read from stdin returns nothing,
 # and the watcher removes the lab.
@@ -59,7 +59,7 @@ class Lab:
     docker: int = 0
     systemd: bool = False
     until_exit: bool = False
-    kubernetes: Programs | None = None
+    kubernetes: KubernetesBinaries | None = None
     etcd_archives: Path | None = None
     _watcher: subprocess.Popen[bytes] | None = field(default=None, init=False)
 
@@ -189,14 +189,16 @@ class Lab:
         self.each(lambda node: provision.create_node(node, hosts_file, self.delay, build.tools))
         with self.known_hosts.open("w", encoding="ascii") as file:
             for node in self.nodes:
-                key_type, key, _ = node.disk.machine_path(f"{provision.HOST_KEY}.pub").read_text(encoding="ascii").split()
+                key_type, key, _ = (
+                    node.disk.machine_path(f"{provision.HOST_KEY}.pub").read_text(encoding="ascii").split()
+                )
                 file.write(f"{','.join([*node.addresses, node.name])} {key_type} {key}\n")
         self.each(Node.wait)
         registry.wait()
         if self.preload:
             images = [provision.PAUSE_IMAGE, *(f"{provision.ETCD_IMAGE}:{tag}" for tag in tags)]
             pull = " && ".join(f"crictl pull {image}" for image in images)
-            self.each(lambda node: node.run(pull, timeout=PULL_TIMEOUT))
+            self.each(lambda node: node.run(pull, timeout=PULL_SECONDS))
 
     def each(self, action: Callable[[Node], object]) -> None:
         """Call a function for each host, in parallel threads."""

@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-PAUSE = 0.02
+POLL_SECONDS = 0.02
 TEMPLATES = Path(__file__).with_name("templates")
 
 
@@ -65,5 +65,5 @@ def attempts(seconds: float) -> Iterator[None]:
     deadline = time.monotonic() + seconds
     yield
     while time.monotonic() < deadline:
-        time.sleep(PAUSE)
+        time.sleep(POLL_SECONDS)
         yield

@@ -16,10 +16,10 @@ from nornir_etcd.lab.machine import LabError, attempts, replace_file, run_progra
 from nornir_etcd.lab.records import DISKS, STATE
 
 REGISTRY = "registry"
-READY_TIMEOUT = 60
-WIPE_TIMEOUT = 60
-SSH = 22
-HTTPS = 443
+READY_SECONDS = 60
+WIPE_SECONDS = 60
+SSH_PORT = 22
+HTTPS_PORT = 443
 # The code that power.py runs after a host has shut down for a reboot. `kill` removes leftovers such as cgroups.
 _RESTART_CODE = """\
 import sys
@@ -155,7 +155,7 @@ class Node:
             LabError: they do not answer in time.
         """
         problem: Exception | None = None
-        for _ in attempts(READY_TIMEOUT):
+        for _ in attempts(READY_SECONDS):
             try:
                 self._probe_services()
             except (OSError, RuntimeCallError, LabError) as error:  # noqa: PERF203 - a retry
@@ -163,7 +163,7 @@ class Node:
                 problem = error
             else:
                 return
-        raise self._error(f"expected its services within {READY_TIMEOUT} s, found {problem}")
+        raise self._error(f"expected its services within {READY_SECONDS} s, found {problem}")
 
     def _probe_services(self) -> None:
         """Probe each service once. sshd comes last, so that retries for other services do not connect to it.
@@ -175,9 +175,11 @@ class Node:
             call_cri("Version", path=f"{self.root()}{GATEWAY_SOCKET}", timeout=5)
         if self.systemd:
             self.run("systemctl is-system-running --wait", check=False)
-        with socket.create_connection((self.address, SSH if self.runtime else HTTPS), timeout=2) as connection:
+        with socket.create_connection(
+            (self.address, SSH_PORT if self.runtime else HTTPS_PORT), timeout=2
+        ) as connection:
             if self.runtime:
-                connection.settimeout(READY_TIMEOUT)
+                connection.settimeout(READY_SECONDS)
                 connection.recv(1)
 
     def kill(self) -> None:
@@ -221,21 +223,21 @@ class Node:
             return
         request = f"{LAB_RUN}/wipe"
         stop_pods = f"rm -rf /etc/kubernetes/manifests/*; touch {request}; while test -e {request}; do sleep 0.02; done"
-        if self.run(stop_pods, check=False, timeout=WIPE_TIMEOUT).returncode != 0:
-            raise self._error(f"wipe: its kubelet did not stop its Pods within {WIPE_TIMEOUT} s")
+        if self.run(stop_pods, check=False, timeout=WIPE_SECONDS).returncode != 0:
+            raise self._error(f"wipe: its kubelet did not stop its Pods within {WIPE_SECONDS} s")
         top_directories = {f"/{path.name}" for path in self.root().iterdir() if path.is_dir()}
         new_directories = top_directories - {*SYSTEM, *shared_directories()}
         emptied = shlex.join(["/etc/kubernetes", "/var/log/pods", "/run/lock", *empty_directories(), *new_directories])
         self.run(
             "rm -rf /var/lib/etcd* /var/backups/etcd* /var/lib/kubelet/pods && "
             f"find {emptied} -mindepth 1 -delete && mkdir -m 700 /etc/kubernetes/manifests",
-            timeout=WIPE_TIMEOUT,
+            timeout=WIPE_SECONDS,
         )
 
     def _boot_from_initial_disk(self) -> None:
         """Reset the host's disk to its initial state, and boot. containerd's containers remain, but do not run."""
         if self.runtime == "docker":  # Docker would restart some containers after the boot.
-            self.run("docker ps -aq | xargs --no-run-if-empty docker rm --force", check=False, timeout=WIPE_TIMEOUT)
+            self.run("docker ps -aq | xargs --no-run-if-empty docker rm --force", check=False, timeout=WIPE_SECONDS)
         self.kill()
         self.disk.reset()
         self.boot()

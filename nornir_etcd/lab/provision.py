@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.lab import debian, processes
 from nornir_etcd.lab.certificates import CertificatePaths
 from nornir_etcd.lab.host.cri_client import DELAY_FILE
-from nornir_etcd.lab.kubernetes.programs import ON_HOSTS
+from nornir_etcd.lab.kubernetes.programs import HOST_BINARIES
 from nornir_etcd.lab.machine import LabError, read_template, run_program
 from nornir_etcd.lab.records import DISKS, STATE
 from nornir_etcd.lab.registry_storage import RegistryStorage
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab.node import Node
 
 REGISTRY_NAME = "registry.ikubeops.local"
-PAUSE_IMAGE = f"{REGISTRY_NAME}/{debian.PAUSE}:{debian.PAUSE_TAG}"
+PAUSE_IMAGE = f"{REGISTRY_NAME}/{debian.PAUSE_REPOSITORY}:{debian.PAUSE_TAG}"
 ETCD_IMAGE = f"{REGISTRY_NAME}/{debian.REPOSITORY}"
 # The host name of a real control plane's API. It resolves to all hosts, and clients use the first that answers.
 API_NAME = "api"
@@ -38,7 +38,7 @@ PROGRAMS = "containerd runc sshd ssh-keygen openssl docker-registry ip mount nse
 # The directory on a host for the lab's own programs.
 LIBRARY = "/usr/local/lib/nornir-etcd-lab"
 # execve(2) reads only 255 bytes of a script's first line.
-MAX_INTERPRETER = 240
+MAX_INTERPRETER_LENGTH = 240
 SCRIPT = """\
 #!{python} {flags}
 import sys
@@ -66,7 +66,7 @@ def check_programs(*, docker: bool, systemd: bool) -> None:
         LabError: programs are missing (it names all of them), or the hosts' scripts cannot use the path of this Python.
     """
     python = sys.executable
-    if " " in python or len(python) > MAX_INTERPRETER:
+    if " " in python or len(python) > MAX_INTERPRETER_LENGTH:
         raise LabError(f"lab: Python at {python!r}: expected a shorter path without spaces for the hosts' scripts")
     expected = PROGRAMS
     if docker:
@@ -161,7 +161,7 @@ def _install_kubernetes(disk: HostDisk) -> None:
     _write_configuration(disk, "kubernetes")
     disk.write("/etc/systemd/system/kubelet.service", read_template("kubelet.service"))
     disk.machine_path(KUBERNETES).mkdir()
-    for name in ON_HOSTS:
+    for name in HOST_BINARIES:
         link = disk.machine_path(f"/usr/local/bin/{name}")
         link.unlink(missing_ok=True)
         link.symlink_to(f"{KUBERNETES}/{name}")

@@ -12,7 +12,7 @@ from nornir_etcd.lab.machine import LabError, attempts, replace_file
 STATE = Path("/run/nornir-etcd-lab")
 # The hosts' disks hold images and etcd's data, so they are not in /run, which may be in memory.
 DISKS = Path("/var/cache/nornir-etcd-lab")
-LOCK_TIMEOUT = 120
+LOCK_SECONDS = 120
 
 
 def lab_names() -> list[str]:
@@ -55,10 +55,10 @@ def lock_labs() -> Iterator[None]:
         LabError: another process holds the lock for too long.
     """
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as lock:
-        for _ in attempts(LOCK_TIMEOUT):
+        for _ in attempts(LOCK_SECONDS):
             with contextlib.suppress(OSError):
                 lock.bind("\0nornir-etcd-lab")
                 break
         else:
-            raise LabError(f"lab: another lab has been starting or stopping for {LOCK_TIMEOUT} s; try again")
+            raise LabError(f"lab: another lab has been starting or stopping for {LOCK_SECONDS} s; try again")
         yield

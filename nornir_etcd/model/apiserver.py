@@ -6,13 +6,13 @@ from typing import Any, NamedTuple
 
 from nornir_etcd.deployment.files.pod import (
     Mount,
-    container,
+    command_and_args,
     container_mounts,
-    flags_of,
-    on_host,
-    pod,
+    find_container,
+    find_flags,
+    parse_pod,
+    to_host_path,
     user_of,
-    words_of,
 )
 from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.model.paths import Layout
@@ -26,7 +26,7 @@ _ETCD_FILE_FLAGS = ("etcd-cafile", "etcd-certfile", "etcd-keyfile")
 _KUBELET_CLIENT = ("kubelet-client-certificate", "kubelet-client-key")
 _OTHER_FLAGS = ("etcd-servers", "etcd-servers-overrides", "bind-address", "secure-port", "encryption-provider-config")
 _RELOAD = "--encryption-provider-config-automatic-reload"
-EVERYWHERE = {"", "0.0.0.0", "::"}  # noqa: S104 - what a manifest may say; nothing is bound here
+WILDCARD_ADDRESSES = {"", "0.0.0.0", "::"}  # noqa: S104 - what a manifest may say; nothing is bound here
 
 
 class ApiServer(NamedTuple):
@@ -61,10 +61,10 @@ def parse_apiserver(text: str) -> ApiServer:
         ValueError: it is not a Pod with a container kube-apiserver, or its flags cannot be read from the command; the
             message has one line.
     """
-    manifest = pod(text)
-    apiserver = container(manifest, CONTAINER)
-    words = words_of(apiserver)
-    flags = flags_of(words, (*_ETCD_FILE_FLAGS, *_KUBELET_CLIENT, *_OTHER_FLAGS, "etcd-prefix"), CONTAINER)
+    manifest = parse_pod(text)
+    apiserver = find_container(manifest, CONTAINER)
+    words = command_and_args(apiserver)
+    flags = find_flags(words, (*_ETCD_FILE_FLAGS, *_KUBELET_CLIENT, *_OTHER_FLAGS, "etcd-prefix"), CONTAINER)
     last = {name: occurrences[-1].value if occurrences else "" for name, occurrences in flags.items()}
     # The flag may occur several times: pflag's StringSlice combines the lists.
     servers = ",".join(flag.value for flag in flags["etcd-servers"])
@@ -72,11 +72,11 @@ def parse_apiserver(text: str) -> ApiServer:
     mounts = container_mounts(manifest["spec"], apiserver)
     port = last["secure-port"] or str(SECURE_PORT)
     is_reachable = bool(manifest["spec"].get("hostNetwork")) and port.isdecimal() and port != "0"
-    address = "127.0.0.1" if last["bind-address"] in EVERYWHERE else last["bind-address"]
-    certificate, key = (on_host(mounts, last[name]) for name in _KUBELET_CLIENT)
+    address = "127.0.0.1" if last["bind-address"] in WILDCARD_ADDRESSES else last["bind-address"]
+    certificate, key = (to_host_path(mounts, last[name]) for name in _KUBELET_CLIENT)
     prefix = last["etcd-prefix"] if flags["etcd-prefix"] else "/registry"
     return ApiServer(
-        files={name: on_host(mounts, last[name]) or last[name] for name in _ETCD_FILE_FLAGS},
+        files={name: to_host_path(mounts, last[name]) or last[name] for name in _ETCD_FILE_FLAGS},
         etcd_servers=tuple(filter(None, servers.split(","))),
         trusted_ca=_trusted_ca(manifest),
         mounts=mounts,
@@ -91,14 +91,14 @@ def parse_apiserver(text: str) -> ApiServer:
     )
 
 
-def sees(apiserver: ApiServer, path: str) -> bool:
+def mounts_at_same_path(apiserver: ApiServer, path: str) -> bool:
     """Whether the API server's container has a host path mounted at the same path.
 
     Args:
         apiserver: the content of its manifest.
         path: an absolute path.
     """
-    return on_host(apiserver.mounts, path) == path
+    return to_host_path(apiserver.mounts, path) == path
 
 
 def expected_flags(paths: Layout) -> dict[str, str]:

@@ -16,14 +16,16 @@ from pydantic import BaseModel, ConfigDict, Field, field_validator
 
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.exceptions import BackupDamaged, InventoryError
-from nornir_etcd.util.textfile import decoded
-from nornir_etcd.util.value_ranges import impossible
+from nornir_etcd.util.textfile import decode_text
+from nornir_etcd.util.value_ranges import range_problem
 
 DATABASE = "etcd.db"
 """The name of the snapshot in the archive. The file ends with its SHA-256, as with `etcdctl snapshot save`."""
 CONTROLLER = "controller"
 """The folder inside the archive that holds the CAs from the controller."""
-FULL = "if its database fills the quota, restore it with a higher etcd_quota_backend_bytes, then defragment"
+FULL_QUOTA_REMEDY = (
+    "if its database fills the quota, restore it with a higher etcd_quota_backend_bytes, then defragment"
+)
 """The remedy if a restored etcd refuses writes."""
 
 NEWEST = "newest"
@@ -31,7 +33,7 @@ NEWEST = "newest"
 
 _ID_FORMAT = "%Y%m%dT%H%M%SZ"
 _ID_PATTERN = "[0-9]{8}T[0-9]{6}Z"
-_REMEDIES = {"CORRUPT": ": its data may be damaged, so prefer an older backup", "NOSPACE": f": {FULL}"}
+_REMEDIES = {"CORRUPT": ": its data may be damaged, so prefer an older backup", "NOSPACE": f": {FULL_QUOTA_REMEDY}"}
 _DAMAGED_REMEDY = "the file is damaged: use another backup"
 
 
@@ -83,7 +85,7 @@ class _StoredRecord(BaseModel):
     @field_validator("*")
     @classmethod
     def _reject_impossible(cls, value: object) -> object:
-        if problem := impossible(value):
+        if problem := range_problem(value):
             raise ValueError(problem)
         return value
 
@@ -107,7 +109,7 @@ class BackedUpMember(_StoredRecord):
     is_learner: bool = False
 
 
-class Break(_StoredRecord):
+class LineageBreak(_StoredRecord):
     """A break in the lineage of backups: the cluster's data does not descend from the previous backup.
 
     A restore or recovery by nornir-etcd does not count as a break.
@@ -140,13 +142,13 @@ class KeySample(_StoredRecord):
         return (*self.first, self.namespace) if self.namespace else self.first
 
 
-class Line(_StoredRecord):
+class LineageRecord(_StoredRecord):
     """A backup's record of its lineage: the open breaks, and the values that the next backup is compared with.
 
     `model.lineage` explains how it is used.
     """
 
-    breaks: tuple[Break, ...] = ()  # the breaks that no operator had accepted yet, oldest first
+    breaks: tuple[LineageBreak, ...] = ()  # the breaks that no operator had accepted yet, oldest first
     raft_index: int
     sample: KeySample  # the sample of keys at the backup's revision
 
@@ -177,7 +179,7 @@ class BackupManifest(_StoredRecord):
     recipients: tuple[str, ...] = ()  # the public keys for which the archive is encrypted
     files: tuple[File, ...] = ()  # the files in the archive, in their order
     archive: File | None = None  # the archive, named without its folder; None in the copy inside the archive
-    line: Line | None = None  # the lineage; None if an earlier release of nornir-etcd saved the backup
+    line: LineageRecord | None = None  # the lineage; None if an earlier release of nornir-etcd saved the backup
 
     @property
     def peer_urls(self) -> frozenset[str]:
@@ -219,7 +221,7 @@ class BackupManifest(_StoredRecord):
         Raises:
             BackupDamaged: the file is damaged, or a later release of nornir-etcd has written it.
         """
-        content = as_written(content)
+        content = normalise_text_file(content)
         try:
             manifest = cls.model_validate(json.loads(content))
         except (ValueError, RecursionError) as error:
@@ -231,10 +233,10 @@ class BackupManifest(_StoredRecord):
         return manifest
 
 
-def as_written(content: bytes) -> bytes:
+def normalise_text_file(content: bytes) -> bytes:
     """Return a store's text file with its original encoding and line endings, even if a Windows editor saved it."""
     try:
-        return decoded(content, "").rstrip("\n").encode() + b"\n"
+        return decode_text(content, "").rstrip("\n").encode() + b"\n"
     except InventoryError:  # The caller will report the file as damaged.
         return content
 
@@ -244,7 +246,7 @@ def _with_sha256(body: bytes) -> bytes:
     return body + f',\n "~sha256": "{hashlib.sha256(body).hexdigest()}"\n}}\n'.encode()
 
 
-class Proof(_StoredRecord):
+class RestoreTestResult(_StoredRecord):
     """The result of a successful test restore: the restored backup had the expected revision, keys and hash."""
 
     at: datetime

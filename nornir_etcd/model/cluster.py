@@ -5,22 +5,22 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from nornir_etcd.deployment.modes import Form, form_of
-from nornir_etcd.etcd.transport import WITH_FILES, Port, Tls, scheme_of
+from nornir_etcd.deployment.modes import DeployMode, deploy_mode_of
+from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES, Port, Tls, scheme_of
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT, url_host
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings import HostVariables, Settings
 from nornir_etcd.settings.addresses import initial_cluster_entries, is_loopback
 from nornir_etcd.settings.layers import DEFAULTS
 from nornir_etcd.settings.load import HostSettings, check_hosts, load_settings
-from nornir_etcd.settings.problems import VariableProblem, problem_lines, shortened, shown_name
+from nornir_etcd.settings.problems import VariableProblem, problem_lines, short_repr, shown_name
 
 MAX_MEMBERS = 7
 """The maximum size of a cluster. More members make writes slower without benefit (https://etcd.io/docs/v3.5/faq/, "What
 is maximum cluster size").
 """
 
-EQUAL = (
+CLUSTER_WIDE_VARIABLES = (
     "etcd_preset",
     "etcd_version",
     "etcd_initial_cluster",
@@ -97,9 +97,9 @@ class Member:
         return self.tls("client") == self.tls("peer") == "mutual"
 
     @property
-    def deploy_mode(self) -> Form:
+    def deploy_mode(self) -> DeployMode:
         """The deploy mode that the inventory expects for the member, such as a static Pod or a service."""
-        return form_of(self.settings)
+        return deploy_mode_of(self.settings)
 
     @property
     def client_url(self) -> str:
@@ -110,6 +110,11 @@ class Member:
     def peer_url(self) -> str:
         """The peer URL that the member advertises. It identifies the member in the member list."""
         return f"{scheme_of(self.tls('peer'))}://{url_host(self.address)}:{PEER_PORT}"
+
+    @property
+    def form(self) -> DeployMode:
+        """The earlier name of `deploy_mode`."""
+        return self.deploy_mode
 
 
 @dataclass(frozen=True)
@@ -230,7 +235,7 @@ def endpoint_cluster(
         settings = loaded[host.name]
         name = f"{url_host(settings.etcd_address)}:{port}"
         members.append(Member(name, settings.etcd_address, settings, client_port=port, peer_port=None))
-    if ca is None and (names := [member.name for member in members if member.tls("client") in WITH_FILES]):
+    if ca is None and (names := [member.name for member in members if member.tls("client") in MODES_WITH_CERT_FILES]):
         raise InventoryError(f"endpoint {names[0]}: requires cacert; if etcd has no TLS, write http://{names[0]}")
     return Cluster(members[0].settings.deploy_name, tuple(members), declared=False, ca=ca), warnings
 
@@ -314,12 +319,12 @@ def _check_cluster(
 
 def _unequal_variable_problems(cluster: Cluster, checked: Mapping[str, HostSettings]) -> Iterable[VariableProblem]:
     unequal: set[str] = set()
-    for key in EQUAL:
+    for key in CLUSTER_WIDE_VARIABLES:
         members = (member for member in cluster.members if key not in checked[member.name].faulty)
         hosts = _hosts_by_value({member.name: getattr(member.settings, key) for member in members})
         if len(hosts) > 1 and _DEFAULT_SOURCES.get(key) not in unequal:
             unequal.add(key)
-            values = ", ".join(f"{shortened(value)} on {_join_names(names)}" for value, names in hosts.items())
+            values = ", ".join(f"{short_repr(value)} on {_join_names(names)}" for value, names in hosts.items())
             text = f"expected the same on all members, found {values}; set it once, in their group"
             yield VariableProblem(f"cluster {cluster.name}", key, text)
 

@@ -5,14 +5,14 @@ import shlex
 from collections.abc import Iterable
 
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.paths import REMOVED
+from nornir_etcd.model.paths import REMOVED_INFIX
 from nornir_etcd.unknown import Unknown
 
 _NOW = "$(date -u +%Y%m%dT%H%M%SZ)"
 """The timestamp in the name of data that is set aside. The host's shell expands it, so a remedy's text never varies."""
 
 
-def quoted(word: str) -> str:
+def quote_word(word: str) -> str:
     """Quote a shell word for a command in a message.
 
     Some words come from hosts. A backtick or a line break would end the displayed command, so it is written in octal.
@@ -25,10 +25,10 @@ def quoted(word: str) -> str:
 
 def command_line(*words: str) -> str:
     """Join words into a shell command for a message, and quote each word."""
-    return " ".join(map(quoted, words))
+    return " ".join(map(quote_word, words))
 
 
-def numbered(steps: Iterable[str]) -> str:
+def numbered_steps(steps: Iterable[str]) -> str:
     """Join an operator's steps into one line, numbered if there are several. Empty steps are skipped."""
     texts = list(filter(None, steps))
     if not texts[1:]:
@@ -36,30 +36,30 @@ def numbered(steps: Iterable[str]) -> str:
     return "take these steps: " + "; ".join(f"({number}) {text}" for number, text in enumerate(texts, 1))
 
 
-def run_on(member: MemberState, *commands: str) -> str:
+def run_instruction(member: MemberState, *commands: str) -> str:
     """Return the instruction to run commands on a member's host, joined by `&&`; empty without commands."""
     return f"on {member.name}, run `{' && '.join(commands)}`" if commands else ""
 
 
-def stop(member: MemberState) -> str:
+def stop_instruction(member: MemberState) -> str:
     """Return the instruction to stop a member and keep it stopped; empty if it has no manifest or unit."""
     if member.lacks_definition:
         return ""
     if member.has_definition:
-        return run_on(member, member.deploy_mode.stop_command)
+        return run_instruction(member, member.deploy_mode.stop_command)
     process = member.host.process
     kill = f" (if nothing restarts it: `kill {process.pid}`)" if process else ""
     return f"on {member.name}, stop etcd with what has started it{kill}, and wait until it has exited"
 
 
-def start(member: MemberState) -> str:
+def start_instruction(member: MemberState) -> str:
     """Return the instruction to start a member again after `stop_instruction`."""
     if member.deploy_mode.can_start and member.host.error is None:
-        return run_on(member, member.deploy_mode.start_command)
+        return run_instruction(member, member.deploy_mode.start_command)
     return f"on {member.name}, start etcd as usual"
 
 
-def set_data_aside(member: MemberState) -> str:
+def set_data_aside_instruction(member: MemberState) -> str:
     """Return the instruction to rename a stopped member's data; empty if the member has no data.
 
     The data directory stays, because it may be a mount point, and etcd's user may not be able to create it.
@@ -70,9 +70,9 @@ def set_data_aside(member: MemberState) -> str:
     if "member" in member.data.content:
         commands.append(_rename_command(member.paths.guard))
     if log := member.written_flag("wal-dir"):
-        commands.append(f"{{ [ ! -e {quoted(log)} ] || {_rename_command(log.rstrip('/'))}; }}")
-    return run_on(member, *commands)
+        commands.append(f"{{ [ ! -e {quote_word(log)} ] || {_rename_command(log.rstrip('/'))}; }}")
+    return run_instruction(member, *commands)
 
 
 def _rename_command(path: str) -> str:
-    return f"mv -T {quoted(path)} {quoted(path + REMOVED)}{_NOW}"
+    return f"mv -T {quote_word(path)} {quote_word(path + REMOVED_INFIX)}{_NOW}"

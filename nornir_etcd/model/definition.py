@@ -14,8 +14,8 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from nornir_etcd.deployment.files.arguments import Hidden
-from nornir_etcd.deployment.modes import reader_of, require_changeable, static_pod, systemd
+from nornir_etcd.deployment.files.arguments import HiddenFlagsError
+from nornir_etcd.deployment.modes import mode_of_definition, require_changeable, static_pod, systemd
 from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.deployment.modes.systemd import Service
 from nornir_etcd.etcd import versions
@@ -25,7 +25,7 @@ from nornir_etcd.etcd.versions import live_path, ready_path
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.metrics_urls import FLAG, LOOPBACK, metrics_address, metrics_urls
 from nornir_etcd.model.paths import layout
-from nornir_etcd.settings.addresses import initial_cluster_entries, ip
+from nornir_etcd.settings.addresses import initial_cluster_entries, parse_ip
 from nornir_etcd.util import yaml_writer
 
 if TYPE_CHECKING:
@@ -106,7 +106,7 @@ def fingerprint(trusted: bytes | None) -> str:
 @lru_cache(maxsize=256)
 def trusted_ca(definition: str) -> str:
     """Return the fingerprint of the CAs in a member's definition; empty if it has none."""
-    return reader_of(definition).trusted_ca(definition)
+    return mode_of_definition(definition).trusted_ca(definition)
 
 
 def without_ca_fingerprint(definition: str) -> str:
@@ -124,15 +124,15 @@ def command_flags(definition: str) -> dict[str, str]:
     Raises:
         ValueError: the text cannot be parsed, or does not show the flags (HiddenFlagsError); the message has one line.
     """
-    return reader_of(definition).flags(definition)
+    return mode_of_definition(definition).flags(definition)
 
 
-def hidden_by(definition: str) -> str:
+def hidden_flags_reason(definition: str) -> str:
     """Return why a valid definition does not show etcd's flags, such as a wrapper script; otherwise empty."""
     try:
         command_flags(definition)
     except ValueError as error:
-        return str(error) if isinstance(error, Hidden) else ""
+        return str(error) if isinstance(error, HiddenFlagsError) else ""
     return ""
 
 
@@ -170,7 +170,7 @@ def image_of(definition: str) -> str:
 
     A service that another tool has set up names no image, so the result is `etcd:RELEASE`.
     """
-    return reader_of(definition).image(definition)
+    return mode_of_definition(definition).image(definition)
 
 
 def starts_alike(present: str, expected: str) -> bool:
@@ -182,7 +182,7 @@ def starts_alike(present: str, expected: str) -> bool:
     if present == expected:
         return True
     with suppress(ValueError):
-        return reader_of(present).content(present) == reader_of(expected).content(expected)
+        return mode_of_definition(present).content(present) == mode_of_definition(expected).content(expected)
     return False
 
 
@@ -201,8 +201,8 @@ def definition_diff(old: str | None, new: str, path: str) -> str:
         new: the expected text.
         path: path on the host, for the header.
     """
-    mode_class = reader_of(new)
-    if old is None or reader_of(old) is not mode_class:
+    mode_class = mode_of_definition(new)
+    if old is None or mode_of_definition(old) is not mode_class:
         return _diff(old, new, path)
     before = mode_class.parts(old, path)
     after = mode_class.parts(new, path)
@@ -232,7 +232,7 @@ def _listen_urls(address: str) -> tuple[str, str]:
     Etcd only binds to IP addresses ("expected IP in URL for binding", embed/config.go checkBindURLs). So a member with
     a DNS name listens on all addresses: 0.0.0.0 means IPv4 and IPv6 in Go, and includes 127.0.0.1.
     """
-    if not ip(address):
+    if not parse_ip(address):
         return f"https://0.0.0.0:{CLIENT_PORT}", f"https://0.0.0.0:{PEER_PORT}"
     host = url_host(address)
     # The Ansible role's etcdctl commands connect to 127.0.0.1. If it were listed twice, etcd could not bind to it.

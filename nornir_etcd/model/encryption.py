@@ -8,8 +8,8 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.encryption import KMS, Encryption
-from nornir_etcd.etcd.groups import with_group
-from nornir_etcd.model.encryption_config import EncryptionConfig, Key, keys_for
+from nornir_etcd.etcd.groups import qualified_resource
+from nornir_etcd.model.encryption_config import EncryptionConfig, EncryptionKey, keys_for
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -67,16 +67,16 @@ class ServerKeys(NamedTuple):
 
     def serves(self, value: StoredValue) -> bool:
         """Whether the API server is certainly responsible for a stored value, judging by its prefix and resource."""
-        resource = with_group(value.resource)
+        resource = qualified_resource(value.resource)
         return value.prefix == self.prefix and bool(resource) and self.stores(resource)
 
-    def keys(self, resource: str) -> tuple[Key, ...]:
+    def keys(self, resource: str) -> tuple[EncryptionKey, ...]:
         """Return the API server's encryption keys for a resource, given with its group; empty if they are unknown."""
         return () if isinstance(self.config, Unknown) else keys_for(self.config, resource)
 
     def lacks(self, value: StoredValue) -> bool:
         """Whether the API server has to read a stored value, but certainly has no encryption key with its name."""
-        keys = self.keys(with_group(value.resource))
+        keys = self.keys(qualified_resource(value.resource))
         if not keys or not self.serves(value) or value.encryption.provider == KMS:
             return False
         named = [key for key in keys if key.encryption == value.encryption]
@@ -101,7 +101,7 @@ class Mismatch(NamedTuple):
     writer: ServerKeys
     reader: ServerKeys
     resource: str
-    key: Key
+    key: EncryptionKey
 
     @property
     def has_namesake(self) -> bool:
@@ -120,6 +120,6 @@ def mismatches(servers: Iterable[ServerKeys]) -> Iterator[Mismatch]:
                 yield Mismatch(writer, reader, resource, key)
 
 
-def hosts_lacking(servers: Sequence[ServerKeys], row: EncryptionCount) -> list[str]:
+def hosts_lacking_key(servers: Sequence[ServerKeys], row: EncryptionCount) -> list[str]:
     """Return the hosts whose API server lacks the encryption key of the values in `row`. Only names are compared."""
     return [server.host for server in servers if server.lacks(StoredValue.of(row))]

@@ -12,17 +12,17 @@ import yaml
 
 from nornir_etcd.etcd.encryption import ENCRYPTED, IDENTITY, KMS, Encryption, encryption_of
 from nornir_etcd.etcd.keys import key_text
-from nornir_etcd.util.yaml_text import BROKEN, FewBrackets, OverLimit
+from nornir_etcd.util.yaml_text import YAML_ERRORS, BracketLimitScanner, OverLimit
 
 MAX_BYTES = 256 * 1024
-MOST_KEYS = 20_000
+MAX_KEYS = 20_000
 """The maximum number of keys for all resources together. With YAML aliases, a small file could name billions."""
 _MAX_MERGES = 20
 _PROVIDERS_WITH_KEYS = ("aescbc", "aesgcm", "secretbox")
 _FIELDS = ("resources", "providers", "keys", "name", "secret", IDENTITY, KMS, *_PROVIDERS_WITH_KEYS)
 
 
-class _Loader(FewBrackets, yaml.BaseLoader):
+class _Loader(BracketLimitScanner, yaml.BaseLoader):
     """A YAML loader that keeps every scalar as a string, so that a key named 2024-01-01 does not become a date."""
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
@@ -34,7 +34,7 @@ class _Loader(FewBrackets, yaml.BaseLoader):
         return mapping
 
 
-class Key(NamedTuple):
+class EncryptionKey(NamedTuple):
     """An encryption key in an EncryptionConfiguration, without its secret.
 
     Attributes:
@@ -64,7 +64,7 @@ class Key(NamedTuple):
         return key_label(Encryption(self.provider, key_text(self.name.encode(errors="replace"))))
 
 
-EncryptionConfig = Mapping[str, tuple[Key, ...]]
+EncryptionConfig = Mapping[str, tuple[EncryptionKey, ...]]
 """The keys by resource or wildcard, such as `secrets`, `deployments.apps`, `*` (the core group), `*.apps` or `*.*`."""
 
 
@@ -77,10 +77,10 @@ def key_label(encryption: Encryption) -> str:
     return f"the {encryption.provider} key {encryption.key}".rstrip()
 
 
-def keys_for(config: EncryptionConfig, resource: str) -> tuple[Key, ...]:
+def keys_for(config: EncryptionConfig, resource: str) -> tuple[EncryptionKey, ...]:
     """Return the keys that decrypt a resource, given with its group. The first key also encrypts new values."""
     group = resource.partition(".")[2]
-    return config.get(resource) or config.get(f"*.{group}".rstrip(".")) or config.get("*.*") or (Key(),)
+    return config.get(resource) or config.get(f"*.{group}".rstrip(".")) or config.get("*.*") or (EncryptionKey(),)
 
 
 def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
@@ -96,20 +96,20 @@ def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
     try:
         # JSON may have tabs.
         document = yaml.load(outline.expandtabs(1), Loader=_Loader)  # noqa: S506 - it only makes texts
-        pairs = list(islice(_resources_and_keys(document, fingerprints), MOST_KEYS + 1))
+        pairs = list(islice(_resources_and_keys(document, fingerprints), MAX_KEYS + 1))
     except OverLimit as error:
         raise ValueError(f"it has {error}") from None
-    except BROKEN:
+    except YAML_ERRORS:
         raise ValueError("it is not an EncryptionConfiguration") from None
-    if len(pairs) > MOST_KEYS:
-        raise ValueError(f"its resources have more than the limit of {MOST_KEYS:,} keys together")
-    config: dict[str, list[Key]] = {}
+    if len(pairs) > MAX_KEYS:
+        raise ValueError(f"its resources have more than the limit of {MAX_KEYS:,} keys together")
+    config: dict[str, list[EncryptionKey]] = {}
     for resource, key in pairs:
         config.setdefault(resource, []).append(key)
     return {resource: tuple(keys) for resource, keys in config.items()}
 
 
-def _resources_and_keys(document: Any, fingerprints: Sequence[str]) -> Iterator[tuple[str, Key]]:
+def _resources_and_keys(document: Any, fingerprints: Sequence[str]) -> Iterator[tuple[str, EncryptionKey]]:
     for entry in _require_list(document["resources"]):
         for resource in _require_list(entry["resources"]):
             for provider in _require_list(entry["providers"]):
@@ -129,16 +129,20 @@ def _require_list(value: Any) -> list[Any]:
     return value
 
 
-def _keys(provider: Any, fingerprints: Sequence[str]) -> Iterator[Key]:
+def _keys(provider: Any, fingerprints: Sequence[str]) -> Iterator[EncryptionKey]:
     ((kind, options),) = ((kind, options) for kind, options in provider.items() if isinstance(options, dict))
     if kind == IDENTITY:
-        yield Key()
+        yield EncryptionKey()
     elif kind == KMS:
-        yield Key(KMS, _require_string(options["name"]))
+        yield EncryptionKey(KMS, _require_string(options["name"]))
     elif kind in _PROVIDERS_WITH_KEYS:
         yield from (
-            Key(kind, _require_string(key["name"]), fingerprints[int(key["secret"])])
+            EncryptionKey(kind, _require_string(key["name"]), fingerprints[int(key["secret"])])
             for key in _require_list(options["keys"])
         )
     else:
         raise LookupError
+
+
+# Programs that were written for an earlier release import this name.
+Key = EncryptionKey

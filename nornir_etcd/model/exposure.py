@@ -4,7 +4,7 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.etcd.transport import Port, Tls
 from nornir_etcd.etcd.urls import url_host
-from nornir_etcd.settings.addresses import ip, is_loopback
+from nornir_etcd.settings.addresses import is_loopback, parse_ip
 from nornir_etcd.unknown import Maybe
 
 Answer = Literal["open", "authenticates", "closed"]
@@ -23,7 +23,7 @@ TLS_FIRST: tuple[Scheme, ...] = ("https", "http")
 """The order of schemes for a port that should require a certificate. Its TLS alert saves the second attempt."""
 
 
-class Target(NamedTuple):
+class ExposureTarget(NamedTuple):
     """A socket of a member on which a read without a client certificate is tried.
 
     Attributes:
@@ -55,7 +55,7 @@ class Target(NamedTuple):
 class Access(NamedTuple):
     """The result of trying to read from one socket without a client certificate."""
 
-    target: Target
+    target: ExposureTarget
     port: Port | None  # whether the socket turned out to serve clients or peers
     scheme: Scheme
     answer: Maybe[Answer]
@@ -85,5 +85,9 @@ class Exposure(NamedTuple):
 
 def is_wildcard(address: str) -> bool:
     """Whether an address stands for all addresses of a host."""
-    bound = ip(address)
+    bound = parse_ip(address)
     return bound is not None and bound.is_unspecified
+
+
+# Programs that were written for an earlier release import this name.
+Target = ExposureTarget

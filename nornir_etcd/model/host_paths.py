@@ -3,9 +3,9 @@
 import posixpath
 from collections.abc import Mapping, Sequence
 
-from nornir_etcd.deployment.files.pod import Mount, on_host
+from nornir_etcd.deployment.files.pod import Mount, to_host_path
 from nornir_etcd.deployment.files.process import FILE_FLAGS
-from nornir_etcd.deployment.modes import reader_of
+from nornir_etcd.deployment.modes import mode_of_definition
 from nornir_etcd.model.definition import command_flags
 
 
@@ -37,13 +37,13 @@ def with_host_paths(flags: Mapping[str, str], mounts: Sequence[Mount]) -> dict[s
     """
     translated = {
         **flags,
-        **{name: on_host(mounts, flags[name]) or flags[name] for name in FILE_FLAGS if name in flags},
+        **{name: to_host_path(mounts, flags[name]) or flags[name] for name in FILE_FLAGS if name in flags},
     }
     if data := flags.get("data-dir"):
-        member = on_host(mounts, f"{data}/member")
+        member = to_host_path(mounts, f"{data}/member")
         log = flags.get("wal-dir") or f"{data}/member/wal"
         folder, name = posixpath.split(member)
-        translated |= {"data-dir": folder if name == "member" else "", "wal-dir": on_host(mounts, log) or log}
+        translated |= {"data-dir": folder if name == "member" else "", "wal-dir": to_host_path(mounts, log) or log}
         if translated["wal-dir"] == f"{member}/wal":
             del translated["wal-dir"]
     return translated
@@ -55,4 +55,4 @@ def mounts_of(definition: str) -> tuple[Mount, ...]:
     Raises:
         ValueError: see `command_flags`.
     """
-    return reader_of(definition).mounts(definition)
+    return mode_of_definition(definition).mounts(definition)

@@ -9,19 +9,19 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.deployment.files import config_file, config_keys
-from nornir_etcd.deployment.modes import reader_of, require_changeable
-from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, refused_with_tls_min, translate_flags, value_form
-from nornir_etcd.etcd.urls import urls_in, with_hosts
+from nornir_etcd.deployment.modes import mode_of_definition, require_changeable
+from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, tls_min_conflicts, translate_flags, value_syntax
+from nornir_etcd.etcd.urls import replace_url_hosts, urls_in
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.definition import command_flags, image_of
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.metrics_in_place import metrics_flag
-from nornir_etcd.model.own_urls import lost_addresses, own_flags, url_flags
-from nornir_etcd.model.sibling import exchange
-from nornir_etcd.model.uneditable import Uneditable, by_hand
+from nornir_etcd.model.own_urls import lost_addresses, own_url_flags, url_flags
+from nornir_etcd.model.sibling import replace_words
+from nornir_etcd.model.uneditable import Uneditable, manual_edit_remedy
 from nornir_etcd.settings import Settings
-from nornir_etcd.settings.addresses import image_tag, tag_like
+from nornir_etcd.settings.addresses import image_tag, tag_for_release
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
@@ -35,10 +35,10 @@ FLAGS = {
     "etcd_tls_min_version": "tls-min-version",
 }
 """The etcd flag for each inventory variable that sets one. Any other flag is set through etcd_extra_args."""
-SOURCES = {"etcd_image", "registry", "registry_project"}
+IMAGE_VARIABLES = {"etcd_image", "registry", "registry_project"}
 """The variables that set an image's name."""
 
-OWN_IMAGES = ("quay.io/coreos/etcd", "gcr.io/etcd-development/etcd")
+UPSTREAM_IMAGES = ("quay.io/coreos/etcd", "gcr.io/etcd-development/etcd")
 """The images that the etcd project publishes. Their tags begin with v."""
 
 
@@ -47,7 +47,7 @@ class _FlagChanges(NamedTuple):
     reasons: list[str]  # the explanations for the changes that the inventory has not asked for
 
 
-def kept(member: MemberState) -> str:
+def edited_in_place(member: MemberState) -> str:
     """Return a member's current definition, edited to have the flags and the release that the inventory sets.
 
     Raises:
@@ -68,7 +68,7 @@ def kept(member: MemberState) -> str:
             return text
         return require_changeable(member.deploy_mode).edited(text, differing, member.settings.etcd_image)
     except ValueError as error:
-        fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, differing, release))
+        fault = Fault(f"{member.paths.definition}: {error}", manual_edit_remedy(member, differing, release))
         raise Uneditable(member.name, fault) from error
 
 
@@ -96,7 +96,7 @@ def _has_flag(present: Mapping[str, str], name: str, value: str | None) -> bool:
     if config_file.FLAG not in present:
         return present.get(name) == value
     with suppress(ValueError):
-        value = value and config_keys.as_read(name, value)
+        value = value and config_keys.round_trip_value(name, value)
     return present.get(name, "") == (value or "")
 
 
@@ -125,8 +125,8 @@ def _readdressed_definition(member: MemberState) -> str:
     """Return a member's definition, with its host's current address in place of addresses that the host has lost."""
     text = member.definition or ""
     if lost := lost_addresses(member):
-        flags = {name: ",".join(urls_in(urls)) for name, urls in own_flags(member).items()}
-        return with_urls(exchange(with_hosts(text, lost), lost), flags, member)
+        flags = {name: ",".join(urls_in(urls)) for name, urls in own_url_flags(member).items()}
+        return with_urls(replace_words(replace_url_hosts(text, lost), lost), flags, member)
     return text
 
 
@@ -141,11 +141,11 @@ def with_urls(text: str, flags: Mapping[str, str], member: MemberState) -> str:
     try:
         return require_changeable(member.deploy_mode).edited(text, changes, image_of(text)) if changes else text
     except ValueError as error:
-        fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, changes, ""))
+        fault = Fault(f"{member.paths.definition}: {error}", manual_edit_remedy(member, changes, ""))
         raise Uneditable(member.name, fault) from error
 
 
-def reasons(members: Iterable[MemberState]) -> tuple[str, ...]:
+def flag_change_reasons(members: Iterable[MemberState]) -> tuple[str, ...]:
     """Return a line that explains each flag change which the inventory has not asked for, with the affected hosts."""
     hosts = defaultdict[str, list[str]](list)
     for member in members:
@@ -156,7 +156,7 @@ def reasons(members: Iterable[MemberState]) -> tuple[str, ...]:
     return tuple(f"{', '.join(names)}: {reason}" for reason, names in hosts.items())
 
 
-def replaced_by_packages(files: Mapping[str, Mapping[str, str]]) -> Iterator[str]:
+def package_upgrade_warnings(files: Mapping[str, Mapping[str, str]]) -> Iterator[str]:
     """Yield a warning with a remedy for each changed file that the next upgrade of an OS package would overwrite.
 
     Args:
@@ -173,7 +173,7 @@ def replaced_by_packages(files: Mapping[str, Mapping[str, str]]) -> Iterator[str
         yield f"{', '.join(names)}: the next upgrade of the package {package} replaces {path}: {remedy}"
 
 
-def as_found(member: Member, text: str | None, newest: str = "") -> Settings:
+def settings_as_found(member: Member, text: str | None, newest: str = "") -> Settings:
     """Return an adopted member's settings with the release and image found on its host, unless the inventory sets them.
 
     Args:
@@ -190,12 +190,12 @@ def as_found(member: Member, text: str | None, newest: str = "") -> Settings:
         settings.etcd_version if "etcd_version" in member.set_variables else max(tag, newest, key=_release_sort_key)
     )
     # A service's binaries are extracted from the inventory's image.
-    is_named = reader_of(text or "").uses_host_binaries or not SOURCES.isdisjoint(member.set_variables)
+    is_named = mode_of_definition(text or "").uses_host_binaries or not IMAGE_VARIABLES.isdisjoint(member.set_variables)
     if is_named:
         name = settings.etcd_image.rpartition(":")[0]
     else:
-        version = tag_like(version, tag) or version
-    if name in OWN_IMAGES:
+        version = tag_for_release(version, tag) or version
+    if name in UPSTREAM_IMAGES:
         version = f"v{re.sub('^v|-[0-9]+$', '', version)}"
     if version == tag and not is_named:
         return settings.model_copy(update={"etcd_version": tag, "etcd_image": present})
@@ -207,7 +207,9 @@ def newest_tag(members: Iterable[MemberState]) -> str:
 
     An interrupted upgrade may have left one member ahead. A service may also run a newer release than is on its disk.
     """
-    tags = (tag for member in members for tag in (image_tag(image_of(member.active_definition or "")), member.other_release))
+    tags = (
+        tag for member in members for tag in (image_tag(image_of(member.active_definition or "")), member.other_release)
+    )
     return max(tags, key=_release_sort_key, default="")
 
 
@@ -233,7 +235,7 @@ def _flag_changes(member: MemberState, present: Mapping[str, str]) -> _FlagChang
         effective = _effective_flags(member, flags)
         changes, reasons = translate_flags(effective, expected)
         changes |= {name: None for name in flags if name not in effective and knows_flag(expected, name) is False}
-    for name in refused_with_tls_min(flags):
+    for name in tls_min_conflicts(flags):
         conflict = f"--{name} together with --tls-min-version={flags['tls-min-version']}"
         if name in inventory_flags:
             raise ValueError(f"etcd does not start with {conflict}")
@@ -244,9 +246,11 @@ def _flag_changes(member: MemberState, present: Mapping[str, str]) -> _FlagChang
 
 def _effective_flags(member: MemberState, flags: Mapping[str, str]) -> dict[str, str]:
     """Return the flags that have an effect. A boolean flag without a value is true, and an empty variable is unset."""
-    in_command = flags if member.hidden_by else require_changeable(member.deploy_mode).strict_flags(member.definition or "")
+    in_command = (
+        flags if member.hidden_by else require_changeable(member.deploy_mode).strict_flags(member.definition or "")
+    )
     return {
-        name: value or ("true" if value_form(name) is BOOLEAN else "")
+        name: value or ("true" if value_syntax(name) is BOOLEAN else "")
         for name, value in flags.items()
         if value or name in in_command
     }

@@ -7,7 +7,7 @@ import yaml
 
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.versions import version_or_none
-from nornir_etcd.model.metrics_urls import ALL, FLAG, LOOPBACK, metrics_address, metrics_urls
+from nornir_etcd.model.metrics_urls import ALL_ADDRESSES, FLAG, LOOPBACK, metrics_address, metrics_urls
 from nornir_etcd.settings import Settings
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.util import yaml_text
@@ -41,7 +41,7 @@ def with_image_tag(text: str, image: str) -> str:
     """
     name, _, tag = image.rpartition(":")
     document = yaml_text.compose(text)
-    expected = yaml_text.strings(document)
+    expected = yaml_text.untyped_content(document)
     local = yaml_text.mapping_entry(document, "etcd", "local")
     if local is None or not isinstance(local[1], yaml.MappingNode):
         raise ValueError(f"{KEY} has no etcd.local")
@@ -83,7 +83,7 @@ def shared_metrics_address(members: Iterable[Settings]) -> str:
     address, *other_addresses = {metrics_address(settings) for settings in members}
     if not address and not other_addresses:
         raise ValueError("etcd_metrics_address is not set, so there is nothing to write")
-    if other_addresses or not (address == ALL or is_loopback(address)):
+    if other_addresses or not (address == ALL_ADDRESSES or is_loopback(address)):
         raise ValueError(f"{NAME} has one value for all hosts, so it cannot have an address of each host")
     return address
 
@@ -106,7 +106,7 @@ def with_metrics_address(text: str, address: str) -> str:
 def _argument_values(text: str, argument: _Argument) -> list[str]:
     """Return all values of a flag in `extraArgs`; empty if the flag is missing or the text is invalid."""
     try:
-        section = yaml_text.strings(yaml_text.compose(text))
+        section = yaml_text.untyped_content(yaml_text.compose(text))
         for key in argument.section:
             section = section[key]
         arguments = section["extraArgs"]
@@ -114,7 +114,7 @@ def _argument_values(text: str, argument: _Argument) -> list[str]:
             values = [entry.get("value") for entry in arguments if entry["name"] == argument.name]
         else:
             values = [arguments[argument.name]]
-    except yaml_text.BROKEN:
+    except yaml_text.YAML_ERRORS:
         return []
     return [value for value in values if value and isinstance(value, str)]
 
@@ -122,7 +122,7 @@ def _argument_values(text: str, argument: _Argument) -> list[str]:
 def _with_argument(text: str, argument: _Argument, value: str) -> str:
     """Return the configuration with a flag in `extraArgs` set to `value`. Only a top-level section may be missing."""
     document = yaml_text.compose(text)
-    section = expected = yaml_text.strings(document)
+    section = expected = yaml_text.untyped_content(document)
     try:
         for key in argument.section:
             section[key] = section.get(key) or {}
@@ -132,7 +132,7 @@ def _with_argument(text: str, argument: _Argument, value: str) -> str:
             section["extraArgs"] = {**(section.get("extraArgs") or {}), argument.name: value}
         else:
             section["extraArgs"] = _with_single_entry(section.get("extraArgs") or [], argument.name, value)
-    except yaml_text.BROKEN as error:
+    except yaml_text.YAML_ERRORS as error:
         raise ValueError(f"{'.'.join(argument.section)}.extraArgs in {KEY} is not as kubeadm writes it") from error
     return _apply_checked_edits(text, _argument_edits(text, document, argument, section["extraArgs"], value), expected)
 
@@ -157,11 +157,11 @@ def _argument_edits(
     if arguments is None:
         return [yaml_text.insert_entries(text, section, {"extraArgs": expected})]
     node = arguments[1]
-    if not yaml_text.strings(node):
+    if not yaml_text.untyped_content(node):
         return [yaml_text.replace_value(text, node, expected)]
     if not isinstance(node, yaml.SequenceNode):
         return [_set_entry(text, arguments, name, value)]
-    places = [at for at, item in enumerate(yaml_text.strings(node)) if item["name"] == name]
+    places = [at for at, item in enumerate(yaml_text.untyped_content(node)) if item["name"] == name]
     if not places:
         return [yaml_text.append_mapping(text, node, {"name": name, "value": value})]
     first, *repeated = places
@@ -182,7 +182,7 @@ def _apply_checked_edits(text: str, edits: Sequence[yaml_text.Edit], expected: o
     """Apply edits to the configuration, and raise ValueError unless the result parses to `expected`."""
     result = yaml_text.apply_edits(text, edits)
     try:
-        content = yaml_text.strings(yaml_text.compose(result))
+        content = yaml_text.untyped_content(yaml_text.compose(result))
     except ValueError:  # The parser's message would describe a text that the user has never seen.
         content = None
     yaml_text.require_expected(content, expected, f"a {KEY}")

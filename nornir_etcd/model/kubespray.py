@@ -34,7 +34,7 @@ def host_of(path: str, served: str) -> str:
     return match[1] if match and file.startswith("member-") else ""
 
 
-def left_behind(state: ClusterState) -> frozenset[str]:
+def leftover_certificates(state: ClusterState) -> frozenset[str]:
     """Return the paths of kubespray's certificates for hosts that have left the cluster, or are leaving it.
 
     Only etcd hosts get a `member-` certificate, so one for an unknown host is left over. That does not hold while the

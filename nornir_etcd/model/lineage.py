@@ -13,10 +13,10 @@ stays open until an operator accepts it, or restores a backup from before it.
 For example, the backup of 2 January has revision 9000, and a day later the cluster is at revision 12. A revision never
 goes back, so the backups from then on form a second lineage:
 
->>> from nornir_etcd.model.backup_manifest import Break
->>> from nornir_etcd.model.lineage import lines_of
->>> gap = Break(after="20260102T030000Z", reason="the revision went back from 9000 to 12")
->>> lines_of(["20260101T030000Z", "20260102T030000Z", "20260103T030000Z"], [gap])
+>>> from nornir_etcd.model.backup_manifest import LineageBreak
+>>> from nornir_etcd.model.lineage import split_into_lineages
+>>> gap = LineageBreak(after="20260102T030000Z", reason="the revision went back from 9000 to 12")
+>>> split_into_lineages(["20260101T030000Z", "20260102T030000Z", "20260103T030000Z"], [gap])
 [['20260101T030000Z', '20260102T030000Z'], ['20260103T030000Z']]
 
 `break_reason` has the rules that detect a break, and `BackupHistory.breaks_for` applies them.
@@ -31,21 +31,21 @@ from typing import TYPE_CHECKING, NamedTuple
 from pydantic import BaseModel, ConfigDict
 
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, version_or_none
-from nornir_etcd.model.backup_manifest import BackupManifest, Break, KeySample, Proof
+from nornir_etcd.model.backup_manifest import BackupManifest, KeySample, LineageBreak, RestoreTestResult
 from nornir_etcd.model.ids import hexadecimal
 
 if TYPE_CHECKING:
     from nornir_etcd.model.state import ClusterState
 
-RAISED = 500_000_000
+MIN_REVISION_BUMP = 500_000_000
 """The minimum by which a restore or recovery raises the revision above the newest backup: half of its usual bump."""
-EMPTIED = "an empty cluster was deployed"
+EMPTY_DEPLOY_REASON = "an empty cluster was deployed"
 """The reason that is recorded for the break when `deploy` starts an empty cluster in place of a backed-up one."""
 _MIN_DROPPED_MEMBERS = 2
 """The number of vanished members that suggests --force-new-cluster. Replacing one of two members also leaves one."""
 
 
-class Start(BaseModel):
+class ClusterStartRecord(BaseModel):
     """A note in the backup store that nornir-etcd has started a cluster with other data than the newest backup.
 
     The note is stored before the cluster starts, and only matters once a cluster with this ID runs.
@@ -56,14 +56,14 @@ class Start(BaseModel):
     cluster_id: str  # the ID of the new cluster, hexadecimal
     after: str  # the ID of the newest backup at that time
     former_id: str  # the ID of that backup's cluster, which may be backed up again until it is stopped
-    breaks: tuple[Break, ...] = ()  # the breaks that are open for the new cluster
+    breaks: tuple[LineageBreak, ...] = ()  # the breaks that are open for the new cluster
 
     def follows(self, previous: BackupManifest) -> bool:
         """Whether this start comes after `previous`, the newest backup, so that the new cluster has no backup yet."""
         return previous.backup.id <= self.after or previous.cluster_id == self.former_id != self.cluster_id
 
 
-class Present(NamedTuple):
+class CurrentData(NamedTuple):
     """The facts about a cluster's current data that are compared with its previous backup. None is not compared.
 
     Attributes:
@@ -86,12 +86,12 @@ class Present(NamedTuple):
     dropped: frozenset[str] = frozenset()
 
 
-def present_of(state: ClusterState) -> Present | None:
+def current_data_of(state: ClusterState) -> CurrentData | None:
     """Return the facts about an observed cluster that are compared with its backups; None without a quorum."""
     statuses = [member.status for member in state.on(state.healthy) if member.status]
     if state.member_list is None or not statuses:
         return None
-    return Present(
+    return CurrentData(
         hexadecimal(state.cluster_id),
         frozenset(url for info in state.listed for url in info.peer_urls),
         max(status.revision for status in statuses),
@@ -99,7 +99,7 @@ def present_of(state: ClusterState) -> Present | None:
     )
 
 
-class History(NamedTuple):
+class BackupHistory(NamedTuple):
     """The newest backups of a cluster, back to a backup that has recorded its lineage.
 
     Attributes:
@@ -108,9 +108,9 @@ class History(NamedTuple):
     """
 
     manifests: tuple[BackupManifest, ...] = ()
-    starts: Mapping[str, Start] = {}
+    starts: Mapping[str, ClusterStartRecord] = {}
 
-    def previous(self, present: Present) -> BackupManifest | None:
+    def previous(self, present: CurrentData) -> BackupManifest | None:
         """Return the backup from which a cluster's data should descend; None if there are no backups.
 
         Clusters with the same name may share a store, so a backup with the same ID or a common peer URL is preferred.
@@ -120,22 +120,22 @@ class History(NamedTuple):
         return next(reversed(matching or self.manifests), None)
 
     @property
-    def breaks(self) -> tuple[Break, ...]:
+    def breaks(self) -> tuple[LineageBreak, ...]:
         """The breaks in the lineage that are still open, oldest first."""
         return self.breaks_of(self.manifests[-1]) if self.manifests else ()
 
-    def breaks_of(self, manifest: BackupManifest) -> tuple[Break, ...]:
+    def breaks_of(self, manifest: BackupManifest) -> tuple[LineageBreak, ...]:
         """Return the breaks that were open when a backup was saved.
 
         Earlier releases of nornir-etcd did not record them, so for their backups they are derived from older backups.
         """
-        breaks: dict[str, tuple[Break, ...]] = {}
+        breaks: dict[str, tuple[LineageBreak, ...]] = {}
         for position, later in enumerate(self.manifests[: self.manifests.index(manifest) + 1]):
             if later.line is not None:
                 breaks[later.backup.id] = later.line.breaks
                 continue
-            present = Present(later.cluster_id, later.peer_urls, later.last_revision, is_recorded=False)
-            previous = History(self.manifests[:position]).previous(present)
+            present = CurrentData(later.cluster_id, later.peer_urls, later.last_revision, is_recorded=False)
+            previous = BackupHistory(self.manifests[:position]).previous(present)
             breaks[later.backup.id] = (
                 self._breaks_after(previous, breaks[previous.backup.id], present) if previous else ()
             )
@@ -147,39 +147,43 @@ class History(NamedTuple):
         recorded = [manifest for manifest in self.manifests if manifest.line is not None][-1:]
         if not self.manifests or self.manifests[-1] in recorded:
             return ()
-        lineages = lines_of((manifest.backup.id for manifest in self.manifests), self.breaks)
+        lineages = split_into_lineages((manifest.backup.id for manifest in self.manifests), self.breaks)
         first_ids = {lineage[0] for lineage in lineages[1:]}
         return (*recorded, *(manifest for manifest in self.manifests if manifest.backup.id in first_ids))
 
-    def breaks_for(self, present: Present) -> tuple[Break, ...]:
+    def breaks_for(self, present: CurrentData) -> tuple[LineageBreak, ...]:
         """Return the open breaks that a backup of this cluster would record if it were saved now."""
         previous = self.previous(present)
         return self._breaks_after(previous, self.breaks_of(previous), present) if previous else ()
 
-    def is_backed_up(self, present: Present) -> bool:
+    def is_backed_up(self, present: CurrentData) -> bool:
         """Whether the newest backup is of this very cluster, and not of a cluster that it has replaced."""
         newest = self.manifests[-1]
         is_same = newest.cluster_id == present.cluster_id and self._pending_start(newest, present) is None
         return is_same and not break_reason(newest, present)
 
-    def _pending_start(self, previous: BackupManifest, present: Present) -> Start | None:
+    def _pending_start(self, previous: BackupManifest, present: CurrentData) -> ClusterStartRecord | None:
         start = self.starts.get(present.cluster_id)
         return start if start and start.follows(previous) else None
 
-    def _breaks_after(self, previous: BackupManifest, breaks: tuple[Break, ...], present: Present) -> tuple[Break, ...]:
+    def _breaks_after(
+        self, previous: BackupManifest, breaks: tuple[LineageBreak, ...], present: CurrentData
+    ) -> tuple[LineageBreak, ...]:
         """Return a cluster's open breaks: those in its start record, or else the previous backup's plus any new one."""
         if start := self._pending_start(previous, present):
             return start.breaks
         reason = break_reason(previous, present)
-        return (*breaks, Break(after=previous.backup.id, reason=reason)) if reason else breaks
+        return (*breaks, LineageBreak(after=previous.backup.id, reason=reason)) if reason else breaks
 
-    def start(self, cluster_id: str, breaks: Iterable[Break]) -> Start:
+    def start(self, cluster_id: str, breaks: Iterable[LineageBreak]) -> ClusterStartRecord:
         """Return the start record for a cluster that is about to start. The history must have a backup."""
         newest = self.manifests[-1]
-        return Start(cluster_id=cluster_id, after=newest.backup.id, former_id=newest.cluster_id, breaks=tuple(breaks))
+        return ClusterStartRecord(
+            cluster_id=cluster_id, after=newest.backup.id, former_id=newest.cluster_id, breaks=tuple(breaks)
+        )
 
 
-class Newest(NamedTuple):
+class NewestBackups(NamedTuple):
     """A summary of the newest backups of a cluster.
 
     Attributes:
@@ -191,13 +195,13 @@ class Newest(NamedTuple):
     """
 
     begun: datetime | None = None
-    proof: Proof | None = None
+    proof: RestoreTestResult | None = None
     path: str = ""
     size: int | None = None
-    history: History = History()
+    history: BackupHistory = BackupHistory()
 
 
-def break_reason(previous: BackupManifest, present: Present) -> str:
+def break_reason(previous: BackupManifest, present: CurrentData) -> str:
     """Return the evidence that a cluster's data does not descend from the backup `previous`; empty if there is none."""
     if present.revision is not None and present.revision < previous.revision:
         return f"the revision went back from {previous.revision} to {present.revision}"
@@ -213,7 +217,7 @@ def break_reason(previous: BackupManifest, present: Present) -> str:
     return ""
 
 
-def _may_be_restored(previous: BackupManifest, present: Present) -> bool:
+def _may_be_restored(previous: BackupManifest, present: CurrentData) -> bool:
     """Whether a restore without a start record, as earlier releases made them, can explain a changed cluster ID."""
     if previous.line is not None and present.is_recorded:
         return False
@@ -221,11 +225,11 @@ def _may_be_restored(previous: BackupManifest, present: Present) -> bool:
     if present.revision is None or present.revision <= previous.last_revision:
         return True
     version = version_or_none(previous.etcd_version)
-    is_raised = present.revision >= previous.last_revision + RAISED
+    is_raised = present.revision >= previous.last_revision + MIN_REVISION_BUMP
     return is_raised or version is None or not has_feature(version, BUMP_REVISION)
 
 
-def contradicts(backed_up: KeySample, revision: int, present: KeySample) -> bool:
+def samples_contradict(backed_up: KeySample, revision: int, present: KeySample) -> bool:
     """Whether two key samples show that a cluster's data does not descend from a backup.
 
     A key that was created by the backup's revision must be in the backup. If the key was also last written by then, it
@@ -253,7 +257,7 @@ def contradicts(backed_up: KeySample, revision: int, present: KeySample) -> bool
     return False
 
 
-def lines_of(ids: Iterable[str], breaks: Collection[Break]) -> list[list[str]]:
+def split_into_lineages(ids: Iterable[str], breaks: Collection[LineageBreak]) -> list[list[str]]:
     """Split backup IDs into lineages at the breaks, oldest first. A lineage without backups is skipped."""
     lineages: dict[int, list[str]] = {}
     for backup_id in sorted(ids):
@@ -261,12 +265,12 @@ def lines_of(ids: Iterable[str], breaks: Collection[Break]) -> list[list[str]]:
     return list(lineages.values())
 
 
-def break_text(breaks: Collection[Break]) -> str:
+def break_text(breaks: Collection[LineageBreak]) -> str:
     """Return a phrase that names the last backup before each break, with the evidence for the break."""
     return " and ".join(f"backup {gap.after} ({gap.reason})" for gap in breaks)
 
 
-def break_remedy(breaks: Iterable[Break], host: str = "") -> str:
+def break_remedy(breaks: Iterable[LineageBreak], host: str = "") -> str:
     """Return the remedy for open breaks: restore the earlier data, or accept the new lineage.
 
     `host` selects the cluster in the suggested commands. It is empty if the cluster is in no inventory.

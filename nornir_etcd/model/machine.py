@@ -17,7 +17,7 @@ class Starter(NamedTuple):
     starts: bool  # whether the service starts at boot: it is enabled, or a unit that starts wants it
 
 
-class Mounted(NamedTuple):
+class MountedFileSystem(NamedTuple):
     """A file system that is mounted now."""
 
     path: str
@@ -52,7 +52,7 @@ class DiskUnit(NamedTuple):
 class Disks(NamedTuple):
     """The file systems and swap that a machine uses now, and those that it would mount at boot."""
 
-    mounted: tuple[Mounted, ...] = ()  # in the order of the kernel, without those of containers
+    mounted: tuple[MountedFileSystem, ...] = ()  # in the order of the kernel, without those of containers
     fstab: tuple[MountEntry, ...] = ()
     units: Mapping[str, DiskUnit] = {}  # by name; none without systemd
     swaps: tuple[str, ...] = ()  # the host's own active swap; a host in a container also sees its machine's

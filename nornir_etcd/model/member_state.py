@@ -12,22 +12,22 @@ from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
 from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.cluster import Member
-from nornir_etcd.model.definition import FirstStart, first_start_of, hidden_by, starts_alike
+from nornir_etcd.model.definition import FirstStart, first_start_of, hidden_flags_reason, starts_alike
 from nornir_etcd.model.host_paths import host_flags, known_mounts, with_host_paths
 from nornir_etcd.model.observation import DataDirectory, EndpointObservation, HostDetails, HostObservation
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.unknown import Maybe, Unknown
 
-KUBELET_DELAY = 60.0
+KUBELET_DELAY_SECONDS = 60.0
 """The seconds after a manifest has changed during which the kubelet may still restart the member.
 
 This is over three times the 7 to 17 s that a kubelet takes (observed with 1.36). The wait needs a limit, because a
 manifest that was only touched never leads to a new Pod.
 """
 
-KEPT_WITHIN = 60.0
+SAME_PUSH_SECONDS = 60.0
 """The maximum seconds between the mtimes of a definition and its saved predecessor if one push has written both."""
-STAYS = 10.0
+STABLE_AFTER_SECONDS = 10.0
 """A restarted container that has run for this many seconds no longer counts as crashing. The kubelet waits for the same
 time before the second restart."""
 
@@ -70,7 +70,12 @@ class MemberState(Member):
         host = self.host
         replaced = next((mode_paths.former for mode_paths in (paths.other, paths) if host.has(mode_paths.moving)), "")
         return next(
-            (host.texts[path] for path in (paths.definition, paths.other_mode_definition, replaced) if path in host.texts), None
+            (
+                host.texts[path]
+                for path in (paths.definition, paths.other_mode_definition, replaced)
+                if path in host.texts
+            ),
+            None,
         )
 
     @property
@@ -142,7 +147,7 @@ class MemberState(Member):
         """The reason why the member's files do not show its flags, such as a wrapper script; empty if they do."""
         if not self.deploy_mode.can_start:
             return f"etcd is started by {self.deploy_mode.starter}"
-        return hidden_by(self.active_definition or "")
+        return hidden_flags_reason(self.active_definition or "")
 
     def flag(self, name: str) -> str:
         """Return the effective value of an etcd flag; empty if it is not set, or the flags are unknown."""
@@ -219,7 +224,11 @@ class MemberState(Member):
 
         None if there is no data, so the first start is still to come, or if the manifest is not for this member.
         """
-        return first_start_of(self.active_definition, self) if self.active_definition is not None and self.has_data else None
+        return (
+            first_start_of(self.active_definition, self)
+            if self.active_definition is not None and self.has_data
+            else None
+        )
 
     @property
     def is_surely_down(self) -> bool:
@@ -244,7 +253,7 @@ class MemberState(Member):
         clock = self.host.clock
         if container is None or not container.attempt or not clock:  # The clock is 0 if it could not be read.
             return False
-        return clock - container.created_ns / 1e9 < STAYS
+        return clock - container.created_ns / 1e9 < STABLE_AFTER_SECONDS
 
     @property
     def is_older_than_definition(self) -> bool:
@@ -259,7 +268,7 @@ class MemberState(Member):
         If a run was interrupted right after it wrote the manifest, this is the only sign of it. systemd does not act on
         a changed unit: see `awaits_start`.
         """
-        is_recent = self.host.clock - self.definition_mtime < KUBELET_DELAY
+        is_recent = self.host.clock - self.definition_mtime < KUBELET_DELAY_SECONDS
         return self.deploy_mode.is_run_by_kubelet and self.is_older_than_definition and is_recent
 
     @property
@@ -272,7 +281,7 @@ class MemberState(Member):
         former = self.paths.former
         if not self.host.has(former) or not self.has_definition:
             return False
-        return abs(self.definition_mtime - self.host.files[former].mtime) <= KEPT_WITHIN
+        return abs(self.definition_mtime - self.host.files[former].mtime) <= SAME_PUSH_SECONDS
 
     @property
     def is_overdue(self) -> bool:
@@ -311,18 +320,35 @@ class MemberState(Member):
 
     # Users' checks may still use these earlier names.
     manifest = definition
-    former_manifest = former_definition
+    former_manifest = previous_definition
     has_manifest = has_definition
     lacks_manifest = lacks_definition
     is_older_than_manifest = is_older_than_definition
+
+    @property
+    def present(self) -> str | None:
+        """The earlier name of `active_definition`."""
+        return self.active_definition
+
+    @property
+    def written(self) -> float:
+        """The earlier name of `definition_mtime`."""
+        return self.definition_mtime
+
+    @property
+    def former_definition(self) -> str | None:
+        """The earlier name of `previous_definition`."""
+        return self.previous_definition
 
 
 _M = TypeVar("_M", bound=Member)
 
 
-def in_other_form(member: _M) -> _M:
+def in_other_deploy_mode(member: _M) -> _M:
     """Return a copy of a member with the other deploy mode: a service instead of a static Pod, or the reverse."""
-    return replace(member, settings=member.settings.model_copy(update={"etcd_deploy_mode": member.deploy_mode.other_mode}))
+    return replace(
+        member, settings=member.settings.model_copy(update={"etcd_deploy_mode": member.deploy_mode.other_mode})
+    )
 
 
 def _data_directory(definition: str) -> str | None:

@@ -12,18 +12,18 @@ from nornir_etcd.settings.addresses import is_loopback
 
 FLAG = "listen-metrics-urls"
 LOOPBACK = "127.0.0.1"
-ALL = "0.0.0.0"  # noqa: S104 - only if the operator asks for it
+ALL_ADDRESSES = "0.0.0.0"  # noqa: S104 - only if the operator asks for it
 """The wildcard address. In Go, it covers IPv4 and IPv6 (https://pkg.go.dev/net#Listen). Unlike `::`, it also makes a
 probe use IPv4.
 """
 
-_NORMALISED_HOSTS = {"::": ALL, "localhost": LOOPBACK}
+_NORMALISED_HOSTS = {"::": ALL_ADDRESSES, "localhost": LOOPBACK}
 
 
 def metrics_address(settings: Settings) -> str:
     """Return the IP address at which a member is to serve its metrics; empty if the inventory names none."""
     value = settings.etcd_metrics_address or ""
-    return {"member": settings.etcd_address, "all": ALL}.get(value, value)
+    return {"member": settings.etcd_address, "all": ALL_ADDRESSES}.get(value, value)
 
 
 def has_metrics_port(url: str) -> bool:
@@ -53,7 +53,7 @@ def metrics_urls(address: str, present: str = "", also: Iterable[str] = ()) -> s
     """
     bound = bound_addresses(present)
     # A port that is bound on all addresses cannot be bound on one of them again.
-    expected = [ALL] if address == ALL else [LOOPBACK, *filter(is_loopback, bound), *also, address]
+    expected = [ALL_ADDRESSES] if address == ALL_ADDRESSES else [LOOPBACK, *filter(is_loopback, bound), *also, address]
     expected = list(dict.fromkeys(expected))
     if sorted(bound) == sorted(expected):
         return present

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 from urllib.parse import quote
 
-from nornir_etcd.etcd.keys import place_of
+from nornir_etcd.etcd.keys import locate_key
 from nornir_etcd.etcd.resources import RENAMED
 
 Body = dict[str, Any]
@@ -53,7 +53,7 @@ class ObjectId(NamedTuple):
 
     def key(self, prefix: bytes) -> bytes:
         """Return the object's key in etcd. `prefix` is --etcd-prefix, with a slash at both ends."""
-        return folder_of(prefix, self.resource, self.namespace) + self.name.encode()
+        return resource_key_prefix(prefix, self.resource, self.namespace) + self.name.encode()
 
     def is_name_of(self, body: Body) -> bool:
         """Whether `body` really describes the object with this ID.
@@ -76,21 +76,21 @@ class ObjectId(NamedTuple):
         return "/".join([root, *(quote(part, safe="") for part in parts if part)])
 
 
-def folder_of(prefix: bytes, resource: str, namespace: str = "") -> bytes:
+def resource_key_prefix(prefix: bytes, resource: str, namespace: str = "") -> bytes:
     """Return the prefix of the etcd keys of a resource, in one namespace or in all."""
     plural, _, group = resource.partition(".")
     folder = f"{group}/{plural}" if group else _FOLDERS.get(plural, plural)
     return prefix + "".join(f"{part}/" for part in (folder, namespace) if part).encode()
 
 
-def id_of(prefix: bytes, key: bytes) -> ObjectId:
+def object_id_of(prefix: bytes, key: bytes) -> ObjectId:
     """Return the ID of the Kubernetes object that is stored under an etcd key."""
-    place = place_of(key, prefix)
+    place = locate_key(key, prefix)
     return ObjectId(place.resource, place.namespace, key.rpartition(b"/")[2].decode(errors="replace"))
 
 
 @dataclass(frozen=True)
-class Stored:
+class StoredObject:
     """A Kubernetes object as it was found in etcd's history or in a backup.
 
     Attributes:
@@ -178,10 +178,10 @@ class Catalogue(NamedTuple):
 
     def with_definitions(self, definitions: Iterable[Body]) -> "Catalogue":
         """Return a copy that also has the resources of these CustomResourceDefinitions."""
-        return Catalogue((*self.resources, *map(defined_by, definitions)))
+        return Catalogue((*self.resources, *map(resource_of_crd, definitions)))
 
 
-def defined_by(definition: Body) -> Resource:
+def resource_of_crd(definition: Body) -> Resource:
     """Return the resource of a CustomResourceDefinition, with the version in which it is stored."""
     spec = definition["spec"]
     names = spec["names"]
@@ -190,7 +190,7 @@ def defined_by(definition: Body) -> Resource:
     return Resource(spec["group"], version, names["plural"], names["kind"], spec["scope"] == "Namespaced", aliases)
 
 
-def discovered(discovery: Body) -> Iterator[Resource]:
+def discovered_resources(discovery: Body) -> Iterator[Resource]:
     """Yield the resources in an APIGroupDiscoveryList that can be stored. Preferred versions come first."""
     for group in discovery.get("items") or ():
         for version in group.get("versions") or ():

@@ -22,12 +22,12 @@ if TYPE_CHECKING:
     from nornir_etcd.etcd.log_entries import LogEntry
     from nornir_etcd.etcd.raft_log import RaftLog
     from nornir_etcd.model.apiserver import ApiServer
-    from nornir_etcd.model.exposure import Exposure, Target
+    from nornir_etcd.model.exposure import Exposure, ExposureTarget
     from nornir_etcd.model.machine import Boot, OtherEtcd
     from nornir_etcd.model.start import LastStart
 
 
-CLOCK_LIMIT = 1.0
+MAX_CLOCK_OFFSET_SECONDS = 1.0
 """Maximum seconds between a host's clock and those of the controller and the other members. etcd itself warns about
 larger differences between peers (maxClockDifference, "prober found high clock drift",
 https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/probing_status.go). Also, a new certificate
@@ -244,7 +244,7 @@ class HostObservation:
     process: Process | None = field(default=None, repr=False)  # None: no etcd on its ports is known to be the member
     failure: Refusal | None = field(default=None, compare=False)  # `error` as a refusal, if reading has failed
     # All sockets of the member's process; empty if the process is unclear, or its sockets were not read.
-    targets: tuple[Target, ...] = ()
+    targets: tuple[ExposureTarget, ...] = ()
     last_start: Maybe[LastStart] | None = field(default=None, repr=False)  # None: host details were not asked for
 
     @property

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
-from nornir_etcd.etcd.urls import has_url, host_in, urls_in, with_hosts
+from nornir_etcd.etcd.urls import has_url, host_in, replace_url_hosts, urls_in
 from nornir_etcd.model.definition import command_flags
-from nornir_etcd.settings.addresses import ip, is_dns_name, is_loopback
+from nornir_etcd.settings.addresses import is_dns_name, is_loopback, parse_ip
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
@@ -22,9 +22,16 @@ PEER_URLS = "initial-advertise-peer-urls"
 CLIENT_URLS = "advertise-client-urls"
 LISTEN_PEER_URLS = "listen-peer-urls"
 LISTEN_CLIENT_URLS = "listen-client-urls"
-URLS = (CLIENT_URLS, PEER_URLS, LISTEN_CLIENT_URLS, LISTEN_PEER_URLS, "listen-client-http-urls", "listen-metrics-urls")
+URL_FLAGS = (
+    CLIENT_URLS,
+    PEER_URLS,
+    LISTEN_CLIENT_URLS,
+    LISTEN_PEER_URLS,
+    "listen-client-http-urls",
+    "listen-metrics-urls",
+)
 """The flags that have a list of the member's own URLs."""
-ANY = ("0.0.0.0", "::")  # noqa: S104 - not bound to, but compared
+WILDCARD_HOSTS = ("0.0.0.0", "::")  # noqa: S104 - not bound to, but compared
 
 
 def url_flags(text: str | None) -> dict[str, str]:
@@ -33,13 +40,13 @@ def url_flags(text: str | None) -> dict[str, str]:
         flags = command_flags(text) if text else {}
     except ValueError:
         return {}
-    return {name: flags[name] for name in URLS if flags.get(name)}
+    return {name: flags[name] for name in URL_FLAGS if flags.get(name)}
 
 
-def addresses_in(flags: Mapping[str, str], names: Iterable[str] = URLS) -> tuple[str, ...]:
+def addresses_in(flags: Mapping[str, str], names: Iterable[str] = URL_FLAGS) -> tuple[str, ...]:
     """Return the addresses in the URLs of the flags `names`, except for loopback and wildcard addresses."""
     hosts = (host_in(url) for name in names for url in urls_in(flags.get(name, "")))
-    return tuple(dict.fromkeys(host for host in hosts if host and host not in ANY and not is_loopback(host)))
+    return tuple(dict.fromkeys(host for host in hosts if host and host not in WILDCARD_HOSTS and not is_loopback(host)))
 
 
 def starting_flags(member: MemberState) -> Mapping[str, str]:
@@ -47,32 +54,32 @@ def starting_flags(member: MemberState) -> Mapping[str, str]:
     return next((flags for flags in (member.written_flags, member.flags) if not isinstance(flags, Unknown)), {})
 
 
-def advertises(member: MemberState) -> bool:
+def advertises_expected_url(member: MemberState) -> bool:
     """Whether a member is configured to advertise the peer URL that the inventory expects."""
     return has_url(urls_in(member.written_flag(PEER_URLS)), member.peer_url)
 
 
-def runs_elsewhere(member: MemberState) -> bool:
+def advertises_other_urls(member: MemberState) -> bool:
     """Whether a member is configured to advertise only other peer URLs than the one that the inventory expects."""
-    return bool(member.written_flag(PEER_URLS)) and not advertises(member)
+    return bool(member.written_flag(PEER_URLS)) and not advertises_expected_url(member)
 
 
-def own_flags(member: MemberState) -> dict[str, str]:
+def own_url_flags(member: MemberState) -> dict[str, str]:
     """Return the URL flags in a member's own files; empty unless they include the inventory's peer URL.
 
     While a repair or a restore has removed the files, the previous definition is used: see `apply.members.keep_urls`.
     """
     flags = url_flags(member.active_definition or member.previous_definition)
     if PEER_URLS not in flags:
-        flags = {name: member.written_flag(name) for name in URLS if member.written_flag(name)}
+        flags = {name: member.written_flag(name) for name in URL_FLAGS if member.written_flag(name)}
     lost = lost_addresses(member)
-    flags = {name: with_hosts(urls, lost) for name, urls in flags.items()}
+    flags = {name: replace_url_hosts(urls, lost) for name, urls in flags.items()}
     return flags if has_url(urls_in(flags.get(PEER_URLS, "")), member.peer_url) else {}
 
 
 def peer_urls(member: MemberState) -> tuple[str, ...]:
     """Return all peer URLs that a member is expected to have, as its files spell them."""
-    return urls_in(own_flags(member).get(PEER_URLS, member.peer_url))
+    return urls_in(own_url_flags(member).get(PEER_URLS, member.peer_url))
 
 
 def peer_urls_in(text: str | None, member: Member) -> tuple[str, ...]:
@@ -81,7 +88,7 @@ def peer_urls_in(text: str | None, member: Member) -> tuple[str, ...]:
     return urls if has_url(urls, member.peer_url) else (member.peer_url,)
 
 
-def listed_flags(member: MemberState) -> dict[str, str]:
+def listed_url_flags(member: MemberState) -> dict[str, str]:
     """Return a member's URLs from etcd's member list, as flags. They are all that is left if its host was wiped."""
     entry = member.entry
     if entry is None:
@@ -95,13 +102,15 @@ def further_peer_addresses(member: MemberState) -> list[str]:
     urls = member.entry.peer_urls if member.entry and member.peer_port else ()
     addresses = [host_in(url) for url in urls if url != member.peer_url and url.endswith(f":{member.peer_port}")]
     # These addresses are inserted into a script for the hosts, so only valid IP addresses and DNS names pass.
-    return [address for address in addresses if (ip(address) or is_dns_name(address)) and not is_loopback(address)]
+    return [
+        address for address in addresses if (parse_ip(address) or is_dns_name(address)) and not is_loopback(address)
+    ]
 
 
 def has_only_listed_urls(member: MemberState) -> bool:
     """Whether an adopted member has lost its files, and has additional addresses that only the member list shows."""
-    further = set(addresses_in(listed_flags(member))) - {member.address}
-    return member.paths.foreign and member.lacks_definition and bool(further) and not own_flags(member)
+    further = set(addresses_in(listed_url_flags(member))) - {member.address}
+    return member.paths.foreign and member.lacks_definition and bool(further) and not own_url_flags(member)
 
 
 def lost_addresses(member: MemberState) -> dict[str, str]:
@@ -131,7 +140,7 @@ def absent_addresses(addresses: Iterable[str], member: MemberState) -> list[str]
     host_addresses = member.host.addresses
     if isinstance(host_addresses, Unknown):
         return []
-    return [address for address in addresses if ip(address) and address not in host_addresses]
+    return [address for address in addresses if parse_ip(address) and address not in host_addresses]
 
 
 def _peer_addresses(member: MemberState) -> tuple[str, ...]:

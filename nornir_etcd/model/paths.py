@@ -13,7 +13,7 @@ import posixpath
 import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
-from nornir_etcd.deployment.modes import Form, form_of, other_form
+from nornir_etcd.deployment.modes import DeployMode, deploy_mode_of, other_deploy_mode
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -30,20 +30,20 @@ DIRECTORY_MODE = 0o700
 MANIFEST_MODE = 0o600
 UNIT_MODE = 0o644
 
-REMOVED = ".removed-"
+REMOVED_INFIX = ".removed-"
 """The infix in the name of a removed member's data that was set aside, as in `etcd.removed-20260102T030405Z`."""
-PURGED = ".purged-"
+PURGED_INFIX = ".purged-"
 """The infix in the name of data that is about to be deleted. A timestamp follows it."""
 
-RESTORED = ".restored-"
+RESTORED_INFIX = ".restored-"
 """The infix in `member.restored-TOKEN`, the folder with restored data that is not in use yet."""
 
-REPLACED = ".replaced-"
+REPLACED_INFIX = ".replaced-"
 """The infix in `member.replaced-TOKEN`, the data that a restore has replaced. A complete restore renames it again, with
 the infix for removed data.
 """
 
-REHEARSAL = ".rehearsal-"
+REHEARSAL_PREFIX = ".rehearsal-"
 """The prefix of the temporary copy in the data directory on which an upgrade is rehearsed."""
 
 
@@ -66,7 +66,7 @@ class Layout(NamedTuple):
     apiserver_certificate: str  # the API server's client certificate for etcd, whichever tool made it
     apiserver_key: str
     apiserver_manifest: str  # the manifest of the API server's static Pod
-    deploy_mode: Form  # how etcd is started
+    deploy_mode: DeployMode  # how etcd is started
     client_certificates: tuple[str, ...] = ()  # more certificates of etcd's CA, if another tool built the cluster
     foreign: bool = False  # whether the cluster is adopted: another tool built it, and its files keep their paths
 
@@ -93,7 +93,7 @@ class Layout(NamedTuple):
     @property
     def other(self) -> Layout:
         """The layout that the host would have in the other deploy mode, to or from which a member can be moved."""
-        return self._replace(deploy_mode=other_form(self.deploy_mode))
+        return self._replace(deploy_mode=other_deploy_mode(self.deploy_mode))
 
     @property
     def keys(self) -> tuple[str, ...]:
@@ -258,6 +258,16 @@ class Layout(NamedTuple):
         """The earlier name of `definition_mode`."""
         return self.definition_mode
 
+    @property
+    def form(self) -> DeployMode:
+        """The earlier name of `deploy_mode`."""
+        return self.deploy_mode
+
+    @property
+    def elsewhere(self) -> str:
+        """The earlier name of `other_mode_definition`."""
+        return self.other_mode_definition
+
 
 def key_beside(certificate: str) -> str:
     """Return the path of a certificate's private key: `x.key` for `x.crt`, as in kubeadm, otherwise `x-key.pem`."""
@@ -286,5 +296,5 @@ def layout(settings: Settings) -> Layout:
         apiserver_manifest=settings.etcd_apiserver_manifest,
         client_certificates=settings.etcd_client_certificates,
         foreign=settings.etcd_preset != "cfssl",
-        deploy_mode=form_of(settings),
+        deploy_mode=deploy_mode_of(settings),
     )

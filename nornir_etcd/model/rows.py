@@ -6,13 +6,13 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 
-class Rows(NamedTuple):
+class ScriptRows(NamedTuple):
     """The `KIND VALUE` lines of a script's output, grouped by kind. Each script documents its kinds."""
 
     values: Mapping[str, Sequence[str]]
 
     @classmethod
-    def parse(cls, text: str) -> Rows:
+    def parse(cls, text: str) -> ScriptRows:
         """Group the lines of a script's output by their first word."""
         values: dict[str, list[str]] = {}
         for line in text.split("\n"):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.model.commands import numbered, set_data_aside, stop
+from nornir_etcd.model.commands import numbered_steps, set_data_aside_instruction, stop_instruction
 from nornir_etcd.model.fault import Fault
 
 if TYPE_CHECKING:
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
 
 
-def beside_majority(members: Sequence[MemberState], cluster_id: int) -> list[MemberState]:
+def members_outside_majority(members: Sequence[MemberState], cluster_id: int) -> list[MemberState]:
     """Return the members that run another cluster than the majority's `cluster_id`; empty if theirs may be right.
 
     A majority alone proves nothing: after a recovery on one host, the two abandoned hosts may come back. So the other
@@ -40,7 +40,9 @@ def _may_have_writes(member: MemberState) -> bool:
     return member.status is None or member.status.revision > 1 or member.has_switch("enable-v2")
 
 
-def two_clusters(members: Sequence[MemberState], healthy: Container[str], outsiders: Sequence[MemberState]) -> Fault:
+def two_clusters_fault(
+    members: Sequence[MemberState], healthy: Container[str], outsiders: Sequence[MemberState]
+) -> Fault:
     """Return the fault for hosts that run two clusters, with the steps to give up the cluster on `outsiders`.
 
     If `outsiders` is empty, it is unclear which cluster is right, so the remedy offers the steps for each.
@@ -51,7 +53,7 @@ def two_clusters(members: Sequence[MemberState], healthy: Container[str], outsid
         problem = f"two clusters run: {majority} are the majority; the one on {names} began empty"
         if any(map(_may_have_writes, outsiders)):
             problem += ", and the majority lacks what clients have written to it"
-        return Fault(problem, giving_up(outsiders))
+        return Fault(problem, rejoin_instructions(outsiders))
     problem = "two clusters run, and it is unclear which one has replaced the other"
     if unread := [member.name for member in members if member.host.error is not None]:
         return Fault(problem, f"run this again with access to {', '.join(unread)} over SSH: the data there may show it")
@@ -59,12 +61,14 @@ def two_clusters(members: Sequence[MemberState], healthy: Container[str], outsid
     for member in members:
         if member.status:
             hosts.setdefault(member.status.cluster_id, []).append(member)
-    choices = "; ".join(f"to give up cluster {number:x}: {giving_up(group)}" for number, group in hosts.items())
+    choices = "; ".join(
+        f"to give up cluster {number:x}: {rejoin_instructions(group)}" for number, group in hosts.items()
+    )
     both = "if both are in use, set another deploy_name for the hosts of one of them"
     return Fault(problem, f"{both}; if one is left from before a recovery, give up only that one; {choices}")
 
 
-def giving_up(members: Sequence[MemberState]) -> str:
+def rejoin_instructions(members: Sequence[MemberState]) -> str:
     """Return the operator's steps to stop the wrong cluster on these hosts, set its data aside, and rejoin them."""
     join = "run `nornir-etcd members apply --accept-no-margin --yes`"
-    return numbered([*map(stop, members), *map(set_data_aside, members), join])
+    return numbered_steps([*map(stop_instruction, members), *map(set_data_aside_instruction, members), join])

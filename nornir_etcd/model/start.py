@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from nornir_etcd.deployment.files.invocation import Invocation
-from nornir_etcd.model.rows import Rows
+from nornir_etcd.model.rows import ScriptRows
 
 
-class Stamp(NamedTuple):
+class FileStamp(NamedTuple):
     """The metadata that shows whether a file has changed, without reading the file.
 
     Attributes:
@@ -37,8 +37,8 @@ class LastStart(NamedTuple):
     pid: int
     started_at: float
     invocation: Invocation
-    stamps: Mapping[str, Stamp | None]
-    rows: Rows
+    stamps: Mapping[str, FileStamp | None]
+    rows: ScriptRows
 
     @property
     def is_contained(self) -> bool:

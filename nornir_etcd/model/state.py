@@ -38,10 +38,10 @@ from nornir_etcd.model.member_state import NOT_QUERIED, MemberState, known_statu
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.split import beside_majority, two_clusters
+from nornir_etcd.model.split import members_outside_majority, two_clusters_fault
 from nornir_etcd.unknown import Unknown
 
-Life = Literal["new", "starting", "live", "down"]
+ClusterPhase = Literal["new", "starting", "live", "down"]
 """The phase that a cluster is in.
 
 - new: no member has data or a definition.
@@ -102,7 +102,7 @@ class ClusterState:
         return next((info for info in self.listed if info.id == data.node_id), None)
 
     @cached_property
-    def phase(self) -> Life:
+    def phase(self) -> ClusterPhase:
         """The cluster's phase: new, starting, live or down."""
         if self.member_list is not None:
             return "live"
@@ -113,7 +113,7 @@ class ClusterState:
     @cached_property
     def leader(self) -> str:
         """The leader's host; empty if unknown."""
-        leaders = named_leaders(self.observation.endpoints.values())
+        leaders = reported_leaders(self.observation.endpoints.values())
         names = [member.name for member in self.members if member.status and member.status.member_id in leaders]
         return names[0] if len(names) == 1 else ""
 
@@ -133,10 +133,20 @@ class ClusterState:
         """The inventory's members that are in etcd's member list, by member ID."""
         return {member.entry.id: member for member in self.members if member.entry is not None}
 
+    @property
+    def live(self) -> MemberList | None:
+        """The earlier name of `member_list`."""
+        return self.member_list
+
+    @property
+    def life(self) -> ClusterPhase:
+        """The earlier name of `phase`."""
+        return self.phase
+
 
 def cluster_state(cluster: Cluster, observation: ClusterObservation) -> ClusterState:
     """Combine the inventory's cluster with an observation into the state that planners and checks use."""
-    member_list = live_list(observation)
+    member_list = quorum_member_list(observation)
     replaced = replaced_clusters(observation.hosts)
 
     def member_state(member: Member) -> MemberState:
@@ -150,7 +160,7 @@ def cluster_state(cluster: Cluster, observation: ClusterObservation) -> ClusterS
     healthy = [
         member
         for member in members
-        if is_healthy(member.endpoint) and (not member_list or is_itself(member, member_list))
+        if is_healthy(member.endpoint) and (not member_list or answers_as_listed(member, member_list))
     ]
     return ClusterState(
         cluster,
@@ -180,7 +190,7 @@ def replaced_clusters(hosts: Mapping[str, HostObservation]) -> dict[int, set[int
     return replaced
 
 
-def without_replaced(
+def discard_replaced_answers(
     hosts: Mapping[str, HostObservation], endpoints: Mapping[str, EndpointObservation]
 ) -> dict[str, EndpointObservation]:
     """Return the endpoints' answers, but discard those from a replaced cluster that has started again.
@@ -238,7 +248,7 @@ def is_healthy(endpoint: EndpointObservation) -> bool:
     return not isinstance(endpoint.read_seconds, Unknown) and status is not None and status.leader != 0
 
 
-def named_leaders(endpoints: Collection[EndpointObservation]) -> set[int]:
+def reported_leaders(endpoints: Collection[EndpointObservation]) -> set[int]:
     """Return the IDs of the leaders that the members report for the newest raft term; empty if they know no leader.
 
     If any members are healthy, only they count. A member that is cut off knows no leader, and may keep raising its
@@ -249,7 +259,7 @@ def named_leaders(endpoints: Collection[EndpointObservation]) -> set[int]:
     return {status.leader for status in statuses if status.raft_term == newest} - {0}
 
 
-def is_itself(member: MemberState, member_list: MemberList | None) -> bool:
+def answers_as_listed(member: MemberState, member_list: MemberList | None) -> bool:
     """Whether the etcd at a member's address answers with the IDs that the member list has for this member."""
     if member_list is None or member.status is None or member.entry is None:
         return False
@@ -263,8 +273,10 @@ def is_blind(endpoint: EndpointObservation) -> bool:
 
 def outsiders(state: ClusterState) -> list[MemberState]:
     """Return the members whose hosts run a different cluster, if the healthy majority's is known to be right."""
-    has_majority = state.cluster.declared and state.member_list is not None and len(state.healthy) >= state.cluster.quorum
-    return beside_majority(state.members, state.cluster_id) if has_majority else []
+    has_majority = (
+        state.cluster.declared and state.member_list is not None and len(state.healthy) >= state.cluster.quorum
+    )
+    return members_outside_majority(state.members, state.cluster_id) if has_majority else []
 
 
 def list_disagreement(state: ClusterState) -> Fault | None:
@@ -286,13 +298,13 @@ def list_disagreement(state: ClusterState) -> Fault | None:
     fault = "healthy members have different member lists"
     remedy = "run this again; if they still differ, compare `etcdctl member list` on each member"
     if len({members.cluster_id for members, _ in reports.values()}) > 1:
-        split = two_clusters(state.members, state.healthy, outsiders(state))
+        split = two_clusters_fault(state.members, state.healthy, outsiders(state))
         fault = split.problem
         remedy = split.remedy
     return Fault(f"{fault} ({' and '.join(lists)})", remedy)
 
 
-def live_list(observation: ClusterObservation) -> MemberList | None:
+def quorum_member_list(observation: ClusterObservation) -> MemberList | None:
     """Return the member list from an endpoint that answers with a quorum, or None.
 
     The endpoint must have answered a linearizable read. Otherwise its list may be outdated. If several clusters answer,
@@ -309,7 +321,7 @@ def quorum_answers(state: ClusterState) -> bool:
     return any(not isinstance(member.endpoint.read_seconds, Unknown) for member in state.members)
 
 
-def hiding_refusal(state: ClusterState) -> Denial | None:
+def denial_hiding_quorum(state: ClusterState) -> Denial | None:
     """Return the denial that keeps the controller from seeing a quorum that may exist; otherwise None.
 
     A quorum exists if a linearizable read was answered, even with a denial: etcd checks the user only after the quorum
@@ -326,7 +338,7 @@ def hiding_refusal(state: ClusterState) -> Denial | None:
     return next(early, None) if listening >= state.cluster.quorum or not state.cluster.declared else None
 
 
-def no_quorum(state: ClusterState, remedy: str) -> Refusal:
+def no_quorum_refusal(state: ClusterState, remedy: str) -> Refusal:
     """Return the refusal for a cluster without a visible quorum. The cause may be only the controller's connection.
 
     Args:
@@ -334,7 +346,7 @@ def no_quorum(state: ClusterState, remedy: str) -> Refusal:
         remedy: what to do if a member could be reached.
     """
     endpoints = state.observation.endpoints.values()
-    refusal = hiding_refusal(state)
+    refusal = denial_hiding_quorum(state)
     if refusal is not None and refusal.cause != "tls":
         return refusal.fault.refusal("etcd.denied", state.name)
     blind = [endpoint.blind for endpoint in endpoints if endpoint.blind is not None]
@@ -376,3 +388,7 @@ def initial_cluster(members: Iterable[MemberState]) -> str:
 def restored_cluster_id(members: Iterable[MemberState], token: str) -> int:
     """Return the ID of the cluster that these members form with restored data."""
     return cluster_id([member_id(peer_urls(member), token) for member in members])
+
+
+# Programs that were written for an earlier release import this name.
+Life = ClusterPhase

@@ -2,18 +2,18 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from nornir_etcd.etcd.transport import Port, https_in, is_plain, listen_urls
+from nornir_etcd.etcd.transport import Port, https_tls_mode, is_plain, listen_urls
 from nornir_etcd.etcd.urls import host_in, normal_host, port_in
-from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST, Answer, Target, is_wildcard
+from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST, Answer, ExposureTarget, is_wildcard
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Listener
-from nornir_etcd.settings.addresses import ip, is_loopback
+from nornir_etcd.settings.addresses import is_loopback, parse_ip
 from nornir_etcd.unknown import Maybe
 
 PORTS: tuple[Port, ...] = ("client", "peer")
 
 
-def listening_targets(listeners: Iterable[Listener], flags: Mapping[str, str] | None) -> list[Target]:
+def listening_targets(listeners: Iterable[Listener], flags: Mapping[str, str] | None) -> list[ExposureTarget]:
     """Return a target for a read without a certificate for each socket on which an etcd process listens.
 
     Args:
@@ -25,19 +25,19 @@ def listening_targets(listeners: Iterable[Listener], flags: Mapping[str, str] | 
     return [_target(address, number, flags) for address, number in sockets]
 
 
-def _target(address: str, number: int, flags: Mapping[str, str] | None) -> Target:
+def _target(address: str, number: int, flags: Mapping[str, str] | None) -> ExposureTarget:
     if flags is None:
-        return Target(address, number, None, SCHEMES)
+        return ExposureTarget(address, number, None, SCHEMES)
     is_reliable = not flags.get("config-file")
     for port in PORTS:
         if urls := [url for url in _urls(flags, port) if _is_bound(url, address, number)]:
             # etcd serves both schemes on one socket if two URLs differ only in that (configureClientListeners).
-            expected = "none" if any(map(is_plain, urls)) else https_in(flags, port)
+            expected = "none" if any(map(is_plain, urls)) else https_tls_mode(flags, port)
             schemes = {"none": SCHEMES[:1], "mutual": TLS_FIRST}.get(expected, SCHEMES[1:])
-            return Target(address, number, port, schemes if is_reliable else SCHEMES, expected)
+            return ExposureTarget(address, number, port, schemes if is_reliable else SCHEMES, expected)
     if any(_is_bound(url, address, number) for url in flags.get("listen-metrics-urls", "").split(",")):
-        return Target(address, number, None, () if is_reliable else SCHEMES, "mutual")
-    return Target(address, number, None, SCHEMES)
+        return ExposureTarget(address, number, None, () if is_reliable else SCHEMES, "mutual")
+    return ExposureTarget(address, number, None, SCHEMES)
 
 
 def _urls(flags: Mapping[str, str], port: Port) -> list[str]:
@@ -56,8 +56,8 @@ def _is_bound(url: str, address: str, number: int) -> bool:
 
 
 def with_answers(
-    targets: Sequence[Target], address: str, answers: Mapping[int, Maybe[Answer] | None]
-) -> tuple[Target, ...]:
+    targets: Sequence[ExposureTarget], address: str, answers: Mapping[int, Maybe[Answer] | None]
+) -> tuple[ExposureTarget, ...]:
     """Return the targets with the results of the attempts that were made before the sockets were known.
 
     etcd has one TLS configuration for all https:// URLs of clients, and one for those of peers (ClientTLSInfo and
@@ -76,12 +76,12 @@ def with_answers(
     return tuple(answered.get(target, target) for target in targets)
 
 
-def _serves(target: Target, address: str) -> bool:
+def _serves(target: ExposureTarget, address: str) -> bool:
     """Whether a socket accepts connections to `address`. A DNS name is assumed to match: only the host resolves it."""
-    return target.is_everywhere or ip(address) in {None, ip(target.address)}
+    return target.is_everywhere or parse_ip(address) in {None, parse_ip(target.address)}
 
 
-def known_targets(member: MemberState) -> Iterator[Target]:
+def known_targets(member: MemberState) -> Iterator[ExposureTarget]:
     """Yield the sockets that are known without reading the host, from the inventory and from etcd's member list.
 
     A listed URL with another address is skipped, because from the controller it may lead to any machine. Without an
@@ -98,10 +98,10 @@ def known_targets(member: MemberState) -> Iterator[Target]:
         member_urls = [url for url in urls[port] if host_in(url) == normal_host(member.address) and port_in(url)]
         for number, has_no_tls in dict.fromkeys((port_in(url), is_plain(url)) for url in member_urls):
             if has_no_tls:
-                yield Target(member.address, number, port, SCHEMES[:1], "none")
+                yield ExposureTarget(member.address, number, port, SCHEMES[:1], "none")
             else:
-                yield Target(member.address, number, port, SCHEMES[1:], member.tls(port))
+                yield ExposureTarget(member.address, number, port, SCHEMES[1:], member.tls(port))
 
 
 def _without_ipv4_mapping(address: str) -> str:
-    return str(getattr(ip(address), "ipv4_mapped", None) or address)
+    return str(getattr(parse_ip(address), "ipv4_mapped", None) or address)

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from nornir_etcd.deployment.files import config_file
 from nornir_etcd.deployment.files.arguments import variable_name
 from nornir_etcd.deployment.files.config_edit import config_line
-from nornir_etcd.deployment.files.config_keys import has_key, place
+from nornir_etcd.deployment.files.config_keys import config_key_path, has_key
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.model.commands import quoted
+from nornir_etcd.model.commands import quote_word
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 
@@ -21,7 +21,7 @@ class Uneditable(InventoryError):
         self.fault = fault
 
 
-def by_hand(member: MemberState, flags: Mapping[str, str | None], release: str = "") -> str:
+def manual_edit_remedy(member: MemberState, flags: Mapping[str, str | None], release: str = "") -> str:
     """Return the remedy that tells an operator how to change a member's flags and release by hand.
 
     Args:
@@ -32,10 +32,10 @@ def by_hand(member: MemberState, flags: Mapping[str, str | None], release: str =
     changes = [_flag_instruction(member, name, value) for name, value in flags.items()]
     if release:
         changes.append(f"install etcd {release}")
-    return f"by hand, {', '.join(changes) or 'correct that file'}; {in_turn(member)}"
+    return f"by hand, {', '.join(changes) or 'correct that file'}; {safe_restart_advice(member)}"
 
 
-def in_turn(member: MemberState) -> str:
+def safe_restart_advice(member: MemberState) -> str:
     """Return the advice on how to restart a member after a manual change without risk to the quorum."""
     allowed = f"`nornir-etcd safe-to-stop {member.name}` allows it, one member at a time"
     if command := member.deploy_mode.restart_command:
@@ -61,7 +61,7 @@ def _flag_instruction(member: MemberState, flag: str, value: str | None) -> str:
         return f"remove {name}{where and f' from {where}'}"
     # A shell may read the file, and the value may contain names that other members have chosen.
     if re.search(r"[^\w@%+=:,./\[\]-]", value):
-        value = quoted(value)
+        value = quote_word(value)
     if where:
         return f"set `{name}={value}` in {where}"
     if member.definition is None:  # etcd does not start if it gets both the flag and its variable.
@@ -73,7 +73,7 @@ def _flag_instruction(member: MemberState, flag: str, value: str | None) -> str:
 
 
 def _config_instruction(path: str, flag: str, value: str | None) -> str:
-    *section, key = place(flag)
+    *section, key = config_key_path(flag)
     where = f"{section[0]} in {path}" if section else path
     if value is None:
         return f"remove {key} from {where}"

@@ -15,21 +15,21 @@ from nornir_etcd.model import apiserver
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.curl import Request, get_on_host
+from nornir_etcd.observe.curl import CurlRequest, get_on_host
 from nornir_etcd.plan.data.compaction import compacted_revision
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown
 
 READY_PATH = "/readyz"
-READY_TIMEOUT = 5.0
+READY_TIMEOUT_SECONDS = 5.0
 """Seconds to wait for one answer: /readyz in turn queries etcd."""
 _ACCESS_DENIED_STATUSES = (401, 403)  # The API server has --anonymous-auth=false, or a role was removed.
-UNKNOWN = "its readiness is not known"
+READINESS_UNKNOWN = "its readiness is not known"
 KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 """The kubelet's certificate and key. Every authenticated user may read /readyz (role system:public-info-viewer)."""
 
 
-def with_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObservation:
+def observe_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObservation:
     """Query the running API servers, and return a copy of the observation with their readiness."""
     running = {
         name: host.apiserver.manifest
@@ -40,11 +40,11 @@ def with_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObserv
     def ask(task: Task) -> tuple[bool | None, str]:
         server = running[task.host.name]
         if not isinstance(server, apiserver.ApiServer):
-            return None, f"{UNKNOWN}: its manifest could not be read"
+            return None, f"{READINESS_UNKNOWN}: its manifest could not be read"
         with closing(Tunnel(task.host, task.nornir.config)) as tunnel:
-            return readiness_on_host(task, tunnel, server)
+            return query_readiness_on_host(task, tunnel, server)
 
-    answers = run_on_hosts(nr, ask, lambda _, error: (None, f"{UNKNOWN}: {error.reason}"), running)
+    answers = run_on_hosts(nr, ask, lambda _, error: (None, f"{READINESS_UNKNOWN}: {error.reason}"), running)
     return replace(
         observation,
         ready_apiservers=frozenset(name for name, (ready, _) in answers.items() if ready),
@@ -52,40 +52,43 @@ def with_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObserv
     )
 
 
-def readiness_on_host(task: Task, tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
+def query_readiness_on_host(task: Task, tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
     """Return the result of `query_readiness`. If it is unknown, retry on the host with its client certificates."""
-    ready, answer = readiness(tunnel, server)
+    ready, answer = query_readiness(tunnel, server)
     if ready is not None or not server.address:
         return ready, answer
     # If etcd uses the general CA of Kubernetes, the API server also accepts its own etcd client certificate.
     etcd_client_files = (server.files["etcd-certfile"], server.files["etcd-keyfile"])
     credentials = [(KUBELET_CLIENT, KUBELET_CLIENT), server.kubelet_client, etcd_client_files]
-    request = Request(f"https://{url_host(server.address)}:{server.port}{READY_PATH}", credentials)
+    request = CurlRequest(f"https://{url_host(server.address)}:{server.port}{READY_PATH}", credentials)
     (response,) = get_on_host(task, [request], "check whether the API server is ready")
     if isinstance(response, Unknown):
         return None, f"{answer}, and {response.reason}"
     if response.status in _ACCESS_DENIED_STATUSES:
-        return None, f"{UNKNOWN}: {READY_PATH} accepts no client certificate of the host: HTTP {response.status}"
+        return (
+            None,
+            f"{READINESS_UNKNOWN}: {READY_PATH} accepts no client certificate of the host: HTTP {response.status}",
+        )
     return response.status == HTTPStatus.OK, f"{READY_PATH} on port {server.port}: HTTP {response.status}"
 
 
-def readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
+def query_readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
     """Request /readyz. Return whether the API server is ready (None if unknown), and the response or error."""
     address = server.address
     port = server.port
     if not address:
-        return None, f"{UNKNOWN}: it serves on no port of the host"
+        return None, f"{READINESS_UNKNOWN}: it serves on no port of the host"
     try:
-        with https.session(address, port, {}, timeout=READY_TIMEOUT, verify=False, dial=tunnel.dial) as session:
+        with https.session(address, port, {}, timeout=READY_TIMEOUT_SECONDS, verify=False, dial=tunnel.dial) as session:
             status = session.get(READY_PATH).status
     except EtcdError as error:  # The API server does not answer yet, or not in time.
         return False, f"{READY_PATH} on port {port}: {error.found}"
     except ConnectionLost:
         raise
     except RemoteError as error:
-        return None, f"{UNKNOWN}: {error}"
+        return None, f"{READINESS_UNKNOWN}: {error}"
     if status in _ACCESS_DENIED_STATUSES:
-        return None, f"{UNKNOWN}: {READY_PATH} requires authentication: HTTP {status}"
+        return None, f"{READINESS_UNKNOWN}: {READY_PATH} requires authentication: HTTP {status}"
     return status == HTTPStatus.OK, f"{READY_PATH} on port {port}: HTTP {status}"
 
 
@@ -95,12 +98,12 @@ def is_compacted_by_clients(nr: Nornir, state: ClusterState) -> bool:
     An API server records a compaction in etcd before it requests it. That record alone is not enough: with
     authentication on, etcd may refuse the compaction (etcd#8458).
     """
-    from nornir_etcd.etcd_client.compaction import has_noted_compaction  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+    from nornir_etcd.etcd_client.compaction import is_compacted_by_apiserver  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     def ask(task: Task) -> bool | None:
         member = state.member(task.host.name)
         client = etcd_client(task.host, task.nornir.config, member)
-        return has_noted_compaction(client, compacted_revision(state), timeout=member.settings.etcd_timeout)
+        return is_compacted_by_apiserver(client, compacted_revision(state), timeout=member.settings.etcd_timeout)
 
     answers = set(run_on_hosts(nr, ask, lambda *_: None, state.healthy).values()) - {None}
     return answers != {False}

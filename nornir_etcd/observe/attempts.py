@@ -13,16 +13,16 @@ from nornir.core.task import Task
 from OpenSSL import SSL
 
 from nornir_etcd.etcd.transport import ATTEMPT_NAME
-from nornir_etcd.etcd_client.tls import without_certificate
+from nornir_etcd.etcd_client.tls import anonymous_context
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.exposure import Answer
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.targets import PORTS, with_answers
-from nornir_etcd.observe.handshakes import answers
+from nornir_etcd.observe.handshakes import try_tls_request
 from nornir_etcd.observe.scripts.preflight import PROBE_SECONDS
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.tunnel import GONE, Tunnel
+from nornir_etcd.ssh.tunnel import CLOSED_ERRORS, Tunnel
 from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.util.threads import ThreadPool
 
@@ -30,7 +30,7 @@ _ALERTS = ("alert certificate required", "alert bad certificate")
 """OpenSSL's names for the TLS alerts with which a Go server rejects a client that has no certificate."""
 
 
-def with_attempts(task: Task, member: Member, read_host: Callable[[], HostObservation]) -> HostObservation:
+def read_host_and_try_ports(task: Task, member: Member, read_host: Callable[[], HostObservation]) -> HostObservation:
     """Call `read_host`, and meanwhile connect without a certificate to the ports that should have mutual TLS.
 
     Raises:
@@ -56,15 +56,15 @@ def _connect_without_certificate(tunnel: Tunnel, member: Member, number: int) ->
         return None
     seconds = member.settings.etcd_timeout
     try:
-        answers(channel, without_certificate(), time.monotonic() + seconds, ATTEMPT_NAME)
+        try_tls_request(channel, anonymous_context(), time.monotonic() + seconds, ATTEMPT_NAME)
     except SSL.Error as error:
         if any(alert in str(error) for alert in _ALERTS):
             return "closed"
     except TimeoutError:  # Return a final result, because a later read would only time out again.
         return Unknown(f"no answer within {seconds:g} s")
-    except GONE:
+    except CLOSED_ERRORS:
         return None
     finally:
-        with suppress(*GONE):
+        with suppress(*CLOSED_ERRORS):
             channel.close()
     return None

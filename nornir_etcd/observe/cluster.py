@@ -25,8 +25,8 @@ from nornir.core import Nornir
 
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd.http_ports import NoHttp
-from nornir_etcd.etcd_client.http_route import forget_flags, note_flags
-from nornir_etcd.etcd_client.route import KeptSession, reroute
+from nornir_etcd.etcd_client.http_route import forget_flags, remember_flags
+from nornir_etcd.etcd_client.route import KeptSession, switch_to_tunnel
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import advertised_address
@@ -34,22 +34,21 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
-from nornir_etcd.model.state import cluster_state, is_healthy, without_replaced
-from nornir_etcd.observe.examination import observe_deeper, unexamined
+from nornir_etcd.model.state import cluster_state, discard_replaced_answers, is_healthy
+from nornir_etcd.observe.examination import observe_deeper, unexamined_endpoint
 from nornir_etcd.observe.host import observe_host
-from nornir_etcd.observe.member import observe_endpoint, silent, wants_tunnel
+from nornir_etcd.observe.member import observe_endpoint, silent_endpoint, wants_tunnel
 from nornir_etcd.observe.metrics import observe_metrics
-from nornir_etcd.observe.overload import swamped
+from nornir_etcd.observe.overload import overloaded_hosts
 from nornir_etcd.unknown import NOT_ASKED, Unknown
-from nornir_etcd.util.memo import remembering
 from nornir_etcd.util.threads import ThreadPool
 
 Hosts = dict[str, HostObservation]
 Endpoints = dict[str, EndpointObservation]
 """The observations of the members' endpoints, by host name."""
-Kept = Mapping[str, KeptSession]
+KeptSessions = Mapping[str, KeptSession]
 BLOCKED = Unknown("the port refuses the controller, but etcd listens on it; open the firewall, or set etcd_via: auto")
-REPEATS = 2
+MAX_REPEATS = 2
 """Maximum repeats of an observation while a member may be overloaded. Each waits for about `etcd_timeout`."""
 
 
@@ -84,8 +83,8 @@ def observe(  # noqa: PLR0913 - one keyword for each part
     )
     observe_once = partial(_observe_once, nr, cluster, read_hosts, ssh=ssh, deep=deep, measure=measure, earlier=earlier)
     observation = observe_once()
-    for _ in range(REPEATS):
-        if not swamped(observation):
+    for _ in range(MAX_REPEATS):
+        if not overloaded_hosts(observation):
             break
         observation = observe_once()
     return observation
@@ -128,12 +127,12 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
         hosts = reading.result()
         if ssh:
             endpoints |= _query_through_ssh(nr, cluster, hosts, endpoints, kept)
-        hosts |= read_hosts(read_too_early(cluster, hosts, endpoints))
-        endpoints = without_replaced(hosts, endpoints)
+        hosts |= read_hosts(hosts_to_reread(cluster, hosts, endpoints))
+        endpoints = discard_replaced_answers(hosts, endpoints)
         names, further = _extra_peer_probes(cluster, ClusterObservation(0.0, hosts, endpoints))
         hosts |= read_hosts(names, further=further)
         for name, observed in hosts.items():
-            note_flags(nr.inventory.hosts[name], MemberState.of(cluster.member(name), observed))
+            remember_flags(nr.inventory.hosts[name], MemberState.of(cluster.member(name), observed))
         if examined is not None and endpoints == direct:  # Reading the hosts has not changed any member's answers.
             unanswered = {name: endpoint for name, endpoint in examined.items() if isinstance(endpoint.probes, NoHttp)}
             endpoints = examined | _query_deeper(nr, cluster, unanswered, scrapes if measure else None, kept)
@@ -150,7 +149,7 @@ def _is_clearly_healthy(endpoint: EndpointObservation) -> bool:
     return is_healthy(endpoint) and endpoint.peer_port is True
 
 
-def read_too_early(cluster: Cluster, hosts: Hosts, endpoints: Endpoints) -> set[str]:
+def hosts_to_reread(cluster: Cluster, hosts: Hosts, endpoints: Endpoints) -> set[str]:
     """Return the hosts that must be read again, because a member may have started since they were read.
 
     Hosts and members are read at the same time. Just before a member starts, its data directory may be empty, and its
@@ -234,7 +233,9 @@ def _unqueried_endpoint(_: str, reason: Unknown) -> EndpointObservation:
     return EndpointObservation(client_port=reason, peer_port=reason, blind=reason)
 
 
-def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: Endpoints, kept: Kept) -> Endpoints:
+def _query_through_ssh(
+    nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: Endpoints, kept: KeptSessions
+) -> Endpoints:
     """Query those members again through SSH that may be reachable from their hosts, but not from the controller.
 
     A host that could not be read is skipped, so that its timeout is not waited for twice.
@@ -249,13 +250,15 @@ def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: En
         if not _host_may_see_more(member, host, endpoint):
             continue
         if via == "ssh" and (error := host.error):
-            corrected[name] = silent(error)._replace(client_port=error, peer_port=error, blind=error, via="ssh")
+            corrected[name] = silent_endpoint(error)._replace(
+                client_port=error, peer_port=error, blind=error, via="ssh"
+            )
         elif via == "direct":
             if endpoint.client_port is False:
                 corrected[name] = endpoint._replace(blind=BLOCKED)
         elif host.error is None:
             names.add(name)
-            reroute(nr.inventory.hosts[name], nr.config).aim(_listening_address(member, host))
+            switch_to_tunnel(nr.inventory.hosts[name], nr.config).set_address(_listening_address(member, host))
     return corrected | run_on_hosts(nr, observe_endpoint, _unqueried_endpoint, names, cluster=cluster, kept=kept)
 
 
@@ -277,7 +280,7 @@ def _listening_address(member: Member, host: HostObservation) -> str:
 
 
 def _take_first_scrapes(
-    nr: Nornir, cluster: Cluster, endpoints: Endpoints, already_scraped: Collection[str], kept: Kept
+    nr: Nornir, cluster: Cluster, endpoints: Endpoints, already_scraped: Collection[str], kept: KeptSessions
 ) -> dict[str, Scrape]:
     """Scrape the metrics of the members that have answered and have no earlier scrape.
 
@@ -293,7 +296,7 @@ def _take_first_scrapes(
 
 
 def _query_deeper(
-    nr: Nornir, cluster: Cluster, endpoints: Endpoints, earlier: dict[str, Scrape] | None, kept: Kept
+    nr: Nornir, cluster: Cluster, endpoints: Endpoints, earlier: dict[str, Scrape] | None, kept: KeptSessions
 ) -> Endpoints:
     """Run the deep queries on these members in parallel. Hashes are for the newest revision that all of them have."""
     statuses = [endpoint.status for endpoint in endpoints.values()]
@@ -301,7 +304,7 @@ def _query_deeper(
     return run_on_hosts(
         nr,
         observe_deeper,
-        lambda name, reason: unexamined(endpoints[name], reason),
+        lambda name, reason: unexamined_endpoint(endpoints[name], reason),
         endpoints,
         cluster=cluster,
         endpoints=endpoints,

@@ -14,19 +14,19 @@ from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.ssh.result import Completed, last_lines
+from nornir_etcd.ssh.result import CompletedScript, last_lines
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import naming_timeout
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.ssh.timeout import add_timeout_remedy
+from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.shell_scripts import load_scripts
 
-LINES = 2000
+MAX_LOG_LINES = 2000
 """Maximum lines to read of a log. An etcd that exits during its start writes far fewer, including the stacks of all its
 goroutines (at most 230 were observed)."""
-LINE = 4096
+MAX_LINE_CHARACTERS = 4096
 """Maximum characters to read of a line."""
-OLDER = Unknown("its container is older than its manifest, or than the host's boot")
-REGISTRY_DEADLINE = 30.0
+STALE_CONTAINER = Unknown("its container is older than its manifest, or than the host's boot")
+REGISTRY_DEADLINE_SECONDS = 30.0
 """Time limit for registry.sh, which waits for at most 5 s for each of its four requests."""
 
 
@@ -60,25 +60,29 @@ def read_crash_log(task: Task, cluster: Cluster, observation: ClusterObservation
     """
     host = observation.hosts[task.host.name]
     member = cluster.member(task.host.name)
-    done = maybe(lambda: read_container_log(task.host, task.nornir.config, member, host, LINES))
+    done = read_or_unknown(lambda: read_container_log(task.host, task.nornir.config, member, host, MAX_LOG_LINES))
     if done is None:
-        return OLDER
+        return STALE_CONTAINER
     if isinstance(done, Unknown):
         return done
-    lines = tuple(lines_of(done))
+    lines = tuple(truncated_lines(done))
     if done.exit_status:
         return Unknown("; ".join(lines[-1:]) or f"exit code {done.exit_status}")
-    return lines if len(lines) < LINES else Unknown(f"it has more than {LINES} lines, so the member had started")
+    return (
+        lines
+        if len(lines) < MAX_LOG_LINES
+        else Unknown(f"it has more than {MAX_LOG_LINES} lines, so the member had started")
+    )
 
 
-def lines_of(done: Completed) -> list[str]:
+def truncated_lines(done: CompletedScript) -> list[str]:
     """Return the lines that a log script has printed, each cut off at `MAX_LINE_CHARACTERS`."""
-    return [line[:LINE] for line in done.stdout.decode(errors="replace").splitlines()]
+    return [line[:MAX_LINE_CHARACTERS] for line in done.stdout.decode(errors="replace").splitlines()]
 
 
 def read_container_log(
     host: Host, config: Config, member: Member, observation: HostObservation, lines: int
-) -> Completed | None:
+) -> CompletedScript | None:
     """Return the last lines in the log of a host's newest etcd container.
 
     None if there is no container, or if it is older than the manifest or the boot: etcd was not started since.
@@ -102,9 +106,9 @@ def read_container_log(
     return run_log_script(host, config, member, member.deploy_mode.runtime.last_lines(container.id, lines))
 
 
-def run_log_script(host: Host, config: Config, member: Member, script: str) -> Completed:
+def run_log_script(host: Host, config: Config, member: Member, script: str) -> CompletedScript:
     """Run a script that reads a member's log. A non-zero exit status raises no error."""
-    with naming_timeout():
+    with add_timeout_remedy():
         deadline = member.settings.etcd_host_timeout
         return run_script(host, config, script, deadline=deadline, check=False, purpose="read etcd's log")
 
@@ -147,8 +151,8 @@ def _check_registry(task: Task, cluster: Cluster) -> Maybe[bool]:
         repository=image.repository,
         reference=image.digest or image.tag,
     )
-    run = partial(run_script, task.host, task.nornir.config, script, deadline=REGISTRY_DEADLINE)
-    done = maybe(lambda: run(purpose="check the registry for the image"))
+    run = partial(run_script, task.host, task.nornir.config, script, deadline=REGISTRY_DEADLINE_SECONDS)
+    done = read_or_unknown(lambda: run(purpose="check the registry for the image"))
     if isinstance(done, Unknown):
         return done
     answer = last_lines(done.stdout)

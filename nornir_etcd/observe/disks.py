@@ -18,19 +18,19 @@ from nornir_etcd.etcd.versions import V2_CHECK, WITHOUT_V2, parse_version
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation, Disk
-from nornir_etcd.model.paths import REPLACED, layout
+from nornir_etcd.model.paths import REPLACED_INFIX, layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.plan.deployment.releases import running_releases
-from nornir_etcd.ssh.result import Completed, last_lines
+from nornir_etcd.ssh.result import CompletedScript, last_lines
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import naming_timeout
-from nornir_etcd.ssh.transfer import DOWNLOAD_CHUNK, read_part
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.ssh.timeout import add_timeout_remedy
+from nornir_etcd.ssh.transfer import DOWNLOAD_CHUNK_BYTES, read_part
+from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PURPOSE = "read the WAL"
-V2_DEADLINE = 120.0
+V2_CHECK_SECONDS = 120.0
 """Time limit for `etcdutl check v2store`, which reads the whole WAL: five files of 64 MB or more."""
 _LIST_FUNCTION = 'list() { stat -c "%s %Y %n" "$1"/*.wal; }'
 _SIZES_FUNCTION = 'sizes() { cd "$1" && stat -c "%s %n" snap/*.snap wal/*.wal; }'
@@ -66,14 +66,16 @@ def _read_disk(task: Task, cluster: Cluster, observation: ClusterObservation) ->
     folder = layout(settings).guard
     data = observation.hosts[task.host.name].data
     if not isinstance(data, Unknown) and data.replaced:
-        folder += f"{REPLACED}{data.replaced[0]}"
+        folder += f"{REPLACED_INFIX}{data.replaced[0]}"
     try:
-        return maybe(partial(disk_at, task.host, task.nornir.config, f"{folder}/wal", settings.etcd_host_timeout))
+        return read_or_unknown(
+            partial(read_wal_folder, task.host, task.nornir.config, f"{folder}/wal", settings.etcd_host_timeout)
+        )
     except ValueError as error:
         return Unknown(f"{task.host.name}: {folder}/wal: {error}")
 
 
-def disk_at(host: Host, config: Config, folder: str, timeout: float) -> Disk:
+def read_wal_folder(host: Host, config: Config, folder: str, timeout: float) -> Disk:
     """Read the end of the raft log from a folder of WAL files, going back only as many files as are needed.
 
     The files are never written to the controller's disk, because they contain the values of keys.
@@ -89,7 +91,7 @@ def disk_at(host: Host, config: Config, folder: str, timeout: float) -> Disk:
         ValueError: the folder has no valid WAL.
     """
     script = "\n".join([_LIST_FUNCTION, shell_call("list", folder)])
-    with naming_timeout():
+    with add_timeout_remedy():
         listed = run_script(host, config, script, deadline=timeout, purpose=PURPOSE)
     rows = [line.split(" ", 2) for line in listed.stdout.decode().splitlines()]
     read = partial(read_part, host, config, f"{folder.removesuffix('wal')}snap/db", purpose="read the database")
@@ -108,11 +110,11 @@ def disk_at(host: Host, config: Config, folder: str, timeout: float) -> Disk:
             break
     if log is None:
         raise damage
-    members = members_at(host, config, folder.removesuffix("/wal"), timeout, files)
+    members = read_members_on_disk(host, config, folder.removesuffix("/wal"), timeout, files)
     return Disk(log, written_at=max(float(modified) for _, modified, _ in rows), members=members)
 
 
-def members_at(
+def read_members_on_disk(
     host: Host, config: Config, folder: str, timeout: float, cached: Mapping[str, bytes]
 ) -> tuple[MemberInfo, ...]:
     """Read the cluster's member list from the files in a data directory. etcd does not have to run.
@@ -160,7 +162,7 @@ def _download_file(host: Host, config: Config, path: str, size: int) -> bytes:
     """
     content = bytearray()
     while len(content) < size:
-        expected = min(DOWNLOAD_CHUNK, size - len(content))
+        expected = min(DOWNLOAD_CHUNK_BYTES, size - len(content))
         part = read_part(host, config, path, len(content), expected, purpose=PURPOSE, packed=True)
         content += part
         if len(part) < expected:
@@ -182,7 +184,9 @@ def observe_v2store(nr: Nornir, cluster: Cluster, observation: ClusterObservatio
     if parse_version(cluster.members[0].settings.etcd_version).series < WITHOUT_V2:
         return {}
     versions = running_releases(cluster_state(cluster, observation)).items()
-    hosts = [name for name, version in versions if not isinstance(version, Unknown) and version.series == V2_CHECK.series]
+    hosts = [
+        name for name, version in versions if not isinstance(version, Unknown) and version.series == V2_CHECK.series
+    ]
     return run_on_hosts(nr, check_v2store, hosts=hosts, cluster=cluster)
 
 
@@ -197,8 +201,8 @@ def check_v2store(task: Task, cluster: Cluster) -> Maybe[bool]:
         Whether the store is free of custom data; unknown, with the reason, if the check failed.
     """
     script = v2store_script(layout(cluster.member(task.host.name).settings).guard)
-    run = partial(run_script, deadline=V2_DEADLINE, check=False, purpose="check the v2 store")
-    done = maybe(lambda: run(task.host, task.nornir.config, script))
+    run = partial(run_script, deadline=V2_CHECK_SECONDS, check=False, purpose="check the v2 store")
+    done = read_or_unknown(lambda: run(task.host, task.nornir.config, script))
     return done if isinstance(done, Unknown) else v2store_verdict(done)
 
 
@@ -212,7 +216,7 @@ def v2store_script(data: str) -> str:
     return load_scripts(*IDENTITY, "observe/v2store.sh", data=data, line=series, least=V2_CHECK.patch)
 
 
-def v2store_verdict(done: Completed) -> Maybe[bool]:
+def v2store_verdict(done: CompletedScript) -> Maybe[bool]:
     """Return whether the v2 store is free of custom data, from the output of `etcdutl check v2store`.
 
     The exit status is not enough, because it is 1 both for custom data and for any error.

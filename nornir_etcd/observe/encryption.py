@@ -17,8 +17,8 @@ from nornir_etcd.etcd.encryption_counts import SECRETS, EncryptionCount
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.model.apiserver import ApiServer
-from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue, hosts_lacking
-from nornir_etcd.model.encryption_config import MAX_BYTES, EncryptionConfig, Key, parse_config
+from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue, hosts_lacking_key
+from nornir_etcd.model.encryption_config import MAX_BYTES, EncryptionConfig, EncryptionKey, parse_config
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import ClusterState
@@ -27,20 +27,20 @@ from nornir_etcd.plan.apiserver.reliance import apiserver_on
 from nornir_etcd.plan.apiserver.storage import storing_servers
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import naming_timeout
+from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from nornir_etcd.util.threads import ThreadPool
 
 ASK_SECONDS = 3
 """Time limit for one request to an API server."""
-MOST_EXAMPLES = 10
+MAX_EXAMPLES = 10
 """Maximum number of example values from the last test restore that are read again from the live cluster."""
-AT_ONCE = 10
+MAX_PARALLEL_READS = 10
 """Maximum number of values that are read from etcd at the same time."""
-MOST_ASKED = 6
+MAX_REQUESTED_SECRETS = 6
 """Maximum number of Secrets that are requested from each API server."""
-ABSENT = "kube-system/nornir-etcd-absent"
+ABSENT_SECRET = "kube-system/nornir-etcd-absent"
 """A Secret that does not exist. If it gets status 404, a 500 for another Secret is not caused by a failure of etcd."""
 
 
@@ -80,7 +80,7 @@ def read_keys(nr: Nornir, state: ClusterState) -> tuple[ServerKeys, ...]:
         script = config_script(server.path, salt)
         purpose = "read the API server's encryption configuration"
         timeout = state.member(server.host).settings.etcd_host_timeout
-        with naming_timeout():
+        with add_timeout_remedy():
             done = run_script(task.host, task.nornir.config, script, deadline=timeout, purpose=purpose, check=False)
         if done.exit_status:
             return server._replace(config=Unknown(last_lines(done.stderr) or f"exit status {done.exit_status}"))
@@ -131,9 +131,9 @@ def _read_sample(
     reader = next((member for member in state.members if member.name in state.healthy), None)
     if reader is None:
         return Unknown("no member is healthy")
-    from nornir_etcd.etcd_client.sample import encrypted_head, sample_keys  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+    from nornir_etcd.etcd_client.sample import read_encryption_header, sample_keys  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    suspects = [row for row in counts if hosts_lacking(servers, row)]
+    suspects = [row for row in counts if hosts_lacking_key(servers, row)]
     rows = (*suspects, *(row for row in counts if row.resource == SECRETS and row not in suspects))
     examples = [value for value in map(StoredValue.of, rows) if any(server.serves(value) for server in servers)]
 
@@ -141,12 +141,12 @@ def _read_sample(
         client = etcd_client(task.host, task.nornir.config, reader)
         timeout = reader.settings.etcd_timeout
         folders = list(dict.fromkeys(_sampled_resources(servers)))
-        with ThreadPool(max_workers=AT_ONCE) as pool:
+        with ThreadPool(max_workers=MAX_PARALLEL_READS) as pool:
             paths = (f"{prefix.rstrip('/')}/{resource}" for prefix, resource in folders)
             listings = pool.map(partial(sample_keys, client, timeout=timeout), paths)
             folder_by_key = {name: folder for folder, names in zip(folders, listings, strict=True) for name in names}
-            folder_by_key |= {value.name: (value.prefix, value.resource) for value in examples[:MOST_EXAMPLES]}
-            heads = list(pool.map(partial(encrypted_head, client, timeout=timeout), folder_by_key))
+            folder_by_key |= {value.name: (value.prefix, value.resource) for value in examples[:MAX_EXAMPLES]}
+            heads = list(pool.map(partial(read_encryption_header, client, timeout=timeout), folder_by_key))
         return tuple(
             StoredValue(prefix, resource, name, encryption_of(head), head)
             for (name, (prefix, resource)), head in zip(folder_by_key.items(), heads, strict=True)
@@ -162,7 +162,7 @@ def _sampled_resources(servers: Sequence[ServerKeys]) -> Iterator[tuple[str, str
     for server in servers:
         if server.stores(SECRETS):
             yield server.prefix, SECRETS
-        if server.stores("configmaps") and set(server.keys("configmaps")) - {Key()}:
+        if server.stores("configmaps") and set(server.keys("configmaps")) - {EncryptionKey()}:
             yield server.prefix, "configmaps"
 
 
@@ -178,7 +178,7 @@ def _secrets_to_request(server: ServerKeys, sample: Sequence[StoredValue]) -> li
         if value.resource == SECRETS and server.serves(value) and provider != KMS and is_in_doubt:
             by_key.setdefault((not server.lacks(value), value.encryption), []).append(value)
     ends = (values[end] for end in (0, -1) for _, values in sorted(by_key.items()))
-    return list(dict.fromkeys(ends))[:MOST_ASKED]
+    return list(dict.fromkeys(ends))[:MAX_REQUESTED_SECRETS]
 
 
 def _request_secrets(task: Task, member: MemberState, values: Sequence[StoredValue]) -> dict[str, bool]:
@@ -188,7 +188,7 @@ def _request_secrets(task: Task, member: MemberState, values: Sequence[StoredVal
         return {}
     certificate, key = apiserver.kubelet_client
     base = f"https://{url_host(apiserver.address)}:{apiserver.port}/api/v1/namespaces"
-    paths = [name.split("/")[-2:] for name in (ABSENT, *(value.name for value in values))]
+    paths = [name.split("/")[-2:] for name in (ABSENT_SECRET, *(value.name for value in values))]
     absent, *calls = (shell_call("ask", f"{base}/{quote(space)}/secrets/{quote(name)}") for space, name in paths)
     functions = load_scripts("observe/encryption_ask.sh", certificate=certificate, key=key, seconds=ASK_SECONDS)
     # If the API server refuses the certificate or cannot reach etcd, the script ends after the first request.

@@ -11,10 +11,10 @@ from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
 from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
 from nornir_etcd.etcd.metrics import cluster_version_in
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
-from nornir_etcd.etcd_client.access import root_refusal
+from nornir_etcd.etcd_client.access import check_root_access
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
-from nornir_etcd.etcd_client.http_route import known_flags, over_http
-from nornir_etcd.etcd_client.https import HttpAnswer, Session, is_not_http, is_not_whitelisted
+from nornir_etcd.etcd_client.http_route import known_flags, request_over_http
+from nornir_etcd.etcd_client.https import HttpAnswer, HttpSession, is_not_http, is_not_whitelisted
 from nornir_etcd.etcd_client.route import KeptSession, Route
 from nornir_etcd.exceptions import (
     EtcdError,
@@ -24,14 +24,14 @@ from nornir_etcd.exceptions import (
 )
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import EndpointObservation
-from nornir_etcd.observe.metrics import METRICS_PATH, measured, scrape
-from nornir_etcd.ssh.tunnel import opened_tunnel
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.observe.metrics import METRICS_PATH, measure_metrics, scrape
+from nornir_etcd.ssh.tunnel import existing_tunnel
+from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.threads import ThreadPool
 
 VERSION_PATH = "/version"
 """Every release answers this path, even without a quorum (server/etcdserver/api/etcdhttp/version.go)."""
-HASHED_BYTES = 50 * 2**20
+HASH_BYTES_PER_SECOND = 50 * 2**20
 """The assumed speed of hashing. The timeout for a hash grows by one second for this many bytes of database."""
 NO_ANSWER = 0
 """The value that is recorded in place of an HTTP status if no response came in time."""
@@ -62,7 +62,7 @@ def observe_deeper(  # noqa: PLR0913 - what the first queries have left
     """
     host = task.host
     member = cluster.member(host.name)
-    route = Route(host, task.nornir.config, member, opened_tunnel(host), kept.get(host.name))
+    route = Route(host, task.nornir.config, member, existing_tunnel(host), kept.get(host.name))
     return examine(endpoints[host.name], route, revision, (earlier or {}).get(host.name), measure=earlier is not None)
 
 
@@ -85,7 +85,7 @@ def examine(
     """
     if endpoint.blind is not None or endpoint.client_port is not True or endpoint.replaced_cluster:
         causes = (endpoint.blind, endpoint.replaced_cluster and endpoint.status, endpoint.client_port, REFUSED)
-        return unexamined(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
+        return unexamined_endpoint(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
     # This is a second attempt, now that the member's flags are known. The gRPC queries need not be repeated.
     if isinstance(endpoint.probes, NoHttp):
         endpoint, last_scrape = _query_probes(endpoint, route)
@@ -97,23 +97,25 @@ def examine(
         hashed = hashing.result()
         endpoint = endpoint._replace(hash=hashed.hash, refusal=hashed.refusal, auth=auth.result())
     # The disk is measured last, because that may have to wait for another scrape.
-    return endpoint._replace(metrics=maybe(lambda: measured(route, last_scrape, first, measure=measure)))
+    return endpoint._replace(
+        metrics=read_or_unknown(lambda: measure_metrics(route, last_scrape, first, measure=measure))
+    )
 
 
 def _query_probes(endpoint: EndpointObservation, route: Route) -> tuple[EndpointObservation, Maybe[Scrape]]:
     """Request the probes, /version and /metrics. Return the updated observation, and the scrape of the metrics."""
     paths = probe_paths("" if isinstance(endpoint.status, Unknown) else endpoint.status.version)
     try:
-        answers = over_http(route, lambda session: _get_paths_and_metrics(session, [VERSION_PATH, *paths]))
+        answers = request_over_http(route, lambda session: _get_paths_and_metrics(session, [VERSION_PATH, *paths]))
     except NornirEtcdError as error:
         reason = _http_failure_reason(endpoint, route, error)
-        last_scrape = reason if isinstance(reason, NoHttp) else maybe(lambda: scrape(route))
+        last_scrape = reason if isinstance(reason, NoHttp) else read_or_unknown(lambda: scrape(route))
         return endpoint._replace(probes=reason, cluster_version=reason), last_scrape
     probes = Probes({path: answers[path].status if path in answers else NO_ANSWER for path in paths})
     version = _cluster_version(answers.get(VERSION_PATH))
     if isinstance(version, Unknown) and METRICS_PATH in answers:  # A metrics port does not serve /version.
         version = cluster_version_in(answers[METRICS_PATH].body) or version
-    last_scrape = maybe(lambda: scrape(route, answers.get(METRICS_PATH)))
+    last_scrape = read_or_unknown(lambda: scrape(route, answers.get(METRICS_PATH)))
     return endpoint._replace(probes=probes, cluster_version=version), last_scrape
 
 
@@ -136,7 +138,7 @@ def _query_auth_enabled(endpoint: EndpointObservation, route: Route) -> Maybe[bo
 
     if isinstance(endpoint.read_seconds, Unknown):
         return endpoint.read_seconds
-    return maybe(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout))
+    return read_or_unknown(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout))
 
 
 def _add_hash(endpoint: EndpointObservation, route: Route, revision: int | None) -> EndpointObservation:
@@ -144,12 +146,14 @@ def _add_hash(endpoint: EndpointObservation, route: Route, revision: int | None)
     if revision is None:
         return endpoint._replace(hash=Unknown("no member reports a revision at which to compare the hashes"))
     size = 0 if isinstance(endpoint.status, Unknown) else endpoint.status.db_size
-    timeout = route.timeout + size / HASHED_BYTES
+    timeout = route.timeout + size / HASH_BYTES_PER_SECOND
     is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)
-    hash_kv = maybe(lambda: _query_hash(route, revision, timeout, is_full=is_full))
+    hash_kv = read_or_unknown(lambda: _query_hash(route, revision, timeout, is_full=is_full))
     if isinstance(hash_kv, Unknown) and endpoint.refusal is None and not isinstance(endpoint.read_seconds, Unknown):
         # The hash needs the role root, which even a user who may read all keys can lack.
-        endpoint = endpoint._replace(refusal=root_refusal(route.client(), route.certificate, timeout=route.timeout))
+        endpoint = endpoint._replace(
+            refusal=check_root_access(route.client(), route.certificate, timeout=route.timeout)
+        )
     return endpoint._replace(hash=hash_kv)
 
 
@@ -172,7 +176,7 @@ def _query_hash(route: Route, revision: int, timeout: float, *, is_full: bool) -
     return rpc.hash_kv(route.client(), revision=0, timeout=timeout)
 
 
-def unexamined(endpoint: EndpointObservation, reason: Unknown) -> EndpointObservation:
+def unexamined_endpoint(endpoint: EndpointObservation, reason: Unknown) -> EndpointObservation:
     """Return a copy of a member's observation in which the results of the deep queries are unknown for a reason."""
     auth: Maybe[bool] = True if endpoint.refusal is not None and endpoint.refusal.is_about_user else reason
     return endpoint._replace(hash=reason, metrics=reason, probes=reason, cluster_version=reason, auth=auth)
@@ -193,7 +197,7 @@ def probe_paths(version: str) -> list[str]:
     return [path for path in dict.fromkeys(paths) if path != "/metrics"]
 
 
-def _get_paths_and_metrics(session: Session, paths: list[str]) -> dict[str, HttpAnswer]:
+def _get_paths_and_metrics(session: HttpSession, paths: list[str]) -> dict[str, HttpAnswer]:
     """Request several paths and then the metrics, in one round trip and within the time limit of one request."""
     answers: dict[str, HttpAnswer] = {}
     with closing(session.get_all([*paths, METRICS_PATH])) as responses, suppress(EtcdTimeout):

@@ -8,15 +8,15 @@ from nornir.core.task import Task
 
 from nornir_etcd.etcd.http_ports import WHITELIST, whitelisted_host
 from nornir_etcd.etcd.transport import Port
-from nornir_etcd.etcd_client.anonymous import Reader
+from nornir_etcd.etcd_client.anonymous import AnonymousClient
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.exposure import (
     SCHEMES,
     Access,
     Answer,
     Exposure,
+    ExposureTarget,
     Scheme,
-    Target,
 )
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
@@ -27,7 +27,7 @@ from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.util.threads import ThreadPool
 
-AT_ONCE = 8
+MAX_PARALLEL_READS = 8
 """Maximum number of a member's sockets to read at the same time."""
 SILENT = Unknown("the member does not answer")
 CUT_OFF = Unknown("it ends the connection without an answer")
@@ -51,7 +51,7 @@ def observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
     has_host = ssh and member.host.error is None
     if has_host and member.status is None and member.is_surely_down:
         return Exposure((), is_complete=False)
-    targets: Maybe[tuple[Target, ...]] = (member.host.error or member.host.targets) if ssh else ()
+    targets: Maybe[tuple[ExposureTarget, ...]] = (member.host.error or member.host.targets) if ssh else ()
     is_complete: Maybe[bool] = targets if isinstance(targets, Unknown) else bool(targets)
     if isinstance(targets, Unknown) or not targets:
         refusal = member.endpoint.refusal
@@ -62,11 +62,11 @@ def observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
     # Usually no socket is left to read, so no threads are needed.
     if all(target.answer is not None or not target.schemes for target in targets):
         return Exposure(tuple(map(access, targets)), is_complete)
-    with ThreadPool(max_workers=AT_ONCE) as pool:
+    with ThreadPool(max_workers=MAX_PARALLEL_READS) as pool:
         return Exposure(tuple(pool.map(access, targets)), is_complete)
 
 
-def _probe_access(task: Task, member: MemberState, target: Target, *, has_host: bool) -> Access:
+def _probe_access(task: Task, member: MemberState, target: ExposureTarget, *, has_host: bool) -> Access:
     """Try each URL scheme on a socket until one gets an answer, and return what the socket serves."""
     if target.answer is not None:
         return Access(target, target.port, "https", target.answer)
@@ -86,14 +86,16 @@ def _probe_access(task: Task, member: MemberState, target: Target, *, has_host: 
 
 
 def _read_via_host_or_directly(
-    task: Task, member: MemberState, target: Target, scheme: Scheme, *, has_host: bool
+    task: Task, member: MemberState, target: ExposureTarget, scheme: Scheme, *, has_host: bool
 ) -> Access | None:
     """Read from a socket through SSH, which avoids firewalls, or from the controller if sshd does not forward.
 
     The controller only connects to the member's own address, because any other may lead to another machine.
     """
     host = whitelisted_host({WHITELIST: member.flag(WHITELIST)})
-    reader = partial(Reader, scheme, number=target.number, timeout=float(member.settings.etcd_timeout), host=host)
+    reader = partial(
+        AnonymousClient, scheme, number=target.number, timeout=float(member.settings.etcd_timeout), host=host
+    )
     if has_host:
         address = "127.0.0.1" if target.is_everywhere else target.address
         try:
@@ -106,12 +108,12 @@ def _read_via_host_or_directly(
     return _read_target(reader(member.address), target)
 
 
-def _read_target(reader: Reader, target: Target) -> Access | None:
+def _read_target(reader: AnonymousClient, target: ExposureTarget) -> Access | None:
     """Return what a socket serves, or None if it does not use the reader's URL scheme."""
-    port, answer = read(reader, target.port)
+    port, answer = probe_port(reader, target.port)
     if answer is None:
         return None
-    release = reader.release() if answer == "authenticates" else ""
+    release = reader.read_release() if answer == "authenticates" else ""
     return Access(target, port, reader.scheme, answer, release)
 
 
@@ -122,14 +124,14 @@ def _may_reach(member: MemberState, number: int) -> bool:
     return not is_loopback(member.address) and endpoint.via != "ssh" and not isinstance(tried.get(number), Unknown)
 
 
-def read(reader: Reader, port: Port | None) -> tuple[Port | None, Answer | None]:
+def probe_port(reader: AnonymousClient, port: Port | None) -> tuple[Port | None, Answer | None]:
     """Return whether a port serves peers or clients, and its answer to a request without a certificate.
 
     The peer request is tried first, because before 3.6 a peer port also serves gRPC.
     """
     if port == "peer":
-        return port, reader.as_peer()
-    if port is None and reader.as_peer() == "open":
+        return port, reader.probe_as_peer()
+    if port is None and reader.probe_as_peer() == "open":
         return "peer", "open"
-    answer = reader.as_client()
+    answer = reader.probe_as_client()
     return "client" if answer in {"open", "authenticates"} else port, answer

@@ -17,10 +17,10 @@ from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.cluster import observe, run_on_hosts
 from nornir_etcd.observe.metrics import scrape
 from nornir_etcd.observe.peers import observe_unlisted
-from nornir_etcd.ssh.tunnel import opened_tunnel
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.ssh.tunnel import existing_tunnel
+from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 
-RECONNECTS = 1.0
+RECONNECT_SECONDS = 1.0
 """Time for peers to reconnect to a member that has just started.
 
 They try every 100 ms (DialRetryFrequency in server/etcdserver/api/rafthttp/transport.go).
@@ -40,7 +40,7 @@ def observe_for_gate(nr: Nornir, cluster: Cluster, *, deep: bool = False, ssh: b
     if not deep:
         observation = _add_metrics(nr, cluster, observation)
     if _lacks_connection(observation):
-        time.sleep(RECONNECTS)
+        time.sleep(RECONNECT_SECONDS)
         observation = _add_metrics(nr, cluster, observation)
     return replace(observation, unlisted=observe_unlisted(nr, cluster, observation) if cluster.declared else {})
 
@@ -54,8 +54,8 @@ def _add_metrics(nr: Nornir, cluster: Cluster, observation: ClusterObservation) 
 
 
 def _read_metrics(task: Task, cluster: Cluster) -> Maybe[Metrics]:
-    route = Route(task.host, task.nornir.config, cluster.member(task.host.name), opened_tunnel(task.host))
-    values = maybe(lambda: scrape(route))
+    route = Route(task.host, task.nornir.config, cluster.member(task.host.name), existing_tunnel(task.host))
+    values = read_or_unknown(lambda: scrape(route))
     return values if isinstance(values, Unknown) else read_metrics(values)
 
 

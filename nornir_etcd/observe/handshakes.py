@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir.core.task import Task
 from OpenSSL import SSL
 
-from nornir_etcd.etcd_client.tls import presenting
+from nornir_etcd.etcd_client.tls import context_with_certificate
 from nornir_etcd.exceptions import NornirEtcdError, PkiError
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import HostObservation
@@ -23,7 +23,7 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.preflight import PROBE_SECONDS
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.tunnel import GONE, Tunnel
+from nornir_etcd.ssh.tunnel import CLOSED_ERRORS, Tunnel
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.threads import ThreadPool
 
@@ -42,7 +42,7 @@ class _Identity(NamedTuple):
     context: SSL.Context
 
 
-def with_handshakes(task: Task, cluster: Cluster, read_host: Callable[[], HostObservation]) -> HostObservation:
+def read_host_and_try_peers(task: Task, cluster: Cluster, read_host: Callable[[], HostObservation]) -> HostObservation:
     """Call `read_host`, and meanwhile make a TLS handshake from the host with each peer, as its member does.
 
     The handshakes use the controller's copy of the member's certificate, so their results are dropped if the host turns
@@ -81,7 +81,9 @@ def _load_identity(cluster: Cluster, member: Member) -> _Identity | None:
         pair = store_of(cluster).member(member.name)
         if pair.certificate is None or pair.key is None:
             return None
-        context = presenting(pair.certificate, pair.key)  # Other checks verify the certificates that members serve.
+        context = context_with_certificate(
+            pair.certificate, pair.key
+        )  # Other checks verify the certificates that members serve.
     except (OSError, PkiError, SSL.Error):  # A controller that is only used for verification has no keys.
         return None
     return _Identity(pair.certificate, context)
@@ -95,20 +97,20 @@ def _try_handshake(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seco
         return None
     rejection = f"{peer.name} does not accept its certificate"
     try:
-        is_answered = answers(channel, context, time.monotonic() + peer.settings.etcd_timeout)
+        is_answered = try_tls_request(channel, context, time.monotonic() + peer.settings.etcd_timeout)
     except SSL.ZeroReturnError:
         is_answered = False
     except SSL.Error as error:  # Its argument lists OpenSSL's errors, each as (library, function, reason).
         return f"{rejection}: {error.args[0][0][-1] if error.args and error.args[0] else 'TLS has failed'}"
-    except GONE:
+    except CLOSED_ERRORS:
         return ""  # Other parts of the observation report a timeout or a lost SSH session.
     finally:
-        with suppress(*GONE):
+        with suppress(*CLOSED_ERRORS):
             channel.close()
     return "" if is_answered or not channel.get_transport().is_active() else f"{rejection} from this host's address"
 
 
-def answers(channel: paramiko.Channel, context: SSL.Context, deadline: float, server_name: str = "") -> bool:
+def try_tls_request(channel: paramiko.Channel, context: SSL.Context, deadline: float, server_name: str = "") -> bool:
     """Make a TLS handshake and send a request. Return whether an answer comes before the connection ends.
 
     Raises:

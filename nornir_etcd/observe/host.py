@@ -14,27 +14,27 @@ from nornir_etcd.etcd import versions
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, HostRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import image_of
-from nornir_etcd.model.in_place import as_found, newest_tag
+from nornir_etcd.model.in_place import newest_tag, settings_as_found
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.observation import CLOCK_LIMIT, ClockOffset, HostObservation
+from nornir_etcd.model.observation import MAX_CLOCK_OFFSET_SECONDS, ClockOffset, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.observe.attempts import with_attempts
-from nornir_etcd.observe.handshakes import with_handshakes
+from nornir_etcd.observe.attempts import read_host_and_try_ports
+from nornir_etcd.observe.handshakes import read_host_and_try_peers
 from nornir_etcd.observe.scripts.certificates import parse_search, searching_script
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
 from nornir_etcd.ssh.compressed import run_compressed
-from nornir_etcd.ssh.result import Completed
+from nornir_etcd.ssh.result import CompletedScript
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import naming_timeout
-from nornir_etcd.unknown import Unknown, maybe
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.ssh.timeout import add_timeout_remedy
+from nornir_etcd.unknown import Unknown, read_or_unknown
+from nornir_etcd.util.escape import escape_controls
 
 logger = logging.getLogger(__name__)
 
-CLOCK_READINGS = 8
-CLOCK_PAUSE = 0.15
+MAX_CLOCK_READINGS = 8
+CLOCK_PAUSE_SECONDS = 0.15
 """The pause between the repeated readings of a host's clock, which are needed if its offset is too imprecise.
 
 A busy machine answers late. busybox's date prints only whole seconds, so readings at different fractions of a second
@@ -71,16 +71,16 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
     survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details, sockets)
     read = partial(_read_host, task, survey)
     if sockets:
-        read = partial(with_attempts, task, member, read)
+        read = partial(read_host_and_try_ports, task, member, read)
     try:
-        host = with_handshakes(task, cluster, read) if handshakes and host_details else read()
+        host = read_host_and_try_peers(task, cluster, read) if handshakes and host_details else read()
     except NornirEtcdError as error:
-        logger.warning("%s", harmless(str(error)))
+        logger.warning("%s", escape_controls(str(error)))
         refusal = error if isinstance(error, (AuthenticationFailed, HostKeyUnknown)) else None
         unread = HostObservation(member.name, Unknown(str(error)), refusal, refuses_ssh=isinstance(error, HostRefused))
         unread = replace(unread, failure=Refusal.of("host.unreadable", error))
         return Result(task.host, result=unread, severity_level=logging.DEBUG)
-    return Result(task.host, result=with_program(host, member), severity_level=logging.DEBUG)
+    return Result(task.host, result=with_binary_as_image(host, member), severity_level=logging.DEBUG)
 
 
 def _read_host(task: Task, survey: Survey) -> HostObservation:
@@ -96,7 +96,7 @@ def _read_host(task: Task, survey: Survey) -> HostObservation:
     return host
 
 
-def with_program(host: HostObservation, member: Member) -> HostObservation:
+def with_binary_as_image(host: HostObservation, member: Member) -> HostObservation:
     """Return the observation with an etcd binary that another tool has installed listed as the expected image.
 
     The binary must have the expected release. It is still on the host if the service was moved to a static Pod.
@@ -106,7 +106,7 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
     if not (paths.foreign and paths.deploy_mode.uses_host_binaries) or isinstance(host.images, Unknown):
         return host
     state = MemberState.of(member, host)
-    settings = as_found(member, state.active_definition, newest_tag([state]))
+    settings = settings_as_found(member, state.active_definition, newest_tag([state]))
     images = dict(host.images)
     if container and container.image_id and not state.other_release:  # Only a running binary has a digest.
         images[image_of(host.texts.get(paths.definition, "")) or settings.etcd_image] = container.image_id
@@ -122,19 +122,21 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
     return replace(host, host_details=details._replace(digests=digests))
 
 
-def _run_reading_script(task: Task, script: str, purpose: str, timeout: float, **options: Any) -> Completed:
+def _run_reading_script(task: Task, script: str, purpose: str, timeout: float, **options: Any) -> CompletedScript:
     run = partial(run_script, task.host, task.nornir.config, script, deadline=timeout, check=False)
-    with naming_timeout():
+    with add_timeout_remedy():
         return run(purpose=purpose, **options)
 
 
 def _refine_clock_offset(task: Task, offset: ClockOffset, timeout: float) -> ClockOffset:
     """Read the host's clock again until its offset is clearly within or beyond the limit. This is rarely needed."""
-    for _ in range(CLOCK_READINGS):
-        if offset.most <= CLOCK_LIMIT or offset.least > CLOCK_LIMIT:
+    for _ in range(MAX_CLOCK_READINGS):
+        if offset.most <= MAX_CLOCK_OFFSET_SECONDS or offset.least > MAX_CLOCK_OFFSET_SECONDS:
             break
-        time.sleep(CLOCK_PAUSE)
-        done = maybe(lambda: _run_reading_script(task, READ_CLOCK, "read the host's clock", timeout, as_root=False))
+        time.sleep(CLOCK_PAUSE_SECONDS)
+        done = read_or_unknown(
+            lambda: _run_reading_script(task, READ_CLOCK, "read the host's clock", timeout, as_root=False)
+        )
         if isinstance(done, Unknown):
             break
         clock = done.stdout.decode(errors="replace")

@@ -15,8 +15,8 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd.transport import Port
 from nornir_etcd.etcd_client import scheme, tls
-from nornir_etcd.etcd_client.access import refusal_in, root_refusal
-from nornir_etcd.etcd_client.route import DIRECT_SHARE, KeptSession, Route, disconnect, reroute
+from nornir_etcd.etcd_client.access import check_root_access, denial_from_error
+from nornir_etcd.etcd_client.route import DIRECT_TIMEOUT_SHARE, KeptSession, Route, disconnect, switch_to_tunnel
 from nornir_etcd.exceptions import (
     EtcdError,
     EtcdTlsError,
@@ -28,13 +28,13 @@ from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.observe.examination import examine
-from nornir_etcd.ssh.tunnel import opened_tunnel
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.ssh.tunnel import existing_tunnel
+from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.threads import ThreadPool
 
 NO_PEER_PORT = Unknown("not checked: only client endpoints are known")
 NO_CERTIFICATE = Unknown("the port has no certificate that anybody verifies")
-READS = 3
+MAX_TIMED_READS = 3
 """Maximum number of reads for measuring the latency. A slow read is repeated, because it may be an outlier."""
 
 
@@ -63,12 +63,12 @@ def observe_endpoint(
         An `EndpointObservation`.
     """
     member = cluster.member(task.host.name)
-    route = Route(task.host, task.nornir.config, member, opened_tunnel(task.host), (kept or {}).get(member.name))
-    endpoint = silent(Unknown("not checked: there is no SSH session to the host yet"))
+    route = Route(task.host, task.nornir.config, member, existing_tunnel(task.host), (kept or {}).get(member.name))
+    endpoint = silent_endpoint(Unknown("not checked: there is no SSH session to the host yet"))
     if route.tunnel is None and member.settings.etcd_via != "ssh":
         endpoint = query_member(route)
     if route.tunnel is None and tunnel and wants_tunnel(member, endpoint):
-        route = route._replace(tunnel=reroute(route.host, route.config))
+        route = route._replace(tunnel=switch_to_tunnel(route.host, route.config))
     if route.tunnel is not None:
         endpoint = query_member(route)
     if deep:
@@ -89,14 +89,14 @@ def query_member(route: Route) -> EndpointObservation:
         route.kept.close()
     member = route.member
     can_fall_back_to_ssh = route.tunnel is None and member.settings.etcd_via == "auto"
-    seconds = route.timeout * DIRECT_SHARE if can_fall_back_to_ssh else route.timeout
+    seconds = route.timeout * DIRECT_TIMEOUT_SHARE if can_fall_back_to_ssh else route.timeout
     client_port, connection = _dial(route, member.client_port, seconds)
     with ThreadPool(max_workers=3) as pool:
         is_skipped = can_fall_back_to_ssh and isinstance(client_port, Unknown) and member.peer_port is not None
         checking_peer = None if is_skipped else pool.submit(_check_port, route, "peer", seconds)
         if isinstance(connection, Unknown):
             served_client: Maybe[bytes] = connection
-            endpoint = silent(connection)
+            endpoint = silent_endpoint(connection)
         else:
             shaking_hands = pool.submit(_read_client_port_certificate, route, connection)
             endpoint = _query_grpc(route, pool)
@@ -104,7 +104,7 @@ def query_member(route: Route) -> EndpointObservation:
     skipped = Unknown(f"not checked, because port {member.client_port} does not answer")
     peer = checking_peer.result() if checking_peer else (skipped, skipped)
     if isinstance(served_client, _NoHandshake) and (refusal := _detect_wrong_scheme(route)):
-        endpoint = _with_denial(silent(Unknown(refusal.error)), refusal)
+        endpoint = _with_denial(silent_endpoint(Unknown(refusal.error)), refusal)
     return endpoint._replace(
         client_port=client_port,
         peer_port=peer[0],
@@ -145,7 +145,7 @@ def _read_certificate(route: Route, name: Port, port: int, connection: socket.so
         connection.close()
         return NO_CERTIFICATE
     try:
-        return tls.certificate_on(connection, route.address, port, timeout=route.timeout)
+        return tls.read_server_certificate(connection, route.address, port, timeout=route.timeout)
     except NornirEtcdError as error:
         return (_NoHandshake if isinstance(error, EtcdTlsError) else Unknown)(str(error))
 
@@ -195,7 +195,7 @@ def served_certificates(host: Host, config: Config, member: Member) -> dict[int,
     Returns:
         The certificate in PEM by port; unknown if the port does not answer.
     """
-    route = Route(host, config, member, opened_tunnel(host))
+    route = Route(host, config, member, existing_tunnel(host))
     ports: dict[Port, int | None] = {"client": member.client_port, "peer": member.peer_port}
     return {port: _check_port(route, name, route.timeout)[1] for name, port in ports.items() if port is not None}
 
@@ -204,10 +204,10 @@ def _query_grpc(route: Route, pool: ThreadPool) -> EndpointObservation:
     """Return a member's gRPC answers: the latency of a read, status, member list and alarms."""
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
-    client = maybe(route.client)
+    client = read_or_unknown(route.client)
     timeout = route.timeout
     if isinstance(client, Unknown):
-        return silent(client)._replace(blind=client)
+        return silent_endpoint(client)._replace(blind=client)
     # Start with the status, because it needs no quorum: so the read's latency does not include the time to connect.
     # Then do the read: if it fails without a quorum, the other linearizable calls would also wait in vain.
     try:
@@ -215,39 +215,39 @@ def _query_grpc(route: Route, pool: ThreadPool) -> EndpointObservation:
     except EtcdError as error:
         is_cut_off = isinstance(error, EtcdUnreachable) and route.member.tls("client") == "none"
         if is_cut_off and (refusal := _detect_wrong_scheme(route)):
-            return _with_denial(silent(Unknown(refusal.error)), refusal)
+            return _with_denial(silent_endpoint(Unknown(refusal.error)), refusal)
         endpoint = EndpointObservation(status=Unknown(str(error)), is_other_server=error.is_other_server)
-        refusal = refusal_in(error, route.certificate)
+        refusal = denial_from_error(error, route.certificate)
         # After a TLS error, the read below shows whether the error persists.
         if refusal is not None and refusal.cause != "tls":
             endpoint = _with_denial(endpoint, refusal)
     member_list = partial(rpc.member_list, client, timeout=timeout)
     try:
         seconds, is_denied = rpc.timed_read(client, timeout=timeout)
-        for _ in range(READS - 1):
+        for _ in range(MAX_TIMED_READS - 1):
             if seconds * 1000 > route.member.settings.etcd_read_warning_ms:
                 seconds = min(seconds, rpc.linearizable_read(client, timeout=timeout))
     except NornirEtcdError as error:
-        endpoint = _with_failed_read(endpoint, route, (route.tunnel.trouble() if route.tunnel else None) or error)
+        endpoint = _with_failed_read(endpoint, route, (route.tunnel.last_error() if route.tunnel else None) or error)
         # The member's local list shows whether it belongs to a cluster that was replaced.
         status = endpoint.status
-        members = status if isinstance(status, Unknown) else maybe(lambda: member_list(linearizable=False))
+        members = status if isinstance(status, Unknown) else read_or_unknown(lambda: member_list(linearizable=False))
         return endpoint._replace(members=members)
     # The read shows that the member has a leader now. At the first query, it may have been busy or in an election.
     if endpoint.refusal is None and (isinstance(endpoint.status, Unknown) or not endpoint.status.leader):
         with suppress(EtcdError):
             endpoint = EndpointObservation(status=rpc.member_status(client, timeout=timeout))
     if is_denied and endpoint.refusal is None:
-        endpoint = endpoint._replace(refusal=root_refusal(client, route.certificate, timeout=timeout))
-    listing = pool.submit(maybe, lambda: member_list(linearizable=True))
-    alarms = maybe(lambda: rpc.alarms(client, timeout=timeout))
+        endpoint = endpoint._replace(refusal=check_root_access(client, route.certificate, timeout=timeout))
+    listing = pool.submit(read_or_unknown, lambda: member_list(linearizable=True))
+    alarms = read_or_unknown(lambda: rpc.alarms(client, timeout=timeout))
     return endpoint._replace(read_seconds=seconds, members=listing.result(), alarms=alarms)
 
 
 def _with_failed_read(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> EndpointObservation:
     """Return the observation of a member whose read has failed."""
     reason = Unknown(str(error))
-    refusal = refusal_in(error, route.certificate)
+    refusal = denial_from_error(error, route.certificate)
     endpoint = endpoint._replace(read_seconds=reason, alarms=reason)
     if isinstance(error, (EtcdTlsError, RemoteError)):
         return endpoint._replace(blind=reason, refusal=refusal)
@@ -259,7 +259,7 @@ def _with_denial(endpoint: EndpointObservation, refusal: Denial) -> EndpointObse
     return endpoint._replace(refusal=refusal, blind=Unknown(str(refusal.fault)))
 
 
-def silent(cause: object) -> EndpointObservation:
+def silent_endpoint(cause: object) -> EndpointObservation:
     """Return the observation of a member that was not queried. If `cause` is an `Unknown`, it is the reason."""
     reason = cause if isinstance(cause, Unknown) else Unknown("not asked")
     return EndpointObservation(

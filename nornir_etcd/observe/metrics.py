@@ -12,12 +12,12 @@ from nornir.core.task import Task
 
 from nornir_etcd.etcd.answers import Metrics, Scrape
 from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, continues, may_be_slow, parse_metrics, read_metrics
-from nornir_etcd.etcd_client.http_route import over_http
+from nornir_etcd.etcd_client.http_route import request_over_http
 from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.etcd_client.route import KeptSession, Route
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.ssh.tunnel import opened_tunnel
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.ssh.tunnel import existing_tunnel
+from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 
 METRICS_PATH = "/metrics"
 MEASURE_SECONDS = 2
@@ -27,20 +27,20 @@ MEASURE_SECONDS = 2
 def observe_metrics(task: Task, cluster: Cluster, kept: Mapping[str, KeptSession]) -> Maybe[Scrape]:
     """Scrape the metrics of a member that has just answered. `kept` has the connections, by host name."""
     host = task.host
-    route = Route(host, task.nornir.config, cluster.member(host.name), opened_tunnel(host), kept.get(host.name))
-    return maybe(lambda: scrape(route))
+    route = Route(host, task.nornir.config, cluster.member(host.name), existing_tunnel(host), kept.get(host.name))
+    return read_or_unknown(lambda: scrape(route))
 
 
 def scrape(route: Route, answer: HttpAnswer | None = None) -> Maybe[Scrape]:
     """Parse a member's response to /metrics. If no response is given, request it first."""
     if answer is None:
-        answer = over_http(route, lambda session: session.get(METRICS_PATH))
+        answer = request_over_http(route, lambda session: session.get(METRICS_PATH))
     if answer.status != HTTPStatus.OK:
         return Unknown(f"{METRICS_PATH}: expected HTTP status 200, found {answer.status}")
     return parse_metrics(answer.body, time.time())
 
 
-def measured(route: Route, last: Maybe[Scrape], first: Scrape | None, *, measure: bool) -> Maybe[Metrics]:
+def measure_metrics(route: Route, last: Maybe[Scrape], first: Scrape | None, *, measure: bool) -> Maybe[Metrics]:
     """Return a member's metrics with its disk latency between two scrapes. Wait and scrape again if necessary.
 
     Args:

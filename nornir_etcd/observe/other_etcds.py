@@ -17,12 +17,12 @@ from nornir_etcd.etcd.urls import PEER_PORT, TEMPORARY_PEER_URL, has_url, host_i
 from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.model.machine import OtherEtcd, OtherMember
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.observe.curl import Request, get_on_host
-from nornir_etcd.observe.scripts.processes import EtcdProcess, parse_processes, processes_script
+from nornir_etcd.observe.curl import CurlRequest, get_on_host
+from nornir_etcd.observe.scripts.processes import ObservedProcess, parse_processes, processes_script
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import naming_timeout
+from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.unknown import Maybe, Unknown
 
 PURPOSE = "inspect the other etcds on the host"
@@ -34,7 +34,7 @@ PEER_READ_PATH = "/downgrade/enabled"
 From 3.5 on, etcd answers it after a linearizable read, or with status 500 (downgradeEnabledHandler in
 server/etcdserver/server.go).
 """
-MOST = 15
+MAX_MEMBERS = 15
 """Maximum number of entries to take from a member list. No real cluster has that many."""
 
 
@@ -45,7 +45,7 @@ def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[Oth
         RemoteError: the host could not be read.
     """
     timeout = members[0].settings.etcd_host_timeout
-    with naming_timeout():
+    with add_timeout_remedy():
         done = run_script(task.host, task.nornir.config, processes_script(), deadline=timeout, purpose=PURPOSE)
     processes = parse_processes(done.stdout.decode(errors="replace"))
     addresses = members[0].host.addresses
@@ -58,21 +58,21 @@ def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[Oth
     )
 
 
-def _is_member_process(member: MemberState, process: EtcdProcess) -> bool:
+def _is_member_process(member: MemberState, process: ObservedProcess) -> bool:
     """Return whether a process has the member's peer URL or, as its flags may be unreadable, holds its peer port."""
     listeners = () if isinstance(member.host.listeners, Unknown) else conflicts(member.host.listeners, member)
     holds_port = any((listener.port, listener.pid) == (PEER_PORT, process.pid) for listener in listeners)
     return holds_port or has_url(process.peer_urls, member.peer_url)
 
 
-def _query_members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tuple[OtherMember, ...]]:
+def _query_members(task: Task, process: ObservedProcess, addresses: set[str]) -> Maybe[tuple[OtherMember, ...]]:
     """Query the members of a process's cluster, and their health.
 
     The peer port serves the member list (server/etcdserver/api/etcdhttp/peer.go).
     """
     if process.problem:
         return Unknown(process.problem)
-    request = Request(f"{process.peer_urls[0]}/members", process.credentials("peer-"))
+    request = CurlRequest(f"{process.peer_urls[0]}/members", process.credentials("peer-"))
     (answer,) = get_on_host(task, [request], PURPOSE, process)
     listed = _parse_member_list(answer)
     if isinstance(listed, Unknown):
@@ -80,7 +80,7 @@ def _query_members(task: Task, process: EtcdProcess, addresses: set[str]) -> May
     http_urls = {info: url for info in listed if (url := _http_url(info, process))}
     credentials = process.credentials("", "peer-")
     urls = [f"{url}{path}" for url in http_urls.values() for path in (HEALTH_PATH, "/metrics")]
-    answers = get_on_host(task, [Request(url, credentials) for url in urls], PURPOSE, process)
+    answers = get_on_host(task, [CurlRequest(url, credentials) for url in urls], PURPOSE, process)
     probes = dict(zip(http_urls, answers[::2], strict=True))
     metrics = {info: _metrics_if_from(info, answer) for info, answer in zip(http_urls, answers[1::2], strict=True)}
     local_members = [info for info in listed if _is_on_this_host(info, process, addresses)]
@@ -103,7 +103,7 @@ def _query_members(task: Task, process: EtcdProcess, addresses: set[str]) -> May
     return tuple(members)
 
 
-def _http_url(info: MemberInfo, process: EtcdProcess) -> str:
+def _http_url(info: MemberInfo, process: ObservedProcess) -> str:
     """Return the URL at which a member probably serves HTTP; empty if it never started, or cannot be reached.
 
     The member list does not show separate HTTP ports, so all members are assumed to use the ports of the local process.
@@ -119,7 +119,7 @@ def _http_url(info: MemberInfo, process: EtcdProcess) -> str:
     return ports[0].url if ports else ""
 
 
-def _read_through_peers(task: Task, process: EtcdProcess, members: Sequence[MemberInfo]) -> dict[MemberInfo, bool]:
+def _read_through_peers(task: Task, process: ObservedProcess, members: Sequence[MemberInfo]) -> dict[MemberInfo, bool]:
     """Ask the members' peer ports whether they are healthy, and omit the members without a clear answer.
 
     Unlike /health, `PEER_READ_PATH` cannot be moved or restricted by a flag.
@@ -127,7 +127,9 @@ def _read_through_peers(task: Task, process: EtcdProcess, members: Sequence[Memb
     urls = {info: f"{info.peer_urls[0]}{PEER_READ_PATH}" for info in members if info.peer_urls}
     if not urls:
         return {}
-    answers = get_on_host(task, [Request(url, process.credentials("peer-")) for url in urls.values()], PURPOSE, process)
+    answers = get_on_host(
+        task, [CurlRequest(url, process.credentials("peer-")) for url in urls.values()], PURPOSE, process
+    )
     health = {}
     for info, answer in zip(urls, answers, strict=True):
         if answer in {HttpAnswer(HTTPStatus.OK, b"false"), HttpAnswer(HTTPStatus.OK, b"true")}:
@@ -137,7 +139,7 @@ def _read_through_peers(task: Task, process: EtcdProcess, members: Sequence[Memb
     return health
 
 
-def _is_on_this_host(info: MemberInfo, process: EtcdProcess, addresses: set[str]) -> bool:
+def _is_on_this_host(info: MemberInfo, process: ObservedProcess, addresses: set[str]) -> bool:
     return any(has_url(process.peer_urls, url) or host_in(url) in addresses for url in info.peer_urls)
 
 
@@ -158,7 +160,7 @@ def _parse_member_list(answer: Maybe[HttpAnswer]) -> Maybe[list[MemberInfo]]:
                 tuple(map(str, entry.get("clientURLs", ()))),
                 bool(entry.get("isLearner")),
             )
-            for entry in json.loads(answer.body)[:MOST]
+            for entry in json.loads(answer.body)[:MAX_MEMBERS]
         ]
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return Unknown(f"/members: expected a member list, found HTTP {answer.status}")

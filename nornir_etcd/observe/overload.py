@@ -9,14 +9,14 @@ from nornir_etcd.model.observation import ClusterObservation, EndpointObservatio
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.unknown import Unknown
 
-CLIENTS_RETURN = 30.0
+CLIENT_RECONNECT_SECONDS = 30.0
 """The time after a member's start in which its clients may all reconnect at once.
 
 If the start takes longer, the clients' retries have spread out.
 """
 
 
-def swamped(observation: ClusterObservation) -> set[str]:
+def overloaded_hosts(observation: ClusterObservation) -> set[str]:
     """Return the hosts whose member has just started, and accepts connections but does not answer.
 
     A member that waits for a quorum looks the same. So in a cluster of several members, another one must be healthy.
@@ -38,4 +38,4 @@ def _has_just_started(host: HostObservation) -> bool:
     container = host.container
     if container is None or not container.running or not host.clock:  # `clock` is 0 if it could not be read.
         return False
-    return host.clock - container.created_ns / 1e9 < CLIENTS_RETURN
+    return host.clock - container.created_ns / 1e9 < CLIENT_RECONNECT_SECONDS

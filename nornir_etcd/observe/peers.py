@@ -11,16 +11,16 @@ from nornir_etcd.etcd_client.route import Route
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
-from nornir_etcd.model.state import live_list
+from nornir_etcd.model.state import quorum_member_list
 from nornir_etcd.observe.member import query_member
-from nornir_etcd.settings.addresses import endpoint
-from nornir_etcd.settings.problems import Unwanted
+from nornir_etcd.settings.addresses import parse_endpoint
+from nornir_etcd.settings.problems import InvalidValue
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.threads import ThreadPool
 
-AT_ONCE = 20
+MAX_PARALLEL_QUERIES = 20
 """Maximum number of unlisted members to query at the same time."""
-MOST_URLS = 4
+MAX_URLS = 4
 """Maximum number of client URLs to try for each unlisted member."""
 
 
@@ -35,17 +35,17 @@ def observe_unlisted(nr: Nornir, cluster: Cluster, observation: ClusterObservati
     Returns:
         The members' answers, by member ID.
     """
-    live = live_list(observation)
+    live = quorum_member_list(observation)
     expected = {host.peer_url for host in cluster.hosts}
     unlisted = [info for info in live.members if not expected & set(info.peer_urls)] if live else []
-    with ThreadPool(max_workers=AT_ONCE) as pool:
+    with ThreadPool(max_workers=MAX_PARALLEL_QUERIES) as pool:
         return dict(pool.map(lambda info: (info.id, _query_unlisted(nr, cluster, info)), unlisted))
 
 
 def _query_unlisted(nr: Nornir, cluster: Cluster, info: MemberInfo) -> EndpointObservation:
     if not info.client_urls:
         return _unqueried_endpoint("it has never started, so it has no client URL")
-    for url in info.client_urls[:MOST_URLS]:  # The controller may reach only one of the member's networks.
+    for url in info.client_urls[:MAX_URLS]:  # The controller may reach only one of the member's networks.
         answer = _query_at(nr, cluster, info, url)
         if not isinstance(answer.status, Unknown):
             break
@@ -59,8 +59,8 @@ def _query_at(nr: Nornir, cluster: Cluster, info: MemberInfo, url: str) -> Endpo
     if listed is None:
         return undialled
     try:
-        address, port = endpoint(url, CLIENT_PORT)
-    except Unwanted:
+        address, port = parse_endpoint(url, CLIENT_PORT)
+    except InvalidValue:
         return undialled
     settings = listed.settings.model_copy(update={"etcd_via": "direct", "etcd_address": address})
     member = Member(info.name or hexadecimal(info.id), address, settings, client_port=port, peer_port=None)

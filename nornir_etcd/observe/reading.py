@@ -14,10 +14,10 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME
-from nornir_etcd.etcd_client.keys import with_leases
+from nornir_etcd.etcd_client.keys import read_key_leases
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.ssh.tunnel import opened_tunnel
+from nornir_etcd.ssh.tunnel import existing_tunnel
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
@@ -117,7 +117,7 @@ def etcd_get(task: Task, key: str, *, prefix: bool = False, limit: int = 0, keys
     def read(client: MultiEndpointEtcd3Client) -> list[KeyValue]:
         read_range = partial(rpc.call_etcd, client, "KV/Range", client.timeout)
         answer = read_range(limit=limit, keys_only=keys_only, **keys)
-        pairs = with_leases(read_range, answer) if keys_only else answer.kvs
+        pairs = read_key_leases(read_range, answer) if keys_only else answer.kvs
         return [
             KeyValue(
                 pair.key.decode(errors="backslashreplace"),
@@ -144,6 +144,6 @@ def _run_read(task: Task, read: Callable[[MultiEndpointEtcd3Client], object]) ->
     try:
         return Result(task.host, result=read(task.host.get_connection(CONNECTION_NAME, task.nornir.config)))
     except NornirEtcdError as error:
-        tunnel = opened_tunnel(task.host)
-        cause = (tunnel.trouble() if tunnel else None) or error
+        tunnel = existing_tunnel(task.host)
+        cause = (tunnel.last_error() if tunnel else None) or error
         return Result(task.host, failed=True, exception=cause, result="; ".join(str(cause).splitlines()))

@@ -11,7 +11,7 @@ from OpenSSL import crypto
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import chain, keys
-from nornir_etcd.pki.leaf import USAGES_OF, LeafRequest
+from nornir_etcd.pki.leaf import REQUIRED_USAGES, LeafRequest
 
 _NO_CHECK_TIME = 0x200000
 """X509_V_FLAG_NO_CHECK_TIME (openssl/x509_vfy.h): this module checks dates itself, to suggest a remedy."""
@@ -20,7 +20,7 @@ _WEAK_HASHES = (hashes.MD5, hashes.SHA1)
 """The signature hashes that Go 1.18+ (InsecureAlgorithmError in crypto/x509) and OpenSSL 3 reject by default."""
 
 
-def faults(
+def certificate_faults(
     certificate_pem: bytes, key_pem: bytes, *, trusted_pem: bytes, request: LeafRequest, now: datetime
 ) -> list[str]:
     """Return why peers or clients would reject a certificate, and how it differs from the request.
@@ -47,8 +47,8 @@ def faults(
         public_key = keys.public_key_of(key_pem)
     except PkiError as error:
         return [f"unreadable ({error})"]
-    usages = USAGES_OF[request.usage]
-    cas = chain.issuers(leaf, intermediates, trusted, usages)
+    usages = REQUIRED_USAGES[request.usage]
+    cas = chain.build_chain(leaf, intermediates, trusted, usages)
     return [
         *([] if leaf.public_key() == public_key else ["the certificate does not match its key"]),
         *chain.unreadable_by_etcd(trusted),
@@ -65,11 +65,11 @@ def _chain_faults(
     if _is_weakly_signed(leaf):
         yield "signed with MD5 or SHA-1, which etcd refuses"
     elif cas:
-        yield from chain.limits(cas, usages) or _openssl_faults(leaf, cas)
+        yield from chain.ca_faults(cas, usages) or _openssl_faults(leaf, cas)
     else:
         names = ", ".join(f"'{certificates.subject_of(ca)}'" for ca in trusted)
         issuer = certificates.common_name(leaf.issuer)
-        if any(certificates.issued_by(leaf, ca) for ca in trusted):
+        if any(certificates.is_issued_by(leaf, ca) for ca in trusted):
             yield f"signed by '{issuer}', which does not chain to a root among the CAs {names}"
         else:
             yield f"not signed by the CA {names} but by '{issuer}'"
@@ -96,7 +96,7 @@ def _request_faults(leaf: x509.Certificate, info: certificates.CertificateInfo, 
     missing = [name for name in (*request.dns_names, *request.ip_addresses) if name.lower() not in names]
     if missing:
         yield f"lacks the name{'s' if len(missing) > 1 else ''} {', '.join(missing)}"
-    missing_usages = [usage for usage in USAGES_OF[request.usage] if usage not in info.usages]
+    missing_usages = [usage for usage in REQUIRED_USAGES[request.usage] if usage not in info.usages]
     key_usage = certificates.extension(leaf, x509.KeyUsage)
     if key_usage is not None and not key_usage.digital_signature:  # TLS 1.3 requires it (RFC 8446, 4.4.2.2)
         missing_usages.append("digitalSignature")

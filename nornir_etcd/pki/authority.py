@@ -85,7 +85,7 @@ def load_authority(
         raise PkiError(f"{name} does not match the private key", remedy=remedy)
     _check_dates(certificate, now)
     usages = tuple(certificates.USAGES)
-    issuers = () if chain.is_root(certificate) else chain.issuers(certificate, (), bundled, usages)
+    issuers = () if chain.is_root(certificate) else chain.build_chain(certificate, (), bundled, usages)
     if not (issuers or chain.is_root(certificate)):
         raise PkiError(
             f"{name} was issued by '{info.issuer}', and its file lacks the certificates up to a root",
@@ -93,7 +93,10 @@ def load_authority(
         )
     for issuer in issuers:
         _check_dates(issuer, now)
-    if problems := [*chain.unreadable_by_etcd([certificate, *bundled]), *chain.limits((certificate, *issuers), usages)]:
+    if problems := [
+        *chain.unreadable_by_etcd([certificate, *bundled]),
+        *chain.ca_faults((certificate, *issuers), usages),
+    ]:
         raise PkiError(f"etcd would not accept the {name}: {'; '.join(problems)}")
     return Authority(certificate, key, certificate_pem, issuers)
 

@@ -29,7 +29,7 @@ Verifying a signature takes up to a millisecond, and a file on a host may have h
 _MAX_CACHED_BYTES = 16 * 1024
 """The size up to which a parsed PEM text without a key is cached. Every check reads the same certificates."""
 
-DAMAGED_NAME = (ValueError, TypeError, KeyError)
+DAMAGED_NAME_ERRORS = (ValueError, TypeError, KeyError)
 """The errors that cryptography raises on access to a damaged name. Version 45 has KeyError for an unknown tag."""
 
 ANY_USAGE = "2.5.29.37.0"
@@ -145,7 +145,7 @@ def _certificate_info(certificate: x509.Certificate) -> CertificateInfo:
             key_type=keys.type_of(certificate.public_key()),
         )
     except (
-        *DAMAGED_NAME,
+        *DAMAGED_NAME_ERRORS,
         x509.DuplicateExtension,
         x509.UnsupportedGeneralNameType,
         UnsupportedAlgorithm,
@@ -183,23 +183,23 @@ def trust_anchors(leaf_pem: bytes, ca_pem: bytes, between: Sequence[bytes] = ())
     anchors: list[x509.Certificate] = []
     while pending:
         issued = pending.pop()
-        candidates = [ca for ca in trusted if is_named(ca, issued)][:_MAX_CERTIFICATES]
-        anchors += [ca for ca in candidates if ca not in anchors and issued_by(issued, ca)]
-        issuers = [ca for ca in intermediates if ca not in visited and issued_by(issued, ca)]
+        candidates = [ca for ca in trusted if is_named_issuer(ca, issued)][:_MAX_CERTIFICATES]
+        anchors += [ca for ca in candidates if ca not in anchors and is_issued_by(issued, ca)]
+        issuers = [ca for ca in intermediates if ca not in visited and is_issued_by(issued, ca)]
         pending += issuers
         visited += issuers
     return [ca.public_bytes(Encoding.PEM) for ca in anchors]
 
 
 @lru_cache(maxsize=256)
-def is_named(issuer: x509.Certificate, issued: x509.Certificate) -> bool:
+def is_named_issuer(issuer: x509.Certificate, issued: x509.Certificate) -> bool:
     """Return whether `issued` names `issuer` as its issuer, without checking the signature.
 
     The result is cached, because cryptography parses a name again on each access.
     """
     try:
         return issuer.subject == issued.issuer
-    except DAMAGED_NAME:
+    except DAMAGED_NAME_ERRORS:
         return False
 
 
@@ -231,7 +231,7 @@ def fingerprints(pem: bytes) -> frozenset[str]:
 
 
 @lru_cache(maxsize=256)
-def issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
+def is_issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     """Return whether `issuer` issued a certificate, by checking the issuer's name and the signature."""
     try:
         certificate.verify_directly_issued_by(issuer)
@@ -262,5 +262,5 @@ def subject_of(certificate: x509.Certificate) -> str:
     """Return a certificate's common name for a message, or a placeholder if the name is damaged."""
     try:
         return common_name(certificate.subject)
-    except DAMAGED_NAME:
+    except DAMAGED_NAME_ERRORS:
         return "(unreadable name)"

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import PublicKeyAlgorithmOID
 
-from nornir_etcd.pki.certificate import describe, extension, ip_address, is_named, issued_by, subject_of
+from nornir_etcd.pki.certificate import describe, extension, ip_address, is_issued_by, is_named_issuer, subject_of
 
 Chain = tuple[x509.Certificate, ...]
 """The CAs above a certificate: its issuer first, the root last."""
@@ -51,7 +51,7 @@ _MAILBOX = rf"[!-?A-~]+@{_LABELS}"
 
 def is_root(certificate: x509.Certificate) -> bool:
     """Return whether the certificate is its own issuer."""
-    return is_named(certificate, certificate)
+    return is_named_issuer(certificate, certificate)
 
 
 def is_ca(certificate: x509.Certificate) -> bool:
@@ -67,7 +67,7 @@ def may_sign(certificate: x509.Certificate) -> bool:
     return usage is None or usage.key_cert_sign
 
 
-def issuers(
+def build_chain(
     certificate: x509.Certificate,
     intermediates: Sequence[x509.Certificate],
     trusted: Sequence[x509.Certificate],
@@ -84,7 +84,7 @@ def issuers(
         usages: the extended key usages that the chain should allow (serverAuth, clientAuth).
     """
     chains = [cas for cas in _chains(certificate, (*trusted, *intermediates), ()) if cas[-1] in trusted]
-    return max(chains, key=lambda cas: (not limits(cas, usages), earliest_expiry(cas)), default=())
+    return max(chains, key=lambda cas: (not ca_faults(cas, usages), earliest_expiry(cas)), default=())
 
 
 def earliest_expiry(cas: Sequence[x509.Certificate]) -> datetime:
@@ -163,7 +163,7 @@ def _is_valid_constraint(name: _TextName) -> bool:
     return not text or re.fullmatch(_LABELS, text.removeprefix(".")) is not None
 
 
-def limits(cas: Sequence[x509.Certificate], usages: Collection[str]) -> list[str]:
+def ca_faults(cas: Sequence[x509.Certificate], usages: Collection[str]) -> list[str]:
     """Return the reasons why etcd would reject every certificate below these CAs; empty if there are none.
 
     Args:
@@ -201,7 +201,7 @@ def _chains(certificate: x509.Certificate, pool: Sequence[x509.Certificate], par
             and len(partial_chain) < _MAX_CHAIN_LENGTH
             and _allows_intermediates(issuer, len(partial_chain))
         )
-        if is_possible and issued_by(certificate, issuer):
+        if is_possible and is_issued_by(certificate, issuer):
             if is_root(issuer):
                 yield (*partial_chain, issuer)
             else:

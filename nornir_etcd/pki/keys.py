@@ -49,7 +49,7 @@ def make_key(key_type: KeyType) -> PrivateKey:
     return rsa.generate_private_key(_PUBLIC_EXPONENT, int(key_type.removeprefix("rsa-")))
 
 
-def make_like(public_key: object) -> PrivateKey:
+def make_key_like(public_key: object) -> PrivateKey:
     """Return a new private key with the type and size of `public_key`, but at least 2048 bits for RSA.
 
     Raises:
@@ -112,10 +112,10 @@ def first_key(pem: bytes) -> bytes:
 
     The key is not re-encoded, so its file is the same on the controller and on its host, whichever tool created it.
     """
-    return next(iter(blocks(pem)), b"")
+    return next(iter(key_blocks(pem)), b"")
 
 
-def blocks(pem: bytes) -> list[bytes]:
+def key_blocks(pem: bytes) -> list[bytes]:
     """Return all private keys in a PEM text, unchanged."""
     return [block[0].rstrip() + b"\n" for block in re.finditer(_KEY_BLOCK, pem)]
 

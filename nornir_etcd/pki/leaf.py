@@ -18,7 +18,7 @@ from nornir_etcd.pki.certificate import USAGES, CertificateInfo, extension, ip_a
 
 Usage = Literal["member", "client"]
 
-USAGES_OF: dict[Usage, tuple[str, ...]] = {"member": ("serverAuth", "clientAuth"), "client": ("clientAuth",)}
+REQUIRED_USAGES: dict[Usage, tuple[str, ...]] = {"member": ("serverAuth", "clientAuth"), "client": ("clientAuth",)}
 """The extended key usages of each kind of certificate.
 
 A member uses one certificate both as a server and as a client of its peers, which check for clientAuth
@@ -155,7 +155,9 @@ def issue(authority: Authority, request: LeafRequest, *, now: datetime) -> Leaf:
         .subject_name(distinguished_name(request.common_name))
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(key_usage(*key_usages(key)), critical=True)
-        .add_extension(x509.ExtendedKeyUsage([USAGES[usage] for usage in USAGES_OF[request.usage]]), critical=False)
+        .add_extension(
+            x509.ExtendedKeyUsage([USAGES[usage] for usage in REQUIRED_USAGES[request.usage]]), critical=False
+        )
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .add_extension(authority_key_identifier(authority), critical=False)
     )
@@ -252,7 +254,7 @@ def expiry(ca_not_after: datetime, request: LeafRequest, *, now: datetime) -> da
     return min(now + timedelta(days=request.days), ca_not_after)
 
 
-def shortfall(ca: CertificateInfo, request: LeafRequest, *, now: datetime) -> str | None:
+def short_lifetime_warning(ca: CertificateInfo, request: LeafRequest, *, now: datetime) -> str | None:
     """Return a warning if the CA's expiry would shorten a certificate that is issued now; otherwise None."""
     if expiry(ca.not_after, request, now=now) < ca.not_after:
         return None

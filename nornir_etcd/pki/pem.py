@@ -12,9 +12,9 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_der_priv
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.certificate import DAMAGED_NAME
+from nornir_etcd.pki.certificate import DAMAGED_NAME_ERRORS
 
-_PARSE_ERRORS = (*DAMAGED_NAME, UnsupportedAlgorithm, x509.InvalidVersion)
+_PARSE_ERRORS = (*DAMAGED_NAME_ERRORS, UnsupportedAlgorithm, x509.InvalidVersion)
 """The errors that cryptography raises for a file that has another format or is damaged."""
 
 _BEGIN_IN_BASE64 = b"LS0tLS1CRUdJTi"
@@ -22,7 +22,7 @@ _PKCS12 = rb"(?s)0.{1,5}\x02\x01\x03"
 """The start of a PKCS#12 file: a sequence with version 3 (RFC 7292, 4). Other formats have 0, 1 or no version."""
 
 
-def text(content: bytes, source: object) -> bytes:
+def to_pem(content: bytes, source: object) -> bytes:
     """Return a file's content as normalised PEM, ready for `certificate.only_certificates` and `keys.first_key`.
 
     Args:
@@ -55,7 +55,7 @@ def text(content: bytes, source: object) -> bytes:
     return b""
 
 
-def fault(content: bytes) -> str:
+def describe_unloadable(content: bytes) -> str:
     """Return a description of a file that could not be loaded, such as "an empty file"; empty if none fits."""
     ascii_text = content.replace(b"\0", b"")
     if not ascii_text.strip():

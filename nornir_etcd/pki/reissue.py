@@ -63,7 +63,7 @@ def reissue(
     """
     certificate = load_certificate(pem)
     describe(pem)  # This raises PkiError if the extensions are unreadable.
-    key = keys.make_like(certificate.public_key())
+    key = keys.make_key_like(certificate.public_key())
     builder = x509.CertificateBuilder().subject_name(_new_subject(certificate.subject, exchange))
     for extension in certificate.extensions:
         value: x509.ExtensionType = extension.value

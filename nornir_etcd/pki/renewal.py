@@ -4,15 +4,15 @@ from datetime import datetime, timedelta
 
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import chain
-from nornir_etcd.pki.acceptance import faults
+from nornir_etcd.pki.acceptance import certificate_faults
 from nornir_etcd.pki.certificate import CertificateInfo
-from nornir_etcd.pki.leaf import LeafRequest, expiry, shortfall
+from nornir_etcd.pki.leaf import LeafRequest, expiry, short_lifetime_warning
 
-ASKED_FOR = "renewal was asked for"
+FORCED_REASON = "renewal was asked for"
 """The reason that is shown for a forced renewal of a certificate that is not due."""
 
 
-def due(  # noqa: PLR0913 - the decision depends on all of them
+def renewal_reason(  # noqa: PLR0913 - the decision depends on all of them
     certificate_pem: bytes | None,
     key_pem: bytes | None,
     *,
@@ -48,14 +48,16 @@ def due(  # noqa: PLR0913 - the decision depends on all of them
         return "the key is missing"
     if ca_pem is None:
         return "the CA that signed it is missing"
-    for fault in faults(certificate_pem, key_pem, trusted_pem=ca_pem, request=request, now=now):
+    for fault in certificate_faults(certificate_pem, key_pem, trusted_pem=ca_pem, request=request, now=now):
         return fault
     ca, *bundled_cas = certificates.load_all(ca_pem)
-    until = expiry(chain.earliest_expiry((ca, *chain.issuers(ca, (), bundled_cas))), request, now=now)
-    return due_by_date(certificates.describe(certificate_pem), until, now=now, renew_days=renew_days, force=force)
+    until = expiry(chain.earliest_expiry((ca, *chain.build_chain(ca, (), bundled_cas))), request, now=now)
+    return renewal_reason_by_date(
+        certificates.describe(certificate_pem), until, now=now, renew_days=renew_days, force=force
+    )
 
 
-def due_by_date(
+def renewal_reason_by_date(
     info: CertificateInfo, until: datetime, *, now: datetime, renew_days: int, force: bool = False
 ) -> str | None:
     """Return why an otherwise usable certificate must be renewed (near expiry, or forced); otherwise None.
@@ -75,10 +77,10 @@ def due_by_date(
             return f"expired on {info.not_after:%Y-%m-%d}"
         days = certificates.days_left(info, now)
         return f"expires in {days} day{'' if days == 1 else 's'} (due with fewer than {renew_days} left)"
-    return ASKED_FOR if force else None
+    return FORCED_REASON if force else None
 
 
-def with_shortfall(reason: str, ca: CertificateInfo, request: LeafRequest, *, now: datetime) -> str:
+def append_lifetime_warning(reason: str, ca: CertificateInfo, request: LeafRequest, *, now: datetime) -> str:
     """Return the reason for a renewal, with a warning if the CA expires before the new certificate would."""
-    warning = shortfall(ca, request, now=now)
+    warning = short_lifetime_warning(ca, request, now=now)
     return f"{reason}; {warning}" if warning else reason

@@ -2,12 +2,14 @@
 
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import ClusterState, hiding_refusal
+from nornir_etcd.model.state import ClusterState, denial_hiding_quorum
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import interrupted_hosts
 from nornir_etcd.plan.step import Plan
 
-WORKING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs status and nightly work"
+COMMANDS_WITHOUT_MUTUAL_TLS = (
+    "verify, backup, usage, maintain, move-leader, safe-to-stop, certs status and nightly work"
+)
 
 
 def tls_refusal(cluster: Cluster, command: str, remedy: str) -> Refusal | None:
@@ -23,7 +25,7 @@ def tls_refusal(cluster: Cluster, command: str, remedy: str) -> Refusal | None:
     values = {f"etcd_{port}_tls: {host.tls(port)}" for host in cluster.hosts for port in ("client", "peer")}
     found = ", ".join(sorted(value for value in values if not value.endswith("mutual")))
     problem = f"{command} needs mutual TLS on all ports, but the inventory has {found}"
-    return Refusal("tls.not_mutual", cluster.name, problem, remedy=f"{remedy}; {WORKING}")
+    return Refusal("tls.not_mutual", cluster.name, problem, remedy=f"{remedy}; {COMMANDS_WITHOUT_MUTUAL_TLS}")
 
 
 def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = False) -> Refusal | None:
@@ -34,7 +36,7 @@ def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = 
         planned: the plan. If the denial hides a quorum, the planner has assumed that the cluster is down.
         replaces_data: whether the plan may replace the data of all members.
     """
-    if refusal := hiding_refusal(state):
+    if refusal := denial_hiding_quorum(state):
         # Members with expired certificates deny every client. Their renewal has its own guard, `may_serve_refusals`.
         begins_to_replace = replaces_data and not interrupted_hosts(state)
         # In a cluster that nornir-etcd built, a port without TLS means another tool's etcd or an edited file. The plan

@@ -7,16 +7,16 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from nornir_etcd.etcd.log import damage, fatal_messages, initial_check, quoted_message
+from nornir_etcd.etcd.log import fatal_messages, find_damage, initial_check_hashes, quoted_message
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import EndpointObservation
-from nornir_etcd.model.state import ClusterState, is_itself
+from nornir_etcd.model.state import ClusterState, answers_as_listed
 from nornir_etcd.plan.hashes import hash_disagreement
 from nornir_etcd.unknown import Unknown
 
-NAMING = (3, 6)
+FIRST_SERIES_WITH_MAJORITY_CHECK = (3, 6)
 """The first release series whose compact hash check blames the members that differ from a majority of all members.
 
 See checkPeerHashes in server/etcdserver/corrupt.go.
@@ -32,7 +32,7 @@ class CorruptionSign(NamedTuple):
     certain: bool = False
 
 
-def damages(state: ClusterState) -> dict[str, str]:
+def corruption_evidence(state: ClusterState) -> dict[str, str]:
     """Return the hosts whose data is certainly corrupt.
 
     A log describes the data at the last start, so observe again before any change.
@@ -50,7 +50,7 @@ def damages(state: ClusterState) -> dict[str, str]:
     return {name: "; ".join(texts) for name, texts in evidence.items()}
 
 
-def doubts(state: ClusterState) -> list[str]:
+def corruption_doubts(state: ClusterState) -> list[str]:
     """Return signs of possible corruption, if it is uncertain whether data is corrupt or whose; one line each."""
     return [f"{sign.host or state.name}: {sign.text}" for sign in _signs(state) if not sign.certain]
 
@@ -108,7 +108,7 @@ def _why_alarms_may_mislead(state: ClusterState, named: Collection[int]) -> str:
     statuses = (member.status for member in state.on(state.healthy))
     # The storage version is the cluster version, which is the lowest release series among the members.
     storage = [version.series for status in statuses if status and (version := version_or_none(status.storage_version))]
-    if not storage or min(storage) < NAMING:
+    if not storage or min(storage) < FIRST_SERIES_WITH_MAJORITY_CHECK:
         return "releases before 3.6 compare only with the leader"
     if 2 * sum(info.id in named for info in state.voters) >= len(state.voters):
         return "alarms name at least half of the voters"
@@ -135,7 +135,7 @@ def _signs_from_hashes(state: ClusterState) -> Iterator[CorruptionSign]:
     agreeing = ", ".join(sorted(differing.majority))
     for name in differing.minority:
         text = f"its hash ({differing.hashes[name]:08x}) differs at the same revision from that of {agreeing}"
-        if is_itself(state.member(name), state.member_list):
+        if answers_as_listed(state.member(name), state.member_list):
             yield CorruptionSign(name, f"{text}, a majority of all voters", certain=True)
         else:
             yield CorruptionSign(name, f"{text}; another member answers at its address")
@@ -151,9 +151,9 @@ def _signs_from_log(member: MemberState, state: ClusterState) -> Iterator[Corrup
         return
     if isinstance(lines, Unknown):
         yield CorruptionSign(member.name, f"it does not run, and its log is not known: {lines.reason}")
-    elif reason := damage(lines):
+    elif reason := find_damage(lines):
         yield CorruptionSign(member.name, f"it refuses to start: {reason}", certain=True)
-    elif (peers_by_hash := initial_check(lines)) is not None:
+    elif (peers_by_hash := initial_check_hashes(lines)) is not None:
         yield _initial_check_sign(member, peers_by_hash, state)
     elif messages := fatal_messages(lines):
         yield CorruptionSign(member.name, f'it does not run; its log ends with "{quoted_message(messages[0])}"')

@@ -6,8 +6,8 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.store_content import StoreContent
-from nornir_etcd.plan.apiserver.endpoints import before_restarts, followers
-from nornir_etcd.plan.certificates.ca_rotation import Rotation
+from nornir_etcd.plan.apiserver.endpoints import hosts_to_update, plan_updates_before_restarts
+from nornir_etcd.plan.certificates.ca_rotation import RotationOptions
 from nornir_etcd.plan.certificates.existing import CertificatePlan
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import (
@@ -18,21 +18,21 @@ from nornir_etcd.plan.deployment import (
     rolling_restart,
 )
 from nornir_etcd.plan.deployment.diffs import definition_diffs
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.members import data_directory
-from nornir_etcd.plan.members.planner import joins, plan_members
+from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
 from nornir_etcd.plan.step import Plan, ordered_waves
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.plan.upgrade.policy import release_refusals
 
 
-def plan_deploy(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+def plan_deploy(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to bring the existing members in line with the inventory. Once they are, plan for hosts that join."""
     lost = frozenset(member.name for member in state.members if member.replaced_cluster)
     if lost and state.member_list is None:  # First start the new cluster that has replaced the cluster of these hosts.
         return _plan_existing_members(desired, state, store, lost)
     # If another tool built the cluster, that tool may have removed a host that is still in the inventory.
-    new = joins(state) if state.cluster.managed else joins(state) & lost
+    new = hosts_to_join(state) if state.cluster.managed else hosts_to_join(state) & lost
     has_learner = len(state.voters) < len(state.listed)
     if not new & desired.scope or not has_learner:  # Otherwise no member is restarted until the learner votes.
         planned = _plan_existing_members(desired, state, store, new)
@@ -44,9 +44,11 @@ def plan_deploy(desired: Desired, state: ClusterState, store: StoreContent) -> P
     return plan_members(desired, state, store)
 
 
-def _plan_existing_members(desired: Desired, state: ClusterState, store: StoreContent, new: frozenset[str]) -> Plan:
+def _plan_existing_members(
+    desired: DesiredState, state: ClusterState, store: StoreContent, new: frozenset[str]
+) -> Plan:
     """Plan the changes on hosts that are members or that bootstrap the cluster. The hosts in `new` join later."""
-    if moved := data_directory.moved_members(state):
+    if moved := data_directory.moved_member_refusals(state):
         return Plan(refusals=tuple(moved), final=True)
     scope = desired.scope - new
     first_start = _first_starts(state) - new
@@ -65,25 +67,25 @@ def _plan_existing_members(desired: Desired, state: ClusterState, store: StoreCo
     certificates = plan_certificates(desired._replace(scope=scope), state, store, bootstrap=unprepared)
     diffs = definition_diffs(state, desired.definitions, scope)
     settling = state.restarting & state.healthy  # The manifests of these members may only have been touched.
-    awaits = tuple(rolling_restart.awaits(state, scope - (diffs.keys() - settling)))
+    awaits = tuple(rolling_restart.await_steps(state, scope - (diffs.keys() - settling)))
     # The steps that wait come first, so the awaited members are healthy before any member is stopped.
     awaited = frozenset(step.host for step in awaits)
     state_after_waits = replace(state, healthy=state.healthy | awaited, restarting=state.restarting - awaited)
     (together, *alone), doubtful = rolling_restart.plan_starts(state, diffs)
-    rolling, unsafe = rolling_restart.rolling(desired, state_after_waits, diffs)
-    unprovable = rolling_restart.unprovable(state, awaited | diffs.keys())
+    rolling, unsafe = rolling_restart.plan_rolling_restart(desired, state_after_waits, diffs)
+    unprovable = rolling_restart.unverifiable_start_refusals(state, awaited | diffs.keys())
     refusals += [*certificates.refusals, *doubtful, *unsafe, *unprovable]
     if rolling:
         refusals += rolling_restart.restart_refusals(state, awaited | diffs.keys() | new)
     if refusals:
         return Plan(refusals=tuple(refusals))
     notes = (*ansible_role.role_notes(state, desired.definitions), *certificates.notes, *moves.move_notes(state, diffs))
-    if not desired.accept_downtime and (doubts := list(rolling_restart.in_doubt(state, diffs))):
+    if not desired.accept_downtime and (doubts := list(rolling_restart.may_serve_refusals(state, diffs))):
         return _certificates_first(certificates, doubts, notes)
-    waves = [images.pulls(state, scope), *certificates.copy_waves(state), together + awaits, *alone]
-    clients = before_restarts(desired, state) if desired.find(Rotation) is None else ()
+    waves = [images.pull_steps(state, scope), *certificates.copy_waves(state), together + awaits, *alone]
+    clients = plan_updates_before_restarts(desired, state) if desired.find(RotationOptions) is None else ()
     # API servers only get the endpoints of members that are known to run.
-    again = state.member_list is None and any(waves) and bool(followers(desired, state))
+    again = state.member_list is None and any(waves) and bool(hosts_to_update(desired, state))
     return Plan(ordered_waves(certificates.issue, [*waves, *clients, *rolling]), notes=notes, again=again)
 
 

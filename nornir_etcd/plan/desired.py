@@ -34,7 +34,7 @@ AS_DUE = Renewal()
 """The default renewal, which covers only certificates that are due."""
 
 
-class Desired(NamedTuple):
+class DesiredState(NamedTuple):
     """The expected state of one cluster and the command's inputs, which every planner and every action gets.
 
     Attributes:
@@ -76,7 +76,11 @@ class Desired(NamedTuple):
             raise RuntimeError(f"the command has no input {kind.__name__}; add one to its `Command.inputs`")
         return default
 
-    def with_inputs(self, *values: object) -> Desired:
+    def with_inputs(self, *values: object) -> DesiredState:
         """Return a copy with these inputs, which replace earlier inputs of the same types."""
         by_type = {type(value): value for value in (*self.inputs, *values)}
         return self._replace(inputs=tuple(by_type.values()))
+
+
+# Programs that were written for an earlier release import this name.
+Desired = DesiredState

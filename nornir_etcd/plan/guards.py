@@ -3,7 +3,7 @@
 A guard refuses a cluster for a basic problem, so that the operator sees the cause and not its many consequences.
 """
 
-from nornir_etcd.model.in_place import reasons
+from nornir_etcd.model.in_place import flag_change_reasons
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, list_disagreement
 from nornir_etcd.plan.actions import Action
@@ -11,19 +11,19 @@ from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.deployment import other_tools, releases
 from nornir_etcd.plan.deployment.edits import edit_refusals
 from nornir_etcd.plan.deployment.origin import origin_refusals
-from nornir_etcd.plan.deployment.restart_method import putting_back
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.deployment.restart_method import put_back_steps
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan, rewritten_hosts
 
 
-def interrupted_restart(desired: Desired, state: ClusterState) -> Plan | None:
+def interrupted_restart(desired: DesiredState, state: ClusterState) -> Plan | None:
     """Plan to put back the manifests that an interrupted restart has taken out; None if there are none."""
-    if steps := putting_back(state, desired.scope):
+    if steps := put_back_steps(state, desired.scope):
         return Plan((steps,), notes=("the next steps are planned after that",), again=True)
     return None
 
 
-def only_endpoints(_desired: Desired, state: ClusterState) -> list[Refusal]:
+def only_endpoints(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse a cluster that has no inventory."""
     if state.cluster.declared:
         return []
@@ -37,55 +37,55 @@ def only_endpoints(_desired: Desired, state: ClusterState) -> list[Refusal]:
     ]
 
 
-def differing_lists(_desired: Desired, state: ClusterState) -> list[Refusal]:
+def differing_lists(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse a cluster whose members report different member lists."""
     unclear = list_disagreement(state)
     return [unclear.refusal("cluster.differing_lists", state.name)] if unclear else []
 
 
-def unfinished_replacement(_desired: Desired, state: ClusterState) -> list[Refusal]:
+def unfinished_replacement(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse a cluster whose restore or recovery was interrupted."""
     interruption = progress.interruption(state)
     return [interruption.refusal("restore.interrupted", state.name)] if interruption else []
 
 
-def unfinished_restore(desired: Desired, state: ClusterState) -> list[Refusal]:
+def unfinished_restore(desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse a cluster whose restore was interrupted. An interrupted recovery may continue."""
     return unfinished_replacement(desired, state) if progress.interrupted_command(state) == "restore" else []
 
 
-def newer_data(_desired: Desired, state: ClusterState) -> list[Refusal]:
+def newer_data(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse to start a cluster that is down with an older release than that of its data."""
     refusal = releases.downgrade_refusal(state) if state.member_list is None else None
     return [refusal] if refusal else []
 
 
-def other_etcd(_desired: Desired, state: ClusterState) -> list[Refusal]:
+def other_etcd(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse hosts whose etcd is not the member in the inventory. This suffices for commands that write no files."""
     return origin_refusals(state, data=False, files=False)
 
 
-def other_files(_desired: Desired, state: ClusterState) -> list[Refusal]:
+def other_files(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse hosts whose etcd process or files do not match the inventory."""
     return origin_refusals(state, data=False)
 
 
-def other_data(_desired: Desired, state: ClusterState) -> list[Refusal]:
+def other_data(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse hosts whose etcd process, files or data directory do not match the inventory."""
     return origin_refusals(state)
 
 
-def unknown_start(desired: Desired, state: ClusterState) -> list[Refusal]:
+def unknown_start(desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse hosts that do not match the inventory, and members that nornir-etcd cannot stop and start."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "new hosts"))
 
 
-def uneditable_settings(desired: Desired, state: ClusterState) -> list[Refusal]:
+def uneditable_settings(desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse what `unknown_start` refuses, and members whose settings differ in a file that cannot be edited."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "settings"))
 
 
-def uneditable_release(desired: Desired, state: ClusterState) -> list[Refusal]:
+def uneditable_release(desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse what `uneditable_settings` refuses, and members whose release cannot be changed."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "release"))
 
@@ -94,7 +94,7 @@ UNCLEAR_CLUSTER = (only_endpoints, differing_lists, unfinished_replacement)
 """The guards of every command that changes a cluster and keeps its data."""
 
 
-def beside_other_tools(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
+def with_other_tool_notes(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Return the plan with notes on how the tool that built an adopted cluster will treat the changes.
 
     The plan is refused if it replaces a binary with which another etcd on the host could not start.
@@ -103,10 +103,10 @@ def beside_other_tools(planned: Plan, desired: Desired, state: ClusterState) -> 
         return planned
     diffs = {step.host for step in planned.steps if step.diff}
     changed = [member for member in state.on(rewritten_hosts(planned) & diffs) if not member.is_moving]
-    if refusals := tuple(other_tools.program_refusals(changed, desired)):
+    if refusals := tuple(other_tools.shared_binary_refusals(changed, desired)):
         return Plan(refusals=refusals, notes=planned.notes)
     edits = [step for step in planned.steps if step.diff]
-    planned = planned.noting(edits, (*reasons(changed), *other_tools.tool_notes(changed, desired)))
+    planned = planned.noting(edits, (*flag_change_reasons(changed), *other_tools.tool_notes(changed, desired)))
     unread = {host.name for host in state.leaving if host.host.error is not None}
     for step in planned.steps:
         if step.action is Action.CLEAR_MEMBER:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import ClusterState, is_itself
+from nornir_etcd.model.state import ClusterState, answers_as_listed
 
 
 class Disagreement(NamedTuple):
@@ -26,7 +26,7 @@ class Disagreement(NamedTuple):
         return tuple(name for name in self.hashes if self.majority and name not in self.majority)
 
 
-def comparable(state: ClusterState) -> list[dict[str, int]]:
+def comparable_hashes(state: ClusterState) -> list[dict[str, int]]:
     """Return the groups of comparable hashes, by host. Only a deep observation has hashes."""
     groups: dict[tuple[int, int], dict[str, int]] = defaultdict(dict)
     for member in state.members:
@@ -36,10 +36,10 @@ def comparable(state: ClusterState) -> list[dict[str, int]]:
     return list(groups.values())
 
 
-def agree(state: ClusterState) -> bool:
+def hashes_agree(state: ClusterState) -> bool:
     """Return whether all voters certainly have the same data, by the hashes from a deep observation."""
     voters = {info.id for info in state.voters}
-    for hashes in comparable(state):
+    for hashes in comparable_hashes(state):
         statuses = (member.status for member in state.on(hashes))
         if voters <= {status.member_id for status in statuses if status}:
             return len(set(hashes.values())) == 1
@@ -52,7 +52,7 @@ def hash_disagreement(state: ClusterState) -> Disagreement | None:
     The majority is counted over all voters, including those without a hash. Learners are compared but not counted. An
     etcd that is not the expected member at its address is treated like a learner.
     """
-    for hashes in comparable(state):
+    for hashes in comparable_hashes(state):
         if len(set(hashes.values())) > 1:
             votes = Counter(hashes[member.name] for member in state.on(hashes) if _is_voter(member, state))
             voters = len(state.voters) or len(state.members)
@@ -62,4 +62,4 @@ def hash_disagreement(state: ClusterState) -> Disagreement | None:
 
 
 def _is_voter(member: MemberState, state: ClusterState) -> bool:
-    return state.member_list is None or (is_itself(member, state.member_list) and member.entry in state.voters)
+    return state.member_list is None or (answers_as_listed(member, state.member_list) and member.entry in state.voters)

@@ -9,7 +9,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.own_urls import is_cut_off
-from nornir_etcd.model.state import ClusterState, is_blind, is_healthy, named_leaders
+from nornir_etcd.model.state import ClusterState, is_blind, is_healthy, reported_leaders
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.unknown import Unknown
@@ -79,7 +79,7 @@ def margin(entries: Sequence[LiveMember], awaited: Collection[int] = ()) -> Marg
     return Margin(staying=sum(entry.healthy is True or entry.id in awaited for entry in voters), voters=len(voters))
 
 
-def unasked(entries: Sequence[LiveMember], state: ClusterState) -> Iterator[str]:
+def unknown_health_notes(entries: Sequence[LiveMember], state: ClusterState) -> Iterator[str]:
     """Yield a note for each voter that counts as down only because its health is unknown."""
     for entry in entries:
         if entry.healthy is None and not entry.is_learner:
@@ -91,4 +91,4 @@ def unasked(entries: Sequence[LiveMember], state: ClusterState) -> Iterator[str]
 
 def leader_of(state: ClusterState) -> int:
     """Return the leader's member ID, from the newest term; 0 if unknown."""
-    return max(named_leaders(endpoints_of(state).values()), default=0)
+    return max(reported_leaders(endpoints_of(state).values()), default=0)

@@ -10,10 +10,10 @@ import re
 import shlex
 from collections.abc import Iterator
 
-from nornir_etcd.deployment.files.pod import on_host
+from nornir_etcd.deployment.files.pod import to_host_path
 from nornir_etcd.deployment.files.process import FILE_FLAGS
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.machine import FSTAB, Boot, Disks, DiskUnit, Mounted, MountEntry
+from nornir_etcd.model.machine import FSTAB, Boot, Disks, DiskUnit, MountedFileSystem, MountEntry
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -74,7 +74,7 @@ def _wal_of_container(member: MemberState) -> str:
     process = member.host.process
     if process is None or isinstance(process.flags, Unknown) or not process.flags.get("wal-dir"):
         return ""
-    return on_host(process.mounts, process.flags["wal-dir"])
+    return to_host_path(process.mounts, process.flags["wal-dir"])
 
 
 def _with_sources(needed: dict[str, str], disks: Disks) -> dict[str, str]:
@@ -91,13 +91,13 @@ def _is_below(path: str, folder: str) -> bool:
     return bool(folder) and f"{path}/".startswith(f"{folder.rstrip('/')}/")
 
 
-def _mounts_above(path: str, disks: Disks) -> list[Mounted]:
+def _mounts_above(path: str, disks: Disks) -> list[MountedFileSystem]:
     """Return the mounts that contain a path, outermost first. If two share a mount point, the later mount counts."""
     by_path = {mount.path: mount for mount in disks.mounted if _is_below(path, mount.path) and mount.type != "autofs"}
     return [by_path[place] for place in sorted(by_path)]
 
 
-def _is_bound_to_itself(mount: Mounted, disks: Disks) -> bool:
+def _is_bound_to_itself(mount: MountedFileSystem, disks: Disks) -> bool:
     """Whether a folder is bind-mounted onto itself, so that nothing is lost without the mount.
 
     The kubelet and Docker make such a mount of their own folders, to change the propagation of mounts below them.
@@ -179,13 +179,13 @@ def _is_mounted_at_boot(entry: MountEntry, boot: Boot) -> bool:
     return name in units and _is_wanted_by_service(units[name], boot)
 
 
-def _is_mounted_by_service(mount: Mounted, member: MemberState) -> bool:
+def _is_mounted_by_service(mount: MountedFileSystem, member: MemberState) -> bool:
     """Whether the member's unit mounts this file system itself, with mount(8) in ExecStartPre."""
     lines = re.findall(r"(?m)^ExecStartPre=.*\bmount (.*)", member.definition or "")
     return any(mount.path in re.split(r"[\s\"';]", line) for line in lines)
 
 
-def _remount_fault(mount: Mounted, boot: Boot, subject: str) -> Maybe[Fault | None]:
+def _remount_fault(mount: MountedFileSystem, boot: Boot, subject: str) -> Maybe[Fault | None]:
     """Return a fault if a current mount would be missing after a reboot. `subject` begins the message."""
     disks = boot.disks
     name = unit_name(mount.path, "mount")
@@ -221,7 +221,7 @@ def _why_not_mounted(unit: DiskUnit, entries: list[MountEntry]) -> Fault:
     return Fault(f"{unit.name} is not enabled", remedy)
 
 
-def _source_fault(entry: MountEntry, mount: Mounted, disks: Disks, subject: str) -> Maybe[Fault | None]:
+def _source_fault(entry: MountEntry, mount: MountedFileSystem, disks: Disks, subject: str) -> Maybe[Fault | None]:
     """Return a fault if an fstab line names a different source than the source that is mounted."""
     problem = f"{subject}, for which {FSTAB} names {entry.source}"
     remedy = f"correct that line; `findmnt -o +UUID {shlex.quote(mount.path)}` on the host shows what is mounted"
@@ -240,7 +240,7 @@ def _is_missing(entry: MountEntry, disks: Disks) -> bool:
     return entry.source in disks.missing and bool(is_plain)
 
 
-def _is_other_source(entry: MountEntry, mount: Mounted, disks: Disks) -> bool:
+def _is_other_source(entry: MountEntry, mount: MountedFileSystem, disks: Disks) -> bool:
     source = disks.real.get(entry.source, "")
     if entry.type in IN_MEMORY:
         return mount.type not in IN_MEMORY
@@ -306,7 +306,7 @@ def may_be_unmounted(member: MemberState) -> bool:
     return all(mount.path != data for mount in boot.disks.mounted)
 
 
-def mount_first(member: MemberState, remedy: str) -> str:
+def with_mount_advice(member: MemberState, remedy: str) -> str:
     """Return a remedy that gives up a member's data, preceded by the advice to look for an unmounted disk if needed."""
     if not may_be_unmounted(member):
         return remedy

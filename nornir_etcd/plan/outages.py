@@ -13,7 +13,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, is_blind
-from nornir_etcd.plan.gate.question import SEE, Question, main_objection
+from nornir_etcd.plan.gate.question import SEE_VERIFY, Question, main_objection
 from nornir_etcd.plan.gate.start import no_return
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Unknown
@@ -87,11 +87,11 @@ def outage_refusal(down: Sequence[Outage], done: Collection[str], *, accept_unkn
     for outage in down:
         if outage.host in done and outage.is_certain:
             problem = f"it counts as done, but {outage.problem}, so the runbook may break the next host too"
-            return Refusal("turn.done_but_down", outage.host, problem, remedy=f"repair it first, {SEE}")
+            return Refusal("turn.done_but_down", outage.host, problem, remedy=f"repair it first, {SEE_VERIFY}")
     if not down or accept_unknown:
         return None
     problem = f"{down[0].problem}, and it is not known whether this runbook has caused that"
-    remedy = f"repair it first, {SEE}, or pass {argument('accept_unknown', '=True')}"
+    remedy = f"repair it first, {SEE_VERIFY}, or pass {argument('accept_unknown', '=True')}"
     return Refusal("turn.other_down", down[0].host, problem, remedy=remedy)
 
 

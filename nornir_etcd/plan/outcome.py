@@ -9,7 +9,7 @@ from nornir_etcd.plan.step import Plan
 from nornir_etcd.unknown import Unknown
 
 
-def situation(planned: Plan, store: StoreContent) -> Hashable:
+def progress_key(planned: Plan, store: StoreContent) -> Hashable:
     """Return a key that is equal for two plans of a run only if the run made no progress between them.
 
     The key includes the trusted CAs, because different phases of a CA rotation may have equal steps.
@@ -22,7 +22,7 @@ def is_repeated(planned: Plan, store: StoreContent, earlier: Sequence[tuple[Plan
 
     Details may differ in each iteration. For example, a learner that is added again gets a new member ID.
     """
-    if situation(planned, store) in [situation(*before) for before in earlier]:
+    if progress_key(planned, store) in [progress_key(*before) for before in earlier]:
         return True
     return [_outline(*before) for before in earlier].count(_outline(planned, store)) > 1
 

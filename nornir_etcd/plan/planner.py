@@ -8,8 +8,8 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.deployment.edits import join_refusals
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.gate.steps import gated
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.gate.steps import gate_plan
 from nornir_etcd.plan.guards import UNCLEAR_CLUSTER, other_data
 from nornir_etcd.plan.members.data_directory import ownership_refusals
 from nornir_etcd.plan.quorum import login_refusal
@@ -36,17 +36,17 @@ class Planner(NamedTuple):
             controller's access to the cluster, or if it was one of several phases.
     """
 
-    decides: Callable[[Desired, ClusterState, StoreContent], Plan]
-    resumes: Callable[[Desired, ClusterState], Plan | None] | None = None
-    refuses: tuple[Callable[[Desired, ClusterState], Iterable[Refusal]], ...] = (other_data, *UNCLEAR_CLUSTER)
-    completes: tuple[Callable[[Plan, Desired, ClusterState], Plan], ...] = ()
+    decides: Callable[[DesiredState, ClusterState, StoreContent], Plan]
+    resumes: Callable[[DesiredState, ClusterState], Plan | None] | None = None
+    refuses: tuple[Callable[[DesiredState, ClusterState], Iterable[Refusal]], ...] = (other_data, *UNCLEAR_CLUSTER)
+    completes: tuple[Callable[[Plan, DesiredState, ClusterState], Plan], ...] = ()
     needs_hosts: bool = True
     for_some_hosts: str = ""
     covers_cluster: bool = False
     rounds: int = 3
 
 
-def plan(planner: Planner, desired: Desired, observation: ClusterObservation, store: StoreContent) -> Plan:
+def plan(planner: Planner, desired: DesiredState, observation: ClusterObservation, store: StoreContent) -> Plan:
     """Run a command's guards, its planner and the gate, and return the plan. A refused plan has no steps."""
     state = cluster_state(desired.cluster, observation)
     if planner.covers_cluster:
@@ -58,7 +58,7 @@ def plan(planner: Planner, desired: Desired, observation: ClusterObservation, st
     if planner.needs_hosts and (unreadable := _unreadable_refusals(desired, state)):
         return Plan(refusals=(*unreadable, *_suggest_readable_hosts(planner, desired, state, store)))
     planned = planner.decides(desired, state, store)
-    planned = gated(planned, state, desired.definitions, accept_downtime=desired.accept_downtime)
+    planned = gate_plan(planned, state, desired.definitions, accept_downtime=desired.accept_downtime)
     planned = _refuse_if_unable_to_start(planned, desired, state)
     for complete in planner.completes:
         if not planned.refusals:
@@ -66,7 +66,7 @@ def plan(planner: Planner, desired: Desired, observation: ClusterObservation, st
     return planned
 
 
-def _unreadable_refusals(desired: Desired, state: ClusterState) -> list[Refusal]:
+def _unreadable_refusals(desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Return refusals for the selected hosts that could not be read. Without a quorum, all hosts must be readable."""
     members = state.on(desired.scope) if state.phase == "live" else state.members
     errors = [member.host.unreadable for member in members if member.host.error is not None]
@@ -74,7 +74,7 @@ def _unreadable_refusals(desired: Desired, state: ClusterState) -> list[Refusal]
 
 
 def _suggest_readable_hosts(
-    planner: Planner, desired: Desired, state: ClusterState, store: StoreContent
+    planner: Planner, desired: DesiredState, state: ClusterState, store: StoreContent
 ) -> list[Refusal]:
     """Return a refusal that suggests selecting only the readable hosts, if a plan for these would have steps."""
     selected = state.on(desired.scope)
@@ -89,7 +89,7 @@ def _suggest_readable_hosts(
     return [Refusal("selection.possible", lost[0], problem, remedy=f"run `nornir-etcd {command}`")]
 
 
-def _refuse_if_unable_to_start(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
+def _refuse_if_unable_to_start(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Refuse a plan whose members could not start again, or could not read their data."""
     if refusals := tuple(join_refusals(planned, desired, state)):
         return Plan(refusals=refusals, final=True)

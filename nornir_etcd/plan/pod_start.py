@@ -20,7 +20,9 @@ def pod_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None]]
     yield _kubelet_fault(member, boot)
     yield _swap_fault(boot)
     if boot.kubelet and boot.kubelet.has_failed:  # The containers keep running after the kubelet has failed.
-        yield Fault("the kubelet has failed", f"read `{member.deploy_mode.start_log}` on the host, and correct what it shows")
+        yield Fault(
+            "the kubelet has failed", f"read `{member.deploy_mode.start_log}` on the host, and correct what it shows"
+        )
     if boot.runtime and boot.runtime.sandbox_image:
         yield _image_fault(member, boot.runtime, [boot.runtime.sandbox_image])
 
@@ -136,7 +138,9 @@ def unstarted_pod(member: MemberState) -> Fault | None:
     error = kubelet_error(member)
     read_log = f"read `{member.deploy_mode.start_log}` on the host, and correct what it shows"
     if member.host_details.kubelets == ():
-        fault = Fault(error, f"run `systemctl start kubelet` on the host; `{member.deploy_mode.start_log}` shows why it ended")
+        fault = Fault(
+            error, f"run `systemctl start kubelet` on the host; `{member.deploy_mode.start_log}` shows why it ended"
+        )
         if boot.kubelet.problem:
             fault = Fault(boot.kubelet.problem, f"{CORRECT_IT}; then run `systemctl start kubelet` there")
         elif "swap on" in error:

@@ -6,7 +6,7 @@ from ipaddress import ip_address
 from nornir_etcd.etcd.urls import METRICS_PORT, PEER_PORT
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.metrics_urls import ALL, metrics_address
+from nornir_etcd.model.metrics_urls import ALL_ADDRESSES, metrics_address
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.state import ClusterState
@@ -24,7 +24,7 @@ def _conflicts(listener: Listener, member: Member) -> bool:
     address = getattr(address, "ipv4_mapped", None) or address
     if address.is_unspecified or address.is_loopback:
         return True
-    if listener.port == METRICS_PORT and metrics_address(member.settings) in (ALL, str(address)):
+    if listener.port == METRICS_PORT and metrics_address(member.settings) in (ALL_ADDRESSES, str(address)):
         return True
     try:
         return address == ip_address(member.address)

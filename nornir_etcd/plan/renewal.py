@@ -4,7 +4,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.pki.trust import CLUSTER
-from nornir_etcd.plan.apiserver.certificates import apiservers
+from nornir_etcd.plan.apiserver.certificates import plan_apiserver_rotation
 from nornir_etcd.plan.certificates import ca_rotation
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deploy import plan_deploy
@@ -12,23 +12,23 @@ from nornir_etcd.plan.deployment import (
     ansible_role,
     origin,
 )
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan, ordered_waves
 
 
-def plan_renewal(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+def plan_renewal(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to issue and install the certificates that are missing or due for renewal, and nothing else."""
     planned = plan_certificates(desired, state, store, required=True)
-    unclaimed = origin.unclaimed_among(state, {step.host for step in planned.place})
+    unclaimed = origin.unclaimed_data_refusals(state, {step.host for step in planned.place})
     if refusals := (*planned.refusals, *ansible_role.role_refusals(state), *unclaimed):
         return Plan(refusals=refusals)
     notes = ansible_role.role_notes(state, {}) if planned.place else ()
     return Plan(ordered_waves(planned.issue, planned.copy_waves(state)), notes=notes + planned.notes)
 
 
-def plan_rotation(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+def plan_rotation(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan what is missing in the current phase of a CA rotation; if nothing is, plan the next phase."""
-    if role_refusals := ansible_role.deploy_first(state, desired.scope):
+    if role_refusals := ansible_role.not_taken_over_refusals(state, desired.scope):
         return Plan(refusals=tuple(role_refusals))
     refusals = list(ca_rotation.rotation_refusals(desired, state, store))
     if unselected := {member.name for member in state.members} - desired.scope:
@@ -39,7 +39,7 @@ def plan_rotation(desired: Desired, state: ClusterState, store: StoreContent) ->
     planned = plan_deploy(desired, state, store)
     if planned.refusals or planned.steps:
         return planned._replace(again=True)
-    clients = apiservers(state, store, desired.scope)
+    clients = plan_apiserver_rotation(state, store, desired.scope)
     # Until a rotation begins, API servers may keep the files that another tool gave them.
     if clients.restarts and store.trust.trusted != (CLUSTER,):
         return Plan(waves=clients.restarts, again=True)

@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 
-class Tally(NamedTuple):
+class RolloutProgress(NamedTuple):
     """The progress of a run on many clusters.
 
     Attributes:
@@ -33,11 +33,11 @@ class Rollout(NamedTuple):
     batch: int = 0
     max_failures: int | None = None
 
-    def is_stopped(self, tally: Tally) -> bool:
+    def is_stopped(self, tally: RolloutProgress) -> bool:
         """Whether so many clusters have failed that no further cluster may begin."""
         return self.max_failures is not None and len(tally.bad) > self.max_failures
 
-    def startable(self, tally: Tally, at_once: int) -> int:
+    def startable(self, tally: RolloutProgress, at_once: int) -> int:
         """Return how many more clusters may begin now. Without batches, at most `at_once` clusters run in parallel."""
         canaries = max(0, self.canary - tally.changed)
         if self.is_stopped(tally) or (tally.running and (canaries or self.batch)):

@@ -12,14 +12,14 @@ from nornir_etcd.plan.gate.voters import margin, without_quorum
 from nornir_etcd.unknown import Unknown
 
 
-class Judgement(NamedTuple):
+class StopVerdict(NamedTuple):
     """The verdict on stopping a machine, with its reason. `safe` is None if the answer is unknown."""
 
     safe: bool | None
     reason: str
 
 
-def judge_stop(question: Question, *, accept_unknown: bool) -> Judgement:
+def evaluate_stop(question: Question, *, accept_unknown: bool) -> StopVerdict:
     """Return whether a machine may stop.
 
     Args:
@@ -32,10 +32,10 @@ def judge_stop(question: Question, *, accept_unknown: bool) -> Judgement:
     if not is_live and (lost := without_quorum(question)):
         concerns = [lost]
     if concerns and concerns[0].certainty != "unseen":
-        return Judgement(False if concerns[0].certainty == "certain" else None, str(concerns[0]))
+        return StopVerdict(False if concerns[0].certainty == "certain" else None, str(concerns[0]))
     if concerns and not accept_unknown:
-        return Judgement(None, f"{concerns[0]}, or pass {argument('accept_unknown', '=True')} to accept that")
-    return Judgement(True, "; ".join(_assurances(question, [objection.subject for objection in concerns])))
+        return StopVerdict(None, f"{concerns[0]}, or pass {argument('accept_unknown', '=True')} to accept that")
+    return StopVerdict(True, "; ".join(_assurances(question, [objection.subject for objection in concerns])))
 
 
 def _assurances(question: Question, unchecked: Sequence[str]) -> Iterator[str]:

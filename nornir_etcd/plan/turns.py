@@ -52,7 +52,7 @@ def _downtime_reason(question: Question) -> str:
     return ""
 
 
-def hand_over(state: ClusterState, hosts: Collection[str]) -> list[Step]:
+def hand_over_steps(state: ClusterState, hosts: Collection[str]) -> list[Step]:
     """Return the step that moves the leadership away from `hosts`, if one of them leads and a successor exists."""
     successors = sorted(state.healthy - set(hosts))
     if state.leader not in hosts or not state.leader or not successors:
@@ -61,7 +61,7 @@ def hand_over(state: ClusterState, hosts: Collection[str]) -> list[Step]:
     return [Step(state.leader, Action.MOVE_LEADER, reason)]
 
 
-def not_back(before: Sequence[ClusterState], after: Sequence[tuple[ClusterState, Collection[str]]]) -> str:
+def why_not_serving(before: Sequence[ClusterState], after: Sequence[tuple[ClusterState, Collection[str]]]) -> str:
     """Return which member or API server is not serving again after a turn; empty if all of them are.
 
     Args:

@@ -5,8 +5,8 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.ids import hexadecimal
 
-LEAVES = "give its host `etcd_member: absent` in the inventory, and run `nornir-etcd members apply`"
-UNLISTED = f"to keep it, run `nornir-etcd adopt`, which adds it to the inventory; to remove it, {LEAVES}"
+REMOVE_MEMBER_REMEDY = "give its host `etcd_member: absent` in the inventory, and run `nornir-etcd members apply`"
+UNLISTED = f"to keep it, run `nornir-etcd adopt`, which adds it to the inventory; to remove it, {REMOVE_MEMBER_REMEDY}"
 
 
 def never_started(info: MemberInfo) -> bool:
@@ -22,7 +22,7 @@ def is_joining(info: MemberInfo) -> bool:
     return info.is_learner or never_started(info)
 
 
-def unlisted(info: MemberInfo, cluster: Cluster) -> Fault:
+def unlisted_fault(info: MemberInfo, cluster: Cluster) -> Fault:
     """Return the fault for a member that is in the member list although the inventory does not expect it."""
     if leaving := [host.name for host in cluster.leaving if host.peer_url in info.peer_urls]:
         remedy = "run `nornir-etcd members apply` to remove it"

@@ -17,7 +17,7 @@ COMMAND = rf"`nornir-etcd (?!adopt|checks){ARGUMENTS}(?=`)"
 """The pattern for a suggested command that reads a workspace, up to its closing backtick."""
 UNDELETE_COMMAND = rf"`nornir-etcd undelete {ARGUMENTS}(?=`)"
 """The pattern for a suggested `nornir-etcd undelete` with arguments, up to its closing backtick."""
-ADVISING: dict[type[Part], tuple[str, ...]] = {
+FIELDS_WITH_COMMANDS: dict[type[Part], tuple[str, ...]] = {
     Report: ("warnings", "clusters"),
     ClusterReport: ("refusals", "refused", "notes", "error", "plan", "findings", "hidden", "objects"),
     ObjectReport: ("reason", "remedy"),
@@ -38,7 +38,7 @@ def with_config(report: Report, config: Path) -> Report:
 
 def with_options(part: _Part, pattern: str, options: Sequence[str]) -> _Part:
     """Return a copy of a report or part of one, with options appended to each command that matches `pattern`."""
-    names = next(names for kind, names in ADVISING.items() if isinstance(part, kind))
+    names = next(names for kind, names in FIELDS_WITH_COMMANDS.items() if isinstance(part, kind))
     return part.model_copy(update={name: _append_options(getattr(part, name), pattern, options) for name in names})
 
 

@@ -16,9 +16,9 @@ QUOTA_PERCENT = 80
 FULL_PERCENT = 95
 """The default of etcd_quota_warning_percent, and the percentage from which the size is critical."""
 
-EQUAL = ("version", "image", "raft term", "hash of the data")
+EXPECTED_EQUAL_LABELS = ("version", "image", "raft term", "hash of the data")
 """The labels of the attributes that should be equal on all members."""
-BRIEF = (
+SHORT_TABLE_LABELS = (
     "address",
     "health",
     "role",
@@ -31,7 +31,7 @@ BRIEF = (
     "certificate",
 )
 """The labels of the attributes in the short table, which has a row for each member."""
-CODE = ("address", "member ID", "image", "container", "hash of the data")
+MONOSPACE_LABELS = ("address", "member ID", "image", "container", "hash of the data")
 """The labels of the attributes that users copy. They are shown in a fixed-width font."""
 
 
@@ -62,7 +62,14 @@ def attributes(members: Sequence[MemberReport]) -> list[Attribute]:
         if texts:
             # Hashes of different revisions may differ, so the revision is shown next to them.
             comparable = len({cell.detail for cell in cells if cell.text}) == 1
-            rows.append(Attribute(label, cells, label in EQUAL and len(texts) > 1 and comparable, label in CODE))
+            rows.append(
+                Attribute(
+                    label,
+                    cells,
+                    label in EXPECTED_EQUAL_LABELS and len(texts) > 1 and comparable,
+                    label in MONOSPACE_LABELS,
+                )
+            )
     return rows
 
 
@@ -74,8 +81,8 @@ def member_table(members: Sequence[MemberReport]) -> tuple[list[str], list[list[
         remark = "changed" if member.changed else ""
         if member.ssh != "ok":
             remark = "no SSH" if unreached(member) else "not asked"
-        rows.append([member.name, *(cells[label].text or "-" for label in BRIEF), remark])
-    return ["member", *BRIEF, ""], rows
+        rows.append([member.name, *(cells[label].text or "-" for label in SHORT_TABLE_LABELS), remark])
+    return ["member", *SHORT_TABLE_LABELS, ""], rows
 
 
 def days_tone(count: int) -> Tone:
@@ -139,9 +146,9 @@ def certificate_cell(member: MemberReport) -> Cell:
     return Cell(figures.until(served.not_after, days) if served else figures.days(days), days_tone(days))
 
 
-def _number_cell(number: float | None, form: Callable[[float], str] = "{}".format, detail: str = "") -> Cell:
+def _number_cell(number: float | None, formatter: Callable[[float], str] = "{}".format, detail: str = "") -> Cell:
     """Return the cell for a number; empty if it is unknown."""
-    return Cell("") if number is None else Cell(form(number), detail=detail)
+    return Cell("") if number is None else Cell(formatter(number), detail=detail)
 
 
 def _signed_duration(seconds: float) -> str:

@@ -60,7 +60,7 @@ def print_json(entries: Sequence[CheckDescription]) -> None:
     print(json.dumps([entry._asdict() for entry in entries], indent=2, ensure_ascii=False))  # noqa: T201 - as above
 
 
-FORMS = {"table": print_table, "markdown": print_markdown, "json": print_json}
+PRINTERS = {"table": print_table, "markdown": print_markdown, "json": print_json}
 
 
 def _cells(entry: CheckDescription) -> tuple[str, ...]:

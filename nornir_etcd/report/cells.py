@@ -4,7 +4,7 @@ from datetime import datetime
 
 from nornir_etcd.report import figures
 from nornir_etcd.report.task_output import shortened
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 _BYTE_COLUMNS = ("db_size", "db_size_in_use", "db_quota", "size", "former_size")
 
@@ -21,4 +21,4 @@ def cell_text(column: str, value: object) -> str:
         return figures.duration(value)  # Every float in these tables is a number of seconds.
     if isinstance(value, str) and column == "output":
         value = shortened(value)
-    return "-" if value is None else harmless(" ".join(str(value).split()))
+    return "-" if value is None else escape_controls(" ".join(str(value).split()))

@@ -4,7 +4,7 @@ import re
 
 from rich.cells import cell_len
 
-WIDTH = 120
+WRAP_COLUMNS = 120
 """The width, in terminal columns, at which reports and commands are wrapped."""
 _QUOTED = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\."""
 ARGUMENTS = rf"""(?:{_QUOTED}|[^`'"\\])+"""

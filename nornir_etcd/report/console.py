@@ -20,7 +20,7 @@ from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
-from nornir_etcd.report.fleet import FLEET, detailed, without_ok, worst_first
+from nornir_etcd.report.fleet import MAX_FULL_REPORTS, clusters_to_detail, without_ok_findings, worst_first
 from nornir_etcd.report.layout import STYLES, Indented, TableView
 from nornir_etcd.report.problems import Problem, headline, main_line, member_names, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
@@ -37,11 +37,11 @@ from nornir_etcd.report.usage.text import (
     usage_sections,
     usage_sentence,
 )
-from nornir_etcd.report.wrapping import PHRASE, Narrow, Wrapped, wrapped
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.report.wrapping import PHRASE, Narrow, Wrapped, wrap_sentences
+from nornir_etcd.util.escape import escape_controls
 
 DIFF_STYLE = {"+": "green", "-": "red", "@": "cyan"}
-SPARE = (
+SPARE_MEMBER_COLUMNS = (
     "linearizable read",
     "database in use",
     "container",
@@ -52,9 +52,9 @@ SPARE = (
     "version",
 )
 """The columns of the member table that are omitted on a narrow terminal, in this order."""
-SPARE_FACTS = ("until", "serial", "issuer", "names", "usages", "subject")
+SPARE_CERTIFICATE_COLUMNS = ("until", "serial", "issuer", "names", "usages", "subject")
 """The columns of the certificate table that are omitted on a narrow terminal, in this order."""
-SPARE_USAGE = ("former revisions", "largest namespace")
+SPARE_USAGE_COLUMNS = ("former revisions", "largest namespace")
 """The columns of the usage tables that are omitted on a narrow terminal, in this order."""
 LOG_WIDTH = 2000
 """The width of output that goes to no terminal. It is so large that lines stay whole for grep."""
@@ -99,7 +99,7 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
         verbose: also show findings that are ok, all reasons, diffs, connections between members, and certificates. A
             dry run always shows reasons, and diffs in short.
     """
-    shown = report.clusters if verbose else list(map(without_ok, detailed(report)))
+    shown = report.clusters if verbose else list(map(without_ok_findings, clusters_to_detail(report)))
     escaped = report.model_validate(_escape_strings(report.model_copy(update={"clusters": shown}).model_dump()))
     warnings = [Text(f"warning: {warning}", style="yellow") for warning in escaped.warnings]
     clusters = [_cluster_view(escaped, cluster, verbose=verbose) for cluster in escaped.clusters]
@@ -113,7 +113,7 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
         *([Text()] if omitted_lines else []),
     ]
     if report.runbook == "undelete" or any(cluster.objects for cluster in shown):
-        return Narrow(Group(*map(wrapped, parts), Wrapped(total, unit=PHRASE)))
+        return Narrow(Group(*map(wrap_sentences, parts), Wrapped(total, unit=PHRASE)))
     return Group(*parts, total)
 
 
@@ -123,7 +123,7 @@ def _omitted_cluster_lines(report: ReportData, shown: Sequence[ClusterData]) -> 
     omitted = worst_first(cluster for cluster in report.clusters if cluster.name not in names)
     for state, group in groupby(omitted, lambda cluster: headline(cluster)[0]):
         alike = list(group)
-        listed = f"{', '.join(cluster.name for cluster in alike[:FLEET])}{', ...' if len(alike) > FLEET else ''}"
+        listed = f"{', '.join(cluster.name for cluster in alike[:MAX_FULL_REPORTS])}{', ...' if len(alike) > MAX_FULL_REPORTS else ''}"
         text = _escape_strings(f": {listed}{alike[0].error and f'; {alike[0].error}'}")
         yield Text.assemble(
             (figures.plural(len(alike), "cluster"), "bold"), " ", (state.upper(), STYLES[state]), str(text)
@@ -141,8 +141,8 @@ def _escape_strings(value: object, field: str = "") -> object:
     if not isinstance(value, str):
         return value
     if field == "output":
-        return harmless(plain_lines(value))
-    return harmless(value if field == "diff" else value.replace("\n", " "))
+        return escape_controls(plain_lines(value))
+    return escape_controls(value if field == "diff" else value.replace("\n", " "))
 
 
 def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) -> RenderableType:
@@ -181,7 +181,7 @@ def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) ->
     if verbose and cluster.mesh:
         blocks.append([TableView(*mesh_table(cluster))])
     if with_certificates and cluster.owned:
-        blocks.append([TableView(*certificate_table(cluster, now), SPARE_FACTS)])
+        blocks.append([TableView(*certificate_table(cluster, now), SPARE_CERTIFICATE_COLUMNS)])
     if cluster.authority and (with_certificates or cluster.authority.phase != "settled"):
         blocks.append([Text(authority_line(cluster.authority))])
     heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {line}")
@@ -196,7 +196,7 @@ def _objects_and_members(report: ReportData, cluster: ClusterData, *, verbose: b
         else:
             yield from object_blocks(cluster, "plan" if report.dry_run else "short")
     if cluster.members and (verbose or shows_members(cluster)):
-        yield [TableView(*member_table(cluster.members), SPARE)]
+        yield [TableView(*member_table(cluster.members), SPARE_MEMBER_COLUMNS)]
 
 
 def _usage_blocks(
@@ -207,7 +207,7 @@ def _usage_blocks(
     if not any(text.endswith(sentence) for text in shown):
         yield [Text(f"database: {sentence}"), *map(Text, () if tables else usage_growth(usage))]
     for section in usage_sections(usage, full=full) if tables else ():
-        yield [TableView(section.headings, section.rows, SPARE_USAGE, FIGURES)]
+        yield [TableView(section.headings, section.rows, SPARE_USAGE_COLUMNS, FIGURES)]
     yield [Text(f"→ {part.name}: {line}", style="cyan") for part in usage.resources for line in part.advice]
     yield [Text(f"→ {line}", style="cyan") for line in usage.advice]
     if tables:
@@ -248,7 +248,7 @@ def _problem_details(problem: Problem, now: datetime, *, verbose: bool) -> list[
 def table_view(table: Rows) -> RenderableType:
     """Return the main columns of a table, for a rich console."""
     rows = [[cell_text(column, row[column]) for column in table.shown] for row in table]
-    return Group(Text(harmless(table.title), style="bold"), *([TableView(table.shown, rows)] if rows else []))
+    return Group(Text(escape_controls(table.title), style="bold"), *([TableView(table.shown, rows)] if rows else []))
 
 
 def table_text(table: Rows) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Literal, NamedTuple
 
 from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Outcome, Report
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 FIGURE = r"\d[\d.]* ([KMG]iB|m?s\b|%)|\bof \d+|^\d+"
 """The pattern for measured numbers in a message. They differ from run to run, so comparisons ignore them.
@@ -83,7 +83,7 @@ def to_line(change: Difference) -> str:
     subject = "" if change.cluster == change.subject else f" {change.subject}"
     values = f"{change.before or '-'} → {change.after or '-'}"
     line = f"{change.direction}: {change.cluster}{subject} {change.code}: {values}"
-    return harmless(" ".join((f"{line}: {change.message}" if change.message else line).split()))
+    return escape_controls(" ".join((f"{line}: {change.message}" if change.message else line).split()))
 
 
 def _cluster_differences(name: str, before: ClusterReport | None, after: ClusterReport | None) -> Iterator[Difference]:

@@ -11,10 +11,10 @@ from typing import Any, TypeVar
 from pydantic import BaseModel, ValidationError
 
 from nornir_etcd.report.figures import plural
-from nornir_etcd.report.json_text import DERIVED, to_json, to_json_lines
+from nornir_etcd.report.json_text import DERIVED_FIELDS, to_json, to_json_lines
 from nornir_etcd.report.model import SCHEMA_VERSION, ClusterReport, Report
 from nornir_etcd.settings.problems import shown_name
-from nornir_etcd.util.value_ranges import impossible
+from nornir_etcd.util.value_ranges import range_problem
 
 __all__ = ["from_json", "report_schema", "to_json", "to_json_lines"]
 
@@ -137,7 +137,7 @@ def _check_values(value: object, field: str) -> None:
         for name, item in (value if isinstance(value, dict) else vars(value)).items():
             if item and not isinstance(item, str):
                 _check_values(item, field if isinstance(value, dict) else name)
-    elif problem := impossible(value):
+    elif problem := range_problem(value):
         raise ValueError(f"{problem} in {field}")
 
 
@@ -149,7 +149,7 @@ def _parse_report(document: dict[str, Any]) -> Report:
     if isinstance(clusters := document.get("clusters"), list):
         for index, cluster in enumerate(clusters):
             clusters[index] = _validate(ClusterReport, cluster, "clusters", index)
-    return _validate(Report, {key: value for key, value in document.items() if key not in DERIVED})
+    return _validate(Report, {key: value for key, value in document.items() if key not in DERIVED_FIELDS})
 
 
 def _validate(model: type[_Model], document: Any, *place: str | int) -> _Model:
@@ -180,7 +180,7 @@ def report_schema() -> dict[str, Any]:
     document |= {"$schema": "https://json-schema.org/draft/2020-12/schema", "title": "Report of nornir-etcd"}
     exit_code = {"type": "integer", "enum": [0, 1, 3, 4]}
     document["properties"] |= {"changed": {"type": "boolean"}, "exit_code": exit_code, "summary": {"type": "string"}}
-    document["required"] = sorted([*document["required"], *DERIVED])
+    document["required"] = sorted([*document["required"], *DERIVED_FIELDS])
     for part in (document, *document["$defs"].values()):
         if "properties" in part:
             part["additionalProperties"] = True  # Later releases add fields within the same schema_version.

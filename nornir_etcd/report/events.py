@@ -73,7 +73,7 @@ Events = Callable[[Event], None]
 exceptions. The run waits until it returns."""
 
 
-def to_all(*listeners: Events | None) -> Events:
+def broadcast_to(*listeners: Events | None) -> Events:
     """Return a function that passes each event to every listener that is not None."""
 
     def events(event: Event) -> None:
@@ -147,7 +147,7 @@ class EventFile:
             logger.warning("events: %s: %s; lost: %s", self._path, error.strerror, line)
 
     def _append(self, line: bytes) -> None:
-        descriptor = textfile.opened(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NONBLOCK, 0o644)
+        descriptor = textfile.open_safely(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NONBLOCK, 0o644)
         try:
             if line:
                 os.write(descriptor, line)

@@ -9,29 +9,31 @@ from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.problems import URGENCY, headline
 from nornir_etcd.report.task_output import shortened
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
-FLEET = 20
+MAX_FULL_REPORTS = 20
 """The most clusters that are all printed in detail. A larger report details only those that need attention."""
-WORST = 5
+MAX_WORST_CLUSTERS = 5
 """The most clusters with problems that the progress display names during a run."""
 _Cluster = TypeVar("_Cluster", bound=ClusterData)
 
 
-def without_ok(cluster: _Cluster) -> _Cluster:
+def without_ok_findings(cluster: _Cluster) -> _Cluster:
     """Return a copy of a cluster's report in which the findings that are ok are replaced by their number."""
     findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
     return cluster.model_copy(update={"findings": findings, "omitted_ok": cluster.count(Severity.OK)})
 
 
-def brief(cluster: _Cluster) -> _Cluster:
+def shorten_report(cluster: _Cluster) -> _Cluster:
     """Return a shortened copy of a cluster's report, with its problems and steps. It takes a tenth of the memory."""
     members = [member.model_copy(update={"certificates": [], "disk_counters": None}) for member in cluster.members]
     plan = [
         step.model_copy(update={"output": shortened(step.output)}) if step.output else step for step in cluster.plan
     ]
     kept = {"members": members, "plan": plan}
-    return without_ok(cluster).model_copy(update=kept | {name: [] for name in ("hidden", "certificates", "mesh")})
+    return without_ok_findings(cluster).model_copy(
+        update=kept | {name: [] for name in ("hidden", "certificates", "mesh")}
+    )
 
 
 def worst_first(clusters: Iterable[ClusterData]) -> list[ClusterData]:
@@ -39,18 +41,18 @@ def worst_first(clusters: Iterable[ClusterData]) -> list[ClusterData]:
     return sorted(clusters, key=lambda cluster: URGENCY.index(headline(cluster)[0]))
 
 
-def detailed(report: ReportData) -> Sequence[ClusterData]:
+def clusters_to_detail(report: ReportData) -> Sequence[ClusterData]:
     """Return the clusters whose details are printed: all of a small run, otherwise those that need attention.
 
     `usage`, `certs status` and `members status` always print all clusters, because users run them for the details.
     """
-    if len(report.clusters) <= FLEET or report.runbook.endswith((" status", "usage")):
+    if len(report.clusters) <= MAX_FULL_REPORTS or report.runbook.endswith((" status", "usage")):
         return report.clusters
     plain = {"ok", "unchanged", "changed", "skipped"}
     return worst_first(cluster for cluster in report.clusters if headline(cluster)[0] not in plain)
 
 
-class Standing:
+class FleetTotals:
     """Running totals for the progress display: the finished clusters in each state, and the worst of them.
 
     Args:
@@ -67,8 +69,8 @@ class Standing:
         word, _, cause = state_and_cause.partition(": ")
         self._states[word] += 1
         if word in URGENCY[: URGENCY.index("changed")]:
-            self._worst.append((word, harmless(f"  {word.upper():8}  {cluster}  {' '.join(cause.split())}")))
-            self._worst = sorted(self._worst, key=lambda line: URGENCY.index(line[0]))[:WORST]
+            self._worst.append((word, escape_controls(f"  {word.upper():8}  {cluster}  {' '.join(cause.split())}")))
+            self._worst = sorted(self._worst, key=lambda line: URGENCY.index(line[0]))[:MAX_WORST_CLUSTERS]
 
     def lines(self) -> list[tuple[str, str]]:
         """Return pairs of a state and a line: first the totals, then the worst clusters. A single cluster has none."""

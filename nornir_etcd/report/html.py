@@ -13,7 +13,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from nornir_etcd.report import attributes, figures, problems, summary, task_output
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.cells import cell_text
-from nornir_etcd.report.commands import WIDTH, command_parts, continued_lines
+from nornir_etcd.report.commands import WRAP_COLUMNS, command_parts, continued_lines
 from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.finding import Finding
 from nornir_etcd.report.data.rows import Rows
@@ -24,7 +24,7 @@ from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.undelete import attention, outline
 from nornir_etcd.report.usage import text as usage_text
 from nornir_etcd.report.usage import treemap
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 SYMBOLS = {
     **dict.fromkeys(("ok", "open"), "✓"),
@@ -58,7 +58,7 @@ MANY = 4
 """The number of clusters above which the page collapses the clusters without problems."""
 LONG = 15
 """The number of rows above which a table in a notebook gets a filter."""
-LEAST_WIDTH = 0.8
+MIN_BAR_PERCENT = 0.8
 """The minimum width of a bar in the timeline, so that even the shortest step is visible."""
 
 
@@ -128,7 +128,7 @@ def remedy_parts(remedy: str) -> list[tuple[str, list[str]]]:
 
 def command_block(commands: Sequence[str]) -> str:
     """Return shell commands as one block of text, with long commands continued by backslashes."""
-    return "\n".join(line for command in commands for line in continued_lines(command, WIDTH))
+    return "\n".join(line for command in commands for line in continued_lines(command, WRAP_COLUMNS))
 
 
 def is_calm(cluster: ClusterData) -> bool:
@@ -173,7 +173,7 @@ def timeline(plan: Sequence[StepReport]) -> tuple[str, list[Bar | None]]:
             bars.append(None)
             continue
         delay = figures.epoch(step.started_at) - first
-        width = min(100.0, max(LEAST_WIDTH, 100 * step.seconds / span))
+        width = min(100.0, max(MIN_BAR_PERCENT, 100 * step.seconds / span))
         left = min(100 * delay / span, 100 - width)
         description = f"started after {figures.duration(delay)}, took {figures.duration(step.seconds)}"
         bars.append(Bar(round(left, 2), round(width, 2), description))
@@ -200,7 +200,7 @@ def to_cell(part: ReportData | ClusterData | StepReport | Finding | Rows) -> str
 
 def _finalize(value: object) -> object:
     """Make control characters in a template's value visible, before Jinja escapes it. Safe markup is unchanged."""
-    return harmless(value) if isinstance(value, str) and not hasattr(value, "__html__") else value
+    return escape_controls(value) if isinstance(value, str) and not hasattr(value, "__html__") else value
 
 
 @cache

@@ -6,7 +6,7 @@ from typing import Any
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.summary import summary_line
 
-DERIVED = ("changed", "exit_code", "summary")
+DERIVED_FIELDS = ("changed", "exit_code", "summary")
 """The fields that the JSON has in addition to the model's fields. They are computed, and ignored when it is read."""
 
 

@@ -11,7 +11,7 @@ from nornir_etcd.report.summary import finding_counts, summary_line
 from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.undelete.attention import attention_phrase
 from nornir_etcd.report.usage.text import usage_sentence
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 _ILLEGAL = "[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 """Characters that are not allowed in XML 1.0, not even as references (https://www.w3.org/TR/xml/#charsets)."""
@@ -105,4 +105,4 @@ def _finding_case(cluster: ClusterData, finding: Finding) -> ET.Element:
 
 def _xml_text(text: str) -> str:
     """Return text that is valid in XML. Control characters are made visible, invalid characters are removed."""
-    return re.sub(_ILLEGAL, "", harmless(text))
+    return re.sub(_ILLEGAL, "", escape_controls(text))

@@ -6,7 +6,7 @@ from datetime import datetime
 
 from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
-from nornir_etcd.report.commands import WIDTH, command_parts, continued_lines
+from nornir_etcd.report.commands import WRAP_COLUMNS, command_parts, continued_lines
 from nornir_etcd.report.console import certificate_table, mesh_table
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
@@ -22,7 +22,7 @@ from nornir_etcd.report.undelete.attention import is_only_objects, shows_members
 from nornir_etcd.report.undelete.outline import Batch, Group, attention_groups, other_groups
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.text import usage_facts, usage_sections
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 _SPECIAL = r"[\\`*\[\]|~]|(?<![^\W_])_|_(?![^\W_])"
 """Markdown's special characters within a line. An underscore within a word has no effect."""
@@ -42,7 +42,7 @@ def to_markdown(report: ReportData) -> str:
 
 def escape(text: str) -> str:
     """Return text as Markdown that shows it on one line, without markup, HTML or control characters."""
-    line = " ".join(harmless(text).split())
+    line = " ".join(escape_controls(text).split())
     line = line.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
     return re.sub(_SPECIAL, lambda match: f"\\{match[0]}", line)
 
@@ -122,7 +122,7 @@ def _remedy_blocks(remedy: str) -> Iterator[str]:
     paragraph = "→"
     for text, commands in command_parts(f" {remedy}"):
         paragraph += " ".join(map(escape, text.split(" ")))
-        lines = [line for command in commands for line in continued_lines(command, WIDTH)]
+        lines = [line for command in commands for line in continued_lines(command, WRAP_COLUMNS)]
         if len(lines) > 1:
             yield paragraph.rstrip()
             yield _code_block("\n".join(lines), "sh")
@@ -172,7 +172,7 @@ def _code_block(content: str, language: str = "") -> str:
     """Return a code block with a fence that the content cannot close."""
     longest = max(map(len, re.findall("`+", content)), default=0)
     fence = "`" * max(3, longest + 1)
-    return "\n".join([f"{fence}{language}", *map(harmless, content.splitlines()), fence])
+    return "\n".join([f"{fence}{language}", *map(escape_controls, content.splitlines()), fence])
 
 
 def _problem_row(problem: Problem) -> list[str]:

@@ -8,7 +8,7 @@ from nornir_etcd.etcd.answers import MemberStatus, Metrics
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.model.kubespray import left_behind
+from nornir_etcd.model.kubespray import leftover_certificates
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy, outsiders
@@ -84,7 +84,7 @@ def _member_report(member: MemberState, state: ClusterState, *, changed: bool, n
         changed=changed,
         healthy=None if is_unknown else is_healthy(endpoint) and member.name not in outsider_names,
         certificate_days_left=days_left(served, now) if served else None,
-        certificates=list(_certificates(member, left_behind(state))),
+        certificates=list(_certificates(member, leftover_certificates(state))),
         read_seconds=_known_or_none(endpoint.read_seconds),
         alarms=_alarms(member, state),
         leader_changes=_known_or_none(metrics.leader_changes),

@@ -7,7 +7,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.data.run import ReportData
-from nornir_etcd.report.prometheus import RUN_INFO, RUN_TIME, WRITER, Owner, to_prometheus
+from nornir_etcd.report.prometheus import RUN_INFO, RUN_TIME, RUNBOOK_LABEL, SeriesOwner, to_prometheus
 from nornir_etcd.util import textfile
 
 
@@ -16,9 +16,9 @@ def metrics_for_file(report: ReportData, path: Path | None) -> str:
     return to_prometheus(report, owners_beside(path) if path else ())
 
 
-def owners_beside(path: Path) -> set[Owner]:
+def owners_beside(path: Path) -> set[SeriesOwner]:
     """Return the runbooks whose .prom files beside `path` have a cluster's series without the label `runbook`."""
-    owners: set[Owner] = set()
+    owners: set[SeriesOwner] = set()
     for other in path.parent.glob("*.prom"):
         with suppress(OSError, InventoryError, ValueError):  # The exporter cannot read such a file either.
             if other.is_file() and not (path.exists() and other.samefile(path)):
@@ -26,9 +26,11 @@ def owners_beside(path: Path) -> set[Owner]:
     return owners
 
 
-def _owners_in(text: str) -> set[Owner]:
+def _owners_in(text: str) -> set[SeriesOwner]:
     lines = "\n".join(line for line in text.split("\n") if line.startswith((f"{RUN_INFO}{{", f"{RUN_TIME}{{")))
     samples = [sample for family in text_string_to_metric_families(lines) for sample in family.samples]
-    plain = {sample.labels.get("cluster") for sample in samples if WRITER not in sample.labels}
+    plain = {sample.labels.get("cluster") for sample in samples if RUNBOOK_LABEL not in sample.labels}
     runs = (sample.labels for sample in samples if sample.name == RUN_INFO)
-    return {Owner(run.get("cluster", ""), run.get(WRITER, "")) for run in runs if run.get("cluster") in plain}
+    return {
+        SeriesOwner(run.get("cluster", ""), run.get(RUNBOOK_LABEL, "")) for run in runs if run.get("cluster") in plain
+    }

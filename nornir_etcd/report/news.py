@@ -7,8 +7,8 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.diff import FIGURE, differences, to_line
 from nornir_etcd.report.figures import moment
 from nornir_etcd.report.model import TASK, ClusterReport, Report, StepReport, StepStatus
-from nornir_etcd.report.parts import PROOF
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.report.parts import TEST_RESTORE_STEP
+from nornir_etcd.util.escape import escape_controls
 
 
 def news(before: Report | None, after: Report) -> list[str]:
@@ -21,7 +21,7 @@ def news(before: Report | None, after: Report) -> list[str]:
         before: the report of the last run; None if there was none, so that every problem is new.
         after: the report of this run.
     """
-    lines = [*work(after), *_untested_backup_notes(before, after)]
+    lines = [*change_lines(after), *_untested_backup_notes(before, after)]
     if before is None:
         lines += ["there is no earlier report, so all problems are new"] if after.causes or after.exit_code else []
     elif changes := list(_problem_changes(before, after)):
@@ -36,16 +36,16 @@ def is_change(step: StepReport) -> bool:
     """
     if step.action == TASK:
         return step.changed is not False and step.status is not StepStatus.SKIPPED
-    return step.action not in (Action.SAVE_BACKUP, PROOF.action)
+    return step.action not in (Action.SAVE_BACKUP, TEST_RESTORE_STEP.action)
 
 
-def work(report: Report) -> Iterator[str]:
+def change_lines(report: Report) -> Iterator[str]:
     """Yield the steps and the notes of each cluster that the run has changed."""
     for cluster in report.clusters:
         if steps := [step for step in cluster.plan if step.status is StepStatus.DONE and is_change(step)]:
             lines = (*(f"{step.host or 'controller'} {step.action}: {step.reason}" for step in steps), *cluster.notes)
             yield f"done in {cluster.name}:"
-            yield from (f"  {harmless(' '.join(line.split()))}" for line in lines)
+            yield from (f"  {escape_controls(' '.join(line.split()))}" for line in lines)
 
 
 def _untested_backup_notes(before: Report | None, after: Report) -> Iterator[str]:
@@ -54,11 +54,11 @@ def _untested_backup_notes(before: Report | None, after: Report) -> Iterator[str
     for cluster in after.clusters:
         # `change_lines` already yields the notes of a changed cluster.
         if _has_skipped_test_restore(cluster) and cluster.name not in reported and not cluster.changed:
-            yield from (harmless(note) for note in cluster.notes)
+            yield from (escape_controls(note) for note in cluster.notes)
 
 
 def _has_skipped_test_restore(cluster: ClusterReport) -> bool:
-    return any(step.action == PROOF.action and step.status is StepStatus.SKIPPED for step in cluster.plan)
+    return any(step.action == TEST_RESTORE_STEP.action and step.status is StepStatus.SKIPPED for step in cluster.plan)
 
 
 def _problem_changes(before: Report, after: Report) -> Iterator[str]:
@@ -68,7 +68,7 @@ def _problem_changes(before: Report, after: Report) -> Iterator[str]:
     for cluster in after.clusters:
         for key, text in _failures(cluster).items():
             if cluster.name in earlier_failures and key not in earlier_failures[cluster.name]:
-                yield harmless(f"new: {' '.join(text.split())}")
+                yield escape_controls(f"new: {' '.join(text.split())}")
 
 
 def _failures(cluster: ClusterReport) -> dict[str, str]:

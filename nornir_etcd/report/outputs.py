@@ -36,7 +36,7 @@ def _prometheus(report: ReportData, path: Path | None = None) -> str:
     return metrics_for_file(report, path)
 
 
-FORMS: dict[str, Callable[[Any], str]] = {
+RENDERERS: dict[str, Callable[[Any], str]] = {
     ".json": to_json,
     ".jsonl": to_json_lines,
     ".md": _markdown,
@@ -45,7 +45,7 @@ FORMS: dict[str, Callable[[Any], str]] = {
     ".prom": _prometheus,
 }
 """The function that renders each format, by file suffix. `.xml` is JUnit; `.prom` is for the node exporter."""
-_BUILT_IN_FORMATS = dict(FORMS)
+_BUILT_IN_FORMATS = dict(RENDERERS)
 GROUP = "nornir_etcd.outputs"
 """The entry point group for the formats of other packages.
 
@@ -64,7 +64,7 @@ def output(suffix: str) -> Callable[[Callable[[_Report], str]], Callable[[_Repor
     """
 
     def declare(render: Callable[[_Report], str]) -> Callable[[_Report], str]:
-        FORMS[suffix.lower()] = render
+        RENDERERS[suffix.lower()] = render
         return render
 
     return declare
@@ -73,7 +73,7 @@ def output(suffix: str) -> Callable[[Callable[[_Report], str]], Callable[[_Repor
 def has_shipped_format(path: Path) -> bool:
     """Return whether a file's suffix selects a built-in format, and not the format of a user or another package."""
     suffix = path.suffix.lower()
-    return suffix in _BUILT_IN_FORMATS and FORMS[suffix] is _BUILT_IN_FORMATS[suffix] and suffix not in _plugins()
+    return suffix in _BUILT_IN_FORMATS and RENDERERS[suffix] is _BUILT_IN_FORMATS[suffix] and suffix not in _plugins()
 
 
 def save_report(report: ReportData, path: Path, *, as_json: bool = False) -> None:
@@ -114,10 +114,10 @@ def write_outputs(paths: Sequence[Path], report: ReportData) -> Iterator[str]:
 def _write(path: Path, report: ReportData, render: Callable[[ReportData], str] | None = None) -> str:
     """Write one file. Return why it could not be written, or an empty string."""
     try:
-        render = render or FORMS.get(path.suffix.lower(), FORMS[".json"])
+        render = render or RENDERERS.get(path.suffix.lower(), RENDERERS[".json"])
         text = _prometheus(report, path) if render is _prometheus else render(report)
         if textfile.is_device(path):
-            with os.fdopen(textfile.opened(path, os.O_WRONLY), "wb") as stream:
+            with os.fdopen(textfile.open_safely(path, os.O_WRONLY), "wb") as stream:
                 stream.write(text.encode(errors="backslashreplace"))
         else:
             textfile.write(path, text, PROM_MODE if path.suffix.lower() == ".prom" else None)
@@ -131,7 +131,7 @@ def _write(path: Path, report: ReportData, render: Callable[[ReportData], str] |
 
 def _path_problem(path: Path) -> str:
     try:
-        with textfile.folder_of(path) as (folder, _):
+        with textfile.open_parent_folder(path) as (folder, _):
             writable = os.access(".", os.W_OK | os.X_OK, dir_fd=folder)
     except PermissionError as error:
         return f"{path}: {error.strerror}"
@@ -152,13 +152,17 @@ def _load_format(path: Path) -> str:
     """Load the format of another package for a path, if there is one. Return the problem if the path has no format."""
     suffix = path.suffix.lower()
     # The plugin is already loaded, or a program has declared a format.
-    if FORMS.get(suffix) is not _BUILT_IN_FORMATS.get(suffix):
+    if RENDERERS.get(suffix) is not _BUILT_IN_FORMATS.get(suffix):
         return ""
     plugins = _plugins()
     if suffix not in plugins:
-        return "" if suffix in FORMS else f"expected a name that ends in {', '.join(FORMS | plugins)}, found {path}"
+        return (
+            ""
+            if suffix in RENDERERS
+            else f"expected a name that ends in {', '.join(RENDERERS | plugins)}, found {path}"
+        )
     try:
-        FORMS[suffix] = plugins[suffix].load()
+        RENDERERS[suffix] = plugins[suffix].load()
     except Exception as error:  # noqa: BLE001 - the module of another package may raise anything
         return f"{path}: {plugins[suffix].value} cannot be loaded: {type(error).__name__}: {one_line(error)}"
     return ""

@@ -2,13 +2,13 @@
 
 from collections.abc import Sequence
 
-from nornir_etcd.report.data.step import PROVE_BACKUP
+from nornir_etcd.report.data.step import TEST_RESTORE_ACTION
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, StepReport, StepStatus
 
-PROOF = StepReport(
+TEST_RESTORE_STEP = StepReport(
     id="controller/prove-backup",
     host="",
-    action=PROVE_BACKUP,
+    action=TEST_RESTORE_ACTION,
     reason="restores the newest backup into a temporary etcd",
     disruptive=False,
     precondition="the backup can be read",
@@ -18,7 +18,7 @@ PROOF = StepReport(
 """The step that test-restores a backup. No planner creates it, because it needs no observation and no lock."""
 
 
-def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequence[str]) -> ClusterReport:
+def merge_reports(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequence[str]) -> ClusterReport:
     """Merge the reports of a run's parts: steps and results come from `parts`, members and findings from `state`."""
     reports = (*parts, state)
     changed = {member.name for report in parts for member in report.members if member.changed}
@@ -53,10 +53,10 @@ def _overall_outcome(reports: Sequence[ClusterReport]) -> Outcome:
     return next((outcome for outcome in (Outcome.REFUSED, Outcome.PLANNED) if outcome in outcomes), Outcome.UNCHANGED)
 
 
-def in_sequence(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_only: bool) -> ClusterReport:
+def merge_runbook_reports(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_only: bool) -> ClusterReport:
     """Merge the parts of a user's runbook into a report with the latest members and each check's latest findings."""
     state = next(part for part in reversed(parts) if part.members)
-    report = combined(parts, state, notes)
+    report = merge_reports(parts, state, notes)
     changed = report.changed_hosts
     # Only the merged report shows every change: the part of a user's task has no members.
     has_failed = report.outcome is Outcome.REFUSED and report.changed

@@ -33,18 +33,18 @@ from nornir_etcd.report.data.finding import Cause, Finding, Severity, Waiver
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepStatus
 from nornir_etcd.report.figures import epoch, plural, size
-from nornir_etcd.report.summary import health, is_stated, urgency, wrong
-from nornir_etcd.report.summary_phrases import deeds
+from nornir_etcd.report.summary import health, quotes_finding, urgency, wrong
+from nornir_etcd.report.summary_phrases import work_summary
 from nornir_etcd.report.undelete.attention import attention_phrase, is_listing, is_only_objects, shows_members
 from nornir_etcd.report.usage.text import usage_sentence
 
-MARGIN = "cluster.quorum"
+QUORUM_CODE = "cluster.quorum"
 """The code of the finding that says how many more members may fail. Its message joins the text of its cause."""
-SPLIT = "cluster.split"
+SPLIT_CODE = "cluster.split"
 """The code of the finding that two clusters run. It comes first: other findings may be about the wrong cluster."""
 URGENCY = ("failed", "refused", "critical", "unknown", "warning", "changed", "planned", "skipped", "unchanged", "ok")
 """The states of a cluster that `headline` returns, the most urgent first."""
-MOST_NAMES = 4
+MAX_CLUSTER_NAMES = 4
 """The most clusters that a headline names. If there are more, it shows their number."""
 
 
@@ -128,7 +128,7 @@ def problems(cluster: ClusterData, *, include_ok: bool = False) -> list[Problem]
     return sorted(
         unsorted,
         key=lambda problem: (
-            not problem.counts or SPLIT not in problem.codes,
+            not problem.counts or SPLIT_CODE not in problem.codes,
             not _caused_refusal(problem, cluster),
             urgency(problem.findings[0]),
             -len(problem.follows),
@@ -138,7 +138,7 @@ def problems(cluster: ClusterData, *, include_ok: bool = False) -> list[Problem]
 
 def _caused_refusal(problem: Problem, cluster: ClusterData) -> bool:
     """Return whether a problem is the reason why the run was refused."""
-    return problem.counts and any(is_stated(refusal, problem.findings) for refusal in cluster.refusals)
+    return problem.counts and any(quotes_finding(refusal, problem.findings) for refusal in cluster.refusals)
 
 
 def single_problem(finding: Finding) -> Problem:
@@ -169,13 +169,13 @@ def main_line(cluster: ClusterData) -> tuple[str, str]:
     worst = next(iter(problems(cluster)), None)
     if cluster.stopped:
         reasons = [*wrong(cluster), *(step.error for step in cluster.plan if step.error)]
-        if worst is not None and (SPLIT in worst.codes or _caused_refusal(worst, cluster) or not reasons):
+        if worst is not None and (SPLIT_CODE in worst.codes or _caused_refusal(worst, cluster) or not reasons):
             reasons = [worst.text]
         return cluster.outcome.value, next(iter(reasons), "")
     if worst is not None and worst.counts:
         return worst.severity.value, worst.text
     if attention := attention_phrase(cluster):
-        work = _general_work_phrase([cluster]) if is_listing(cluster) else deeds([cluster])
+        work = _general_work_phrase([cluster]) if is_listing(cluster) else work_summary([cluster])
         return "warning", "; ".join(filter(None, (work, attention)))
     word = "ok" if cluster.outcome is Outcome.CHECKED else cluster.outcome.value
     return word, _headline_without_problems([cluster])
@@ -200,7 +200,7 @@ def verdict(report: ReportData) -> tuple[str, str]:
 
 
 def _cluster_names(names: Sequence[str]) -> str:
-    return ", ".join(names) if len(names) <= MOST_NAMES else plural(len(names), "cluster")
+    return ", ".join(names) if len(names) <= MAX_CLUSTER_NAMES else plural(len(names), "cluster")
 
 
 def is_only_usage(cluster: ClusterData) -> bool:
@@ -219,7 +219,7 @@ def _headline_without_problems(clusters: Sequence[ClusterData]) -> str:
         total = sum(usage.total.size for usage in usages)
         return usage_sentence(usages[0]) if len(usages) == 1 else f"{count:,} keys take {size(total)}"
     members = [member for cluster in clusters for member in cluster.members]
-    work = deeds(clusters) or _general_work_phrase(clusters)
+    work = work_summary(clusters) or _general_work_phrase(clusters)
     if work and members and all(member.deployed is False for member in members):
         return work
     if work and all(is_only_objects(cluster) and not shows_members(cluster) for cluster in clusters):
@@ -262,7 +262,7 @@ def work_besides_problem(cluster: ClusterData) -> str:
     has_problem = cluster.stopped or any(problem.counts for problem in problems(cluster))
     if not has_problem:
         return ""
-    work = deeds([cluster])
+    work = work_summary([cluster])
     sentences = (work and f"This run {work}", attention_phrase(cluster))
     return " ".join(f"{sentence}." for sentence in sentences if sentence)
 
@@ -295,7 +295,7 @@ def _message_without_name(finding: Finding) -> str:
 
 
 def _build_problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: ClusterData) -> Problem:
-    margin = [finding for finding in follows if finding.code == MARGIN]
+    margin = [finding for finding in follows if finding.code == QUORUM_CODE]
     lost = [finding for finding in margin if finding.severity is Severity.CRITICAL]
     sentences = [*(finding.message for finding in lost), _group_sentence(findings, cluster)]
     return Problem(
@@ -305,7 +305,7 @@ def _build_problem(findings: Sequence[Finding], follows: Sequence[Finding], clus
         tuple(dict.fromkeys(finding.code for finding in findings)),
         findings[0].waiver,
         tuple(findings),
-        tuple(finding for finding in follows if finding.code != MARGIN),
+        tuple(finding for finding in follows if finding.code != QUORUM_CODE),
         tuple(margin),
     )
 

@@ -33,19 +33,19 @@ FINDING_VALUES = {Severity.OK: 0, Severity.WARNING: 1, Severity.CRITICAL: 2, Sev
 """Severities as numbers, the same as in monitoring plugins."""
 VERIFICATIONS = ("verify", "nightly")
 """The runbooks that run all checks. The alert rules name them, too."""
-WRITER = "runbook"
+RUNBOOK_LABEL = "runbook"
 RUN_INFO = "nornir_etcd_run_info"
 RUN_TIME = "nornir_etcd_run_timestamp_seconds"
 
 
-class Owner(NamedTuple):
+class SeriesOwner(NamedTuple):
     """The runbook whose file has the series of a cluster without the label `runbook`."""
 
     cluster: str
     runbook: str
 
 
-def to_prometheus(report: ReportData, owners: Collection[Owner] = ()) -> str:
+def to_prometheus(report: ReportData, owners: Collection[SeriesOwner] = ()) -> str:
     """Return the report in Prometheus' text format.
 
     A waived finding is only in `nornir_etcd_findings_waived` and `nornir_etcd_finding_waived`. A finding that follows
@@ -56,7 +56,7 @@ def to_prometheus(report: ReportData, owners: Collection[Owner] = ()) -> str:
         report: the report.
         owners: the runbooks that have written series without the label `runbook` to other files in the folder.
     """
-    writer = {} if _is_owner(report, owners) else {WRITER: report.runbook}
+    writer = {} if _is_owner(report, owners) else {RUNBOOK_LABEL: report.runbook}
     registry = CollectorRegistry(auto_describe=False)
     gauges: dict[str, Gauge] = {}
     for shown in report.clusters:
@@ -72,14 +72,14 @@ def to_prometheus(report: ReportData, owners: Collection[Owner] = ()) -> str:
     return f"{generate_latest(registry).decode()}# {' '.join(summary_line(report).split())}\n"
 
 
-def _is_owner(report: ReportData, owners: Collection[Owner]) -> bool:
+def _is_owner(report: ReportData, owners: Collection[SeriesOwner]) -> bool:
     """Return whether a run writes its series without the label `runbook`.
 
     `verify` and `nightly` both do, so that the series continue if they take turns in one file. If each has a file of
     its own, the runbook that wrote first keeps the series without the label.
     """
     rivals = [runbook for runbook in VERIFICATIONS if runbook != report.runbook]
-    is_taken = any(Owner(cluster.name, rival) in owners for cluster in report.clusters for rival in rivals)
+    is_taken = any(SeriesOwner(cluster.name, rival) in owners for cluster in report.clusters for rival in rivals)
     return report.runbook in VERIFICATIONS and not is_taken
 
 
@@ -87,7 +87,7 @@ def _samples(report: ReportData, cluster: ClusterData, writer: dict[str, str]) -
     if report.runbook != "usage":
         yield from _add_labels(_state_samples(report, cluster), writer)
     if cluster.usage:
-        counter = {} if report.runbook == "usage" else {WRITER: report.runbook}
+        counter = {} if report.runbook == "usage" else {RUNBOOK_LABEL: report.runbook}
         source = {} if cluster.usage.live else {"source": "backup"}
         yield from _add_labels(_usage_samples(cluster.usage), counter | source)
 
@@ -123,7 +123,7 @@ def _run_samples(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
     """Yield the time, duration, success and exit code of the run, as if this were its only cluster."""
     seconds = (report.finished_at - report.started_at).total_seconds()
     exit_code = report.model_copy(update={"clusters": [cluster]}).exit_code
-    labels = {WRITER: report.runbook, "tool": report.tool}
+    labels = {RUNBOOK_LABEL: report.runbook, "tool": report.tool}
     yield RUN_INFO, "The runbook and the version of nornir-etcd.", 1, labels
     yield RUN_TIME, "Time at which the run ended.", epoch(report.finished_at), {}
     yield "nornir_etcd_run_duration_seconds", "Duration of the run, for all clusters together.", seconds, {}

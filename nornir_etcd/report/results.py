@@ -17,7 +17,7 @@ from nornir_etcd.report.data.step import StepReport, StepStatus
 from nornir_etcd.report.problems import headline
 from nornir_etcd.report.summary import run_name, unreached, urgency
 from nornir_etcd.report.task_output import plain_lines
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 LEVELS = {
     Severity.OK: logging.DEBUG,
@@ -32,7 +32,7 @@ _HEALTH = {True: "healthy", False: "unhealthy", None: "health unknown"}
 
 def to_results(report: ReportData) -> AggregatedResult:
     """Return the results of each host by its name, and those of each cluster as `cluster NAME`."""
-    name = harmless(run_name(report))
+    name = escape_controls(run_name(report))
     results = AggregatedResult(name)
     for cluster in report.clusters:
         members = {member.name: member for member in cluster.members}
@@ -62,7 +62,7 @@ def _append_results(results: AggregatedResult, key: str, total: Result, parts: S
 
     A host that is in several clusters collects the results of all these clusters.
     """
-    multi = results.setdefault(harmless(key), MultiResult(results.name))
+    multi = results.setdefault(escape_controls(key), MultiResult(results.name))
     multi += [total, *parts]
     for summing in (total, multi[0]):
         summing.changed = summing.changed or multi.changed
@@ -91,7 +91,7 @@ def _step_result(step: StepReport) -> Result:
     lines = (f"{step.state}: {step.reason}", plain_lines(step.output), step.error, *step.log)
     level = logging.ERROR if has_failed else logging.INFO
     result = _result(step.title, "\n".join(filter(None, lines)), level, changed=_is_changed(step), failed=has_failed)
-    result.diff = harmless(step.diff)
+    result.diff = escape_controls(step.diff)
     vars(result)["step"] = step
     return result
 
@@ -126,4 +126,6 @@ def _result(name: str, text: str, level: int = logging.INFO, *, changed: bool = 
     The result has no host, because a report has no inventory.
     """
     level = max(level, logging.ERROR) if failed else level
-    return Result(None, harmless(text), changed=changed, failed=failed, severity_level=level, name=harmless(name))
+    return Result(
+        None, escape_controls(text), changed=changed, failed=failed, severity_level=level, name=escape_controls(name)
+    )

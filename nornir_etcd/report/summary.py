@@ -64,12 +64,12 @@ def health(members: Sequence[MemberReport]) -> str:
 def wrong(cluster: ClusterData) -> list[str]:
     """Return a cluster's error, refusals and SSH failures, each once, unless a finding already reports them."""
     findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
-    refusals = (refusal for refusal in cluster.refusals if not is_stated(refusal, findings))
+    refusals = (refusal for refusal in cluster.refusals if not quotes_finding(refusal, findings))
     unreached_hosts = (member.ssh for member in _unreached_without_finding(cluster))
     return [reason for reason in dict.fromkeys((cluster.error, *refusals, *unreached_hosts)) if reason]
 
 
-def is_stated(refusal: str, findings: Iterable[Finding]) -> bool:
+def quotes_finding(refusal: str, findings: Iterable[Finding]) -> bool:
     """Return whether the text of a refusal quotes one of these findings, in the form that the planner uses."""
     statements = (finding.evidence.get("ssh") or f"{finding.subject}: {finding.message}" for finding in findings)
     return any(statement in refusal for statement in statements)
@@ -94,7 +94,7 @@ def finding_counts(part: ReportData | ClusterData) -> list[tuple[str, Severity |
     return parts
 
 
-def only_rehearsed(steps: Sequence[StepReport]) -> int:
+def rehearsal_only_count(steps: Sequence[StepReport]) -> int:
     """Return on how many members an upgrade was rehearsed, if that is all that these steps have done; otherwise 0."""
     other_steps = [step for step in steps if step.action not in (Action.REHEARSE_UPGRADE, Action.PULL_IMAGE)]
     are_done = all(step.status is StepStatus.DONE for step in steps)

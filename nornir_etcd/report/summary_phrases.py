@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
 from nornir_etcd.report.data.cluster import ClusterData
-from nornir_etcd.report.data.step import PROVE_BACKUP, REBOOT, TASK, StepReport, StepStatus
+from nornir_etcd.report.data.step import REBOOT, TASK, TEST_RESTORE_ACTION, StepReport, StepStatus
 
 _RELEASE = r"(?<![\d.])3\.\d+\.\d+(?!\.?\d)"
 """The pattern for an etcd release in the name of an image or a folder. It does not match inside an IP address."""
@@ -84,7 +84,7 @@ class _ClusterSteps(NamedTuple):
         return {step.host for step in self.steps_with(*actions)}
 
 
-def deeds(clusters: Sequence[ClusterData]) -> str:
+def work_summary(clusters: Sequence[ClusterData]) -> str:
     """Return a line that says what was done in these clusters, or what a dry run would do; empty if no phrase fits.
 
     A step that failed or was skipped never counts, and neither does work that was undone or left half done.
@@ -121,7 +121,7 @@ def _main_phrases(work: _ClusterSteps) -> list[tuple[SummaryPhrase, int]]:
         ]
     changes = [(phrase, count) for phrase, count in changes if count]
     if changes:
-        return [*_backup_phrases(work), *changes] if work.steps_with(PROVE_BACKUP) else changes
+        return [*_backup_phrases(work), *changes] if work.steps_with(TEST_RESTORE_ACTION) else changes
     return [*_backup_phrases(work), *_rehearsal_phrases(work)]
 
 
@@ -263,7 +263,10 @@ def _backup_phrases(work: _ClusterSteps) -> _CountedPhrases:
     name = f"backup {backup.id}" if backup and backup.id and is_saved and work.is_alone else "a backup"
     yield SummaryPhrase("save", "saved", name, "{} backups"), len(saves)
     tested = "it" if saves and work.is_alone else "a backup"
-    yield SummaryPhrase("test-restore", "test-restored", tested, "{} backups"), len(work.steps_with(PROVE_BACKUP))
+    yield (
+        SummaryPhrase("test-restore", "test-restored", tested, "{} backups"),
+        len(work.steps_with(TEST_RESTORE_ACTION)),
+    )
 
 
 def _rehearsal_phrases(work: _ClusterSteps) -> _CountedPhrases:

@@ -7,11 +7,11 @@ from typing import NamedTuple
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.problems import member_names
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 LAST_LINES = 10
 """The number of lines that a shortened output keeps from its end, where programs print their result or error."""
-LINE_LENGTH = 200
+MAX_LINE_CHARACTERS = 200
 """The maximum number of characters in each line of a shortened output."""
 
 _APT_SUMMARY = r"E: (Sub-process \S*dpkg |Some index files |Unable to (fetch some|lock|acquire) )|N: "
@@ -20,7 +20,7 @@ _APT_CAUSE = r"(?m)^(?:E: .*|dpkg: (?:error|unrecoverable).*(?:\n .*)?)"
 _DPKG_CONSEQUENCE = "dependency problems - leaving"
 
 
-class Output(NamedTuple):
+class TaskOutput(NamedTuple):
     """The output of a task, with the hosts on which it was the same."""
 
     hosts: str
@@ -28,13 +28,13 @@ class Output(NamedTuple):
     text: str
 
 
-def outputs(cluster: ClusterData) -> list[Output]:
+def outputs(cluster: ClusterData) -> list[TaskOutput]:
     """Return each output in the plan, once if it is the same on several hosts."""
     hosts: defaultdict[tuple[str, str], dict[str, None]] = defaultdict(dict)
     for step in cluster.plan:
         if step.output.strip():
             hosts[step.title, plain_lines(step.output)][step.host or "controller"] = None
-    return [Output(member_names(list(names), cluster), title, text) for (title, text), names in hosts.items()]
+    return [TaskOutput(member_names(list(names), cluster), title, text) for (title, text), names in hosts.items()]
 
 
 def plain_lines(output: str) -> str:
@@ -61,8 +61,8 @@ def failure_line(output: str) -> str:
         errors = reversed(re.findall(_APT_CAUSE, text))
         causes = (error for error in errors if not re.match(_APT_SUMMARY, error) and _DPKG_CONSEQUENCE not in error)
         line = next(causes, line)
-    return _truncate(harmless(" ".join(line.split())))
+    return _truncate(escape_controls(" ".join(line.split())))
 
 
 def _truncate(line: str) -> str:
-    return line if len(line) <= LINE_LENGTH else f"{line[: LINE_LENGTH - 3]}..."
+    return line if len(line) <= MAX_LINE_CHARACTERS else f"{line[: MAX_LINE_CHARACTERS - 3]}..."

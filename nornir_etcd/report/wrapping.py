@@ -9,7 +9,7 @@ from rich.console import Console, ConsoleOptions, Group, RenderableType, RenderR
 from rich.segment import Segment
 from rich.text import Text
 
-from nornir_etcd.report.commands import COMMANDS, WIDTH, command_parts, continued_lines
+from nornir_etcd.report.commands import COMMANDS, WRAP_COLUMNS, command_parts, continued_lines
 from nornir_etcd.report.layout import Indented
 
 PHRASE = r"[^ ].*?(?: ·(?= )|$)"
@@ -24,7 +24,7 @@ class Narrow(NamedTuple):
     part: RenderableType
 
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
-        yield from console.render(self.part, options.update_width(min(WIDTH, options.max_width)))
+        yield from console.render(self.part, options.update_width(min(WRAP_COLUMNS, options.max_width)))
 
 
 class Wrapped(NamedTuple):
@@ -77,12 +77,12 @@ class Wrapped(NamedTuple):
         return self.text[start:end] if self.text.spans else Text(self.text.plain[start:end])
 
 
-def wrapped(part: RenderableType) -> RenderableType:
+def wrap_sentences(part: RenderableType) -> RenderableType:
     """Return a renderable with each of its sentences as a `Wrapped`. Tables, diffs and logs stay as they are."""
     if isinstance(part, Group):
-        return Group(*map(wrapped, part.renderables))
+        return Group(*map(wrap_sentences, part.renderables))
     if isinstance(part, Indented):
-        return Indented(wrapped(part.part))
+        return Indented(wrap_sentences(part.part))
     if isinstance(part, Text) and not part.overflow and "\n" not in part.plain:
         sentence = part.copy()
         sentence.plain = part.plain.replace("\t", " ")

@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from nornir_etcd.exceptions import InventoryError, argument
-from nornir_etcd.settings.problems import Unwanted, shortened
-from nornir_etcd.util.lists import items_in
-from nornir_etcd.util.quantities import DAY, length_remedy, number_in, seconds_in, whole
+from nornir_etcd.settings.problems import InvalidValue, short_repr
+from nornir_etcd.util.lists import split_items
+from nornir_etcd.util.quantities import DAY, int_if_whole, length_remedy, parse_number, parse_seconds
 
 _SWITCHES = {
     **dict.fromkeys(("true", "yes", "on", "1"), True),
@@ -20,51 +20,51 @@ def _parse_switch(value: object) -> object:
     if not isinstance(value, str):
         return value
     if (switch := _SWITCHES.get(value.strip().lower())) is None:
-        raise Unwanted("True or False")
+        raise InvalidValue("True or False")
     return switch
 
 
 def _parse_names(value: object) -> object:
     """Split text into host names. Other values, such as Nornir hosts, are passed on unchanged."""
     if isinstance(value, str):
-        return items_in(value) or value
+        return split_items(value) or value
     if not isinstance(value, (list, tuple, set, frozenset)):
         return value
-    return [name for item in value for name in (items_in(item) or [item] if isinstance(item, str) else [item])]
+    return [name for item in value for name in (split_items(item) or [item] if isinstance(item, str) else [item])]
 
 
 def _parse_words(value: object) -> list[str]:
     texts = list(value) if isinstance(value, Iterable) and not isinstance(value, str) else [value]
     if not all(isinstance(text, str) for text in texts):
-        raise Unwanted("text, or a list of texts")
-    return [word for text in map(str, texts) for word in items_in(text) or [text]]
+        raise InvalidValue("text, or a list of texts")
+    return [word for text in map(str, texts) for word in split_items(text) or [text]]
 
 
 def _parse_member_ids(value: object) -> list[str]:
     """Return member IDs in the format that `etcdctl member list` prints."""
     texts = [text.lower().removeprefix("0x") for text in _parse_words(value) if text]
     if not all(re.fullmatch("[0-9a-f]{1,16}", text) for text in texts):
-        raise Unwanted("IDs of members, such as 8e9e05c52164694d", "`nornir-etcd members status` shows them")
+        raise InvalidValue("IDs of members, such as 8e9e05c52164694d", "`nornir-etcd members status` shows them")
     return [text.lstrip("0") for text in texts]
 
 
 def _parse_days(value: object) -> int:
-    seconds = seconds_in(value, DAY)
-    days = None if seconds is None else whole(seconds / DAY)
+    seconds = parse_seconds(value, DAY)
+    days = None if seconds is None else int_if_whole(seconds / DAY)
     if days is None or days < 0:
-        raise Unwanted("a whole number of days, such as 30, 30d or 4w", length_remedy(value))
+        raise InvalidValue("a whole number of days, such as 30, 30d or 4w", length_remedy(value))
     return days
 
 
 def _parse_count(value: object) -> object:
     """Convert a value to a whole number if possible. Any other value is passed on, and the engine refuses it."""
-    number = whole(number_in(value))
+    number = int_if_whole(parse_number(value))
     return value if number is None else number
 
 
 def _check_overrides(value: object) -> object:
     if value and not isinstance(value, Mapping):
-        raise Unwanted("a mapping of variables to their values")
+        raise InvalidValue("a mapping of variables to their values")
     return value
 
 
@@ -96,9 +96,9 @@ def read_arguments(arguments: Mapping[str, Any], switches: Iterable[str] = ()) -
         if name in readers and value is not None:
             try:
                 values[name] = readers[name](value)
-            except Unwanted as error:
+            except InvalidValue as error:
                 # The values of overrides may be secret.
-                shown = type(value).__name__ if name == "overrides" else shortened(value)
+                shown = type(value).__name__ if name == "overrides" else short_repr(value)
                 problems.append(f"{argument(name)}: {error.message_for(shown)}")
     if problems:
         raise InventoryError(*problems)

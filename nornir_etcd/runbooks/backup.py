@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     DryRun,
     EventListener,
@@ -46,12 +46,12 @@ def backup(
     from nornir_etcd.runbooks.commands.backup import backup_command  # noqa: PLC0415 - loads Nornir
 
     command = backup_command(accept_new_line=accept_new_line)
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         dry_run=dry_run,
         ssh=ssh,
         events=events,
-        fleet=Fleet(executor=executor, results=results),
+        fleet=FleetOptions(executor=executor, results=results),
     )
     return run(command, nr, options)

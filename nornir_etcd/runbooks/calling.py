@@ -6,7 +6,7 @@ from importlib import import_module
 from inspect import cleandoc, signature
 from typing import TYPE_CHECKING, Any, ParamSpec, get_args
 
-from nornir_etcd.engine.options import Options
+from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks.arguments import option_of
 
@@ -31,14 +31,14 @@ def builtin_command(function: Callable[_Arguments, "Report"]) -> Callable[_Argum
     return with_arguments(function)
 
 
-def run(command: "Command", nr: "Nornir", options: Options) -> "Report":
+def run(command: "Command", nr: "Nornir", options: RunOptions) -> "Report":
     """Load the engine, and run a command on the selected clusters."""
     from nornir_etcd.engine.all_clusters import run_clusters  # noqa: PLC0415 - loads Nornir
 
     return run_clusters(command, nr, options)
 
 
-def described(function: Callable[..., "Report"], nr: "Nornir", /, **arguments: Any) -> "Command":
+def describe_call(function: Callable[..., "Report"], nr: "Nornir", /, **arguments: Any) -> "Command":
     """Return the `Command` that `function(nr, **arguments)` would run, without running it.
 
     Users' runbooks need this for `run.command(deploy, ...)`. The command NAME is built by `NAME_command` in
@@ -53,14 +53,14 @@ def described(function: Callable[..., "Report"], nr: "Nornir", /, **arguments: A
         raise InventoryError(f"expected a command of nornir_etcd, such as nornir_etcd.deploy, found {name}")
     if unknown := sorted(arguments.keys() - signature(function).parameters.keys()):
         raise InventoryError(f"{name} has no argument {unknown[0]}; help(nornir_etcd.{name}) lists them")
-    call = signature(function).bind(nr, **converted_arguments(function, arguments))
+    call = signature(function).bind(nr, **parse_call_arguments(function, arguments))
     call.apply_defaults()
     module = import_module(f"nornir_etcd.runbooks.commands.{command_name}")
     build: Callable[..., Command] = getattr(module, f"{command_name}_command")
     return build(**{parameter: call.arguments[parameter] for parameter in signature(build).parameters})
 
 
-def converted_arguments(
+def parse_call_arguments(
     function: Callable[..., Any], arguments: dict[str, Any], own: Collection[str] = ()
 ) -> dict[str, Any]:
     """Return the arguments of a call with their text parsed into lists, numbers and booleans.
@@ -101,7 +101,7 @@ def with_arguments(
     def call(*nornir: Any, **arguments: Any) -> Any:
         if nornir and hasattr(nornir[0], "nornir"):
             return _not_a_task_result(nornir[0], function.__name__)
-        return function(*nornir, **converted_arguments(function, arguments, own))
+        return function(*nornir, **parse_call_arguments(function, arguments, own))
 
     # The command line reads its options from the annotations. Since Python 3.14, `wraps` only copies annotations that a
     # `def` has made (PEP 749).

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     Batch,
     Canary,
@@ -45,11 +45,11 @@ def certs(
     from nornir_etcd.runbooks.commands.certs import certs_command  # noqa: PLC0415 - loads Nornir
 
     command = certs_command()
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         dry_run=dry_run,
         events=events,
-        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
+        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
     return run(command, nr, options)

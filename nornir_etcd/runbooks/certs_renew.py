@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated, cast
 
-from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     Batch,
     Canary,
@@ -56,11 +56,11 @@ def certs_renew(
 
     days = cast("int | None", within)  # The decorator has converted text such as "4w".
     command = certs_renew_command(within=days, force=force)
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         dry_run=dry_run,
         events=events,
-        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
+        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
     return run(command, nr, options)

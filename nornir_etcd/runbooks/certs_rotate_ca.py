@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     Batch,
@@ -52,12 +52,12 @@ def certs_rotate_ca(
     from nornir_etcd.runbooks.commands.certs_rotate_ca import certs_rotate_ca_command  # noqa: PLC0415 - loads Nornir
 
     command = certs_rotate_ca_command(clients_trust_new=clients_trust_new, clients_use_new=clients_use_new, force=force)
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         dry_run=dry_run,
         accept_downtime=accept_downtime,
         events=events,
-        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
+        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
     return run(command, nr, options)

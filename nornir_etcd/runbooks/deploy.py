@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, Fleet, Options
+from nornir_etcd.engine.options import Confirmations, FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     AcceptNoMargin,
@@ -61,13 +61,13 @@ def deploy(
     from nornir_etcd.runbooks.commands.deploy import deploy_command  # noqa: PLC0415 - loads Nornir
 
     command = deploy_command(update_kubeadm_config=update_kubeadm_config)
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         dry_run=dry_run,
         accept_downtime=accept_downtime,
         events=events,
         confirmations=Confirmations(accept_no_margin=accept_no_margin, accept_empty=accept_empty, ask=ask, offer=offer),
-        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
+        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
     return run(command, nr, options)

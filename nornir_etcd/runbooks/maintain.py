@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     Batch,
     Canary,
@@ -56,12 +56,12 @@ def maintain(
     from nornir_etcd.runbooks.commands.maintain import maintain_command  # noqa: PLC0415 - loads Nornir
 
     command = maintain_command(accept_restart=accept_restart)
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         dry_run=dry_run,
         accept_downtime=accept_downtime,
         events=events,
-        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
+        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
     return run(command, nr, options)

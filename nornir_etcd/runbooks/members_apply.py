@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, Fleet, Options
+from nornir_etcd.engine.options import Confirmations, FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     AcceptNoMargin,
@@ -64,13 +64,13 @@ def members_apply(
     from nornir_etcd.runbooks.commands.members_apply import members_apply_command  # noqa: PLC0415 - loads Nornir
 
     command = members_apply_command(purge=purge, remove_joining=remove_joining, update_apiserver=update_apiserver)
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         dry_run=dry_run,
         accept_downtime=accept_downtime,
         events=events,
         confirmations=Confirmations(accept_no_margin=accept_no_margin, repair=repair, ask=ask),
-        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
+        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
     return run(command, nr, options)

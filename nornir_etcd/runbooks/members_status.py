@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -26,5 +26,7 @@ def members_status(
     from nornir_etcd.runbooks.commands.members_status import members_status_command  # noqa: PLC0415 - loads Nornir
 
     command = members_status_command()
-    options = Options(hosts=hosts, overrides=overrides, events=events, fleet=Fleet(executor=executor, results=results))
+    options = RunOptions(
+        hosts=hosts, overrides=overrides, events=events, fleet=FleetOptions(executor=executor, results=results)
+    )
     return run(command, nr, options)

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Options
+from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, Option, Overrides
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -32,5 +32,5 @@ def move_leader(
     from nornir_etcd.runbooks.commands.move_leader import move_leader_command  # noqa: PLC0415 - loads Nornir
 
     command = move_leader_command(nr=nr, leader=leader, hosts=hosts)
-    options = Options(hosts=hosts, overrides=overrides, dry_run=dry_run, events=events)
+    options = RunOptions(hosts=hosts, overrides=overrides, dry_run=dry_run, events=events)
     return run(command, nr, options)

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, OnExecutor, Option, Overrides, Results
 from nornir_etcd.runbooks.calling import builtin_command, run
 from nornir_etcd.runbooks.maintain import AcceptPause, AcceptRestart
@@ -40,12 +40,12 @@ def nightly(
     from nornir_etcd.runbooks.commands.nightly import nightly_command  # noqa: PLC0415 - loads Nornir
 
     command = nightly_command(without=without, accept_restart=accept_restart)
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         dry_run=dry_run,
         accept_downtime=accept_downtime,
         events=events,
-        fleet=Fleet(executor=executor, results=results),
+        fleet=FleetOptions(executor=executor, results=results),
     )
     return run(command, nr, options)

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, Options
+from nornir_etcd.engine.options import Confirmations, RunOptions
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -41,7 +41,7 @@ def recover(
     from nornir_etcd.runbooks.commands.recover import recover_command  # noqa: PLC0415 - loads Nornir
 
     command = recover_command(lost=lost, write_again=write_again)
-    options = Options(
+    options = RunOptions(
         hosts=hosts, overrides=overrides, dry_run=dry_run, events=events, confirmations=Confirmations(confirm=confirm)
     )
     return run(command, nr, options)

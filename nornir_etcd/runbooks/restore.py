@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, Options
+from nornir_etcd.engine.options import Confirmations, RunOptions
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -50,7 +50,7 @@ def restore(
     from nornir_etcd.runbooks.commands.restore import restore_command  # noqa: PLC0415 - loads Nornir
 
     command = restore_command(backup=backup, file=file, from_cluster=from_cluster)
-    options = Options(
+    options = RunOptions(
         hosts=hosts, overrides=overrides, dry_run=dry_run, events=events, confirmations=Confirmations(confirm=confirm)
     )
     return run(command, nr, options)

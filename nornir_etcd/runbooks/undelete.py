@@ -5,7 +5,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, Options
+from nornir_etcd.engine.options import Confirmations, RunOptions
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -87,7 +87,7 @@ def undelete(
     command = undelete_command(
         objects=objects, namespace=namespace, source=source, at=at, exclude=exclude, to_folder=to_folder, via=via
     )
-    options = Options(
+    options = RunOptions(
         hosts=hosts, overrides=overrides, dry_run=dry_run, events=events, confirmations=Confirmations(confirm=confirm)
     )
     return run(command, nr, options)

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, Fleet, Options
+from nornir_etcd.engine.options import Confirmations, FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     Batch,
@@ -67,7 +67,7 @@ def upgrade(
     command = upgrade_command(
         to=to, update_kubeadm_config=update_kubeadm_config, rehearse_only=rehearse_only, skip_rehearsal=skip_rehearsal
     )
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         dry_run=dry_run,
@@ -75,6 +75,6 @@ def upgrade(
         pause=pause,
         events=events,
         confirmations=Confirmations(offer=offer),
-        fleet=Fleet(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
+        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
     )
     return run(command, nr, options)

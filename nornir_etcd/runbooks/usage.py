@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
 from nornir_etcd.runbooks.calling import with_arguments
 
@@ -52,7 +52,7 @@ def usage(
     """
     from nornir_etcd.runbooks.commands.usage import report_usage  # noqa: PLC0415 - loads Nornir
 
-    options = Options(
-        hosts=hosts, overrides=overrides, ssh=ssh, events=events, fleet=Fleet(executor=executor, results=results)
+    options = RunOptions(
+        hosts=hosts, overrides=overrides, ssh=ssh, events=events, fleet=FleetOptions(executor=executor, results=results)
     )
     return report_usage(nr, options, source=source, last=last)

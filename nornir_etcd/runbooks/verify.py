@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Literal
 
-from nornir_etcd.engine.options import FindingFilter, Fleet, Options
+from nornir_etcd.engine.options import FindingFilter, FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -47,12 +47,12 @@ def verify(
     from nornir_etcd.runbooks.commands.verify import verify_command  # noqa: PLC0415 - loads Nornir
 
     command = verify_command(last=last)
-    options = Options(
+    options = RunOptions(
         hosts=hosts,
         overrides=overrides,
         ssh=ssh,
         events=events,
         findings=FindingFilter(check=check, skip=skip, min_severity=min_severity),
-        fleet=Fleet(executor=executor, results=results),
+        fleet=FleetOptions(executor=executor, results=results),
     )
     return run(command, nr, options)

@@ -4,8 +4,8 @@ import re
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_address
 
-from nornir_etcd.settings.problems import Unwanted
-from nornir_etcd.settings.values import checked_items, matched, string
+from nornir_etcd.settings.problems import InvalidValue
+from nornir_etcd.settings.values import require_match, require_string, validate_items
 
 _LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 _ENTRY = r"([^=,\s]+)=(https?)://(\[[^\]\s,]+\]|[^:/\[\]\s,]+):([0-9]{1,5})/?"
@@ -27,7 +27,7 @@ def is_dns_name(text: str) -> bool:
 
 
 @lru_cache(maxsize=1024)  # The few addresses of a cluster are parsed about 50 times for each member.
-def ip(text: str) -> IPv4Address | IPv6Address | None:
+def parse_ip(text: str) -> IPv4Address | IPv6Address | None:
     """Parse an IP address that is written without brackets; return None for any other text."""
     try:
         return ip_address(text)
@@ -38,16 +38,16 @@ def ip(text: str) -> IPv4Address | IPv6Address | None:
 def ip_or_name(value: object) -> str:
     """Validate an IP address or a DNS name, and return it in its shortest form or in lower case."""
     expected = "an IPv4 or IPv6 address or a DNS name"
-    text = string(value, expected)
+    text = require_string(value, expected)
     if "%" in text:
-        raise Unwanted(expected, "an address with a zone (%) is only valid on one host")
+        raise InvalidValue(expected, "an address with a zone (%) is only valid on one host")
     if text.startswith("["):
-        raise Unwanted(expected, "write an IPv6 address without brackets")
-    address = ip(text)
+        raise InvalidValue(expected, "write an IPv6 address without brackets")
+    address = parse_ip(text)
     if not address and not is_dns_name(text.lower()):
-        raise Unwanted(expected)
+        raise InvalidValue(expected)
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
-        raise Unwanted(expected, f"write it as {address.ipv4_mapped}")
+        raise InvalidValue(expected, f"write it as {address.ipv4_mapped}")
     return str(address or text.lower())
 
 
@@ -57,10 +57,10 @@ def member_address(value: object) -> str:
     A loopback address passes, because it depends on the whole cluster whether that is allowed (see `is_loopback`).
     """
     text = ip_or_name(value)
-    address = ip(text)
+    address = parse_ip(text)
     link_local = isinstance(address, IPv6Address) and address.is_link_local  # Such an address would need a zone.
     if address and (address.is_unspecified or address.is_multicast or link_local or text == "255.255.255.255"):
-        raise Unwanted("an address of this host that the other members reach")
+        raise InvalidValue("an address of this host that the other members reach")
     return text
 
 
@@ -71,25 +71,25 @@ def metrics_address(value: object) -> str:
     """
     expected = "member, all or an IP address of the host"
     if not isinstance(value, str):
-        raise Unwanted(expected)
+        raise InvalidValue(expected)
     if value.lower() in {"member", "all"}:
         return value.lower()
-    address = ip(value.strip("[]"))
+    address = parse_ip(value.strip("[]"))
     if address is None:
         has_port = re.search(r"://|^[^:]*:[0-9]+$|\]:", value)
-        raise Unwanted(expected, "write only the address: the port is always 2381" if has_port else "")
+        raise InvalidValue(expected, "write only the address: the port is always 2381" if has_port else "")
     return "all" if address.is_unspecified else member_address(value)
 
 
 def is_loopback(text: str) -> bool:
     """Return whether an address is a loopback address."""
-    address = ip(text)
+    address = parse_ip(text)
     return address.is_loopback if address else text == "localhost" or text.endswith(".localhost")
 
 
 def subject_alternative_names(value: object) -> tuple[str, ...]:
     """Validate a list of IP addresses and DNS names, which may begin with `*.`, and remove duplicates."""
-    return checked_items(_subject_alternative_name, value, "a list of IP addresses and DNS names")
+    return validate_items(_subject_alternative_name, value, "a list of IP addresses and DNS names")
 
 
 def _subject_alternative_name(value: object) -> str:
@@ -105,9 +105,9 @@ def initial_cluster(value: object) -> str:
     value with the inventory.
     """
     expected = "name=https://address:2380, several separated by commas without spaces"
-    entries = initial_cluster_entries(string(value, expected))
+    entries = initial_cluster_entries(require_string(value, expected))
     if not entries:
-        raise Unwanted(expected)
+        raise InvalidValue(expected)
     return ",".join(f"{member}={url}" for member, url in dict.fromkeys(entries))
 
 
@@ -116,16 +116,16 @@ def initial_cluster_entries(text: str) -> tuple[tuple[str, str], ...]:
     entries = []
     for part in text.split(","):
         try:
-            member, scheme, host, port = matched(_ENTRY, part, "an entry").groups()
+            member, scheme, host, port = require_match(_ENTRY, part, "an entry").groups()
             address = ip_or_name(host.strip("[]"))
-        except Unwanted:
+        except InvalidValue:
             return ()
         bracketed = f"[{address}]" if ":" in address else address
         entries.append((member, f"{scheme}://{bracketed}:{int(port)}"))
     return tuple(entries)
 
 
-def endpoint(text: str, default_port: int) -> tuple[str, int]:
+def parse_endpoint(text: str, default_port: int) -> tuple[str, int]:
     """Parse an etcd endpoint as etcdctl takes it, with or without a scheme, and return its address and port.
 
     Args:
@@ -136,14 +136,14 @@ def endpoint(text: str, default_port: int) -> tuple[str, int]:
         InvalidValue: the text is not an endpoint.
     """
     expected = "an endpoint such as https://10.0.0.1:2379, an IPv6 address in brackets"
-    _, host, port = matched(_ENDPOINT, text, expected).groups()
+    _, host, port = require_match(_ENDPOINT, text, expected).groups()
     number = default_port if port is None else int(port)
     try:
         address = member_address(host.strip("[]"))
-    except Unwanted:
-        raise Unwanted(expected) from None
+    except InvalidValue:
+        raise InvalidValue(expected) from None
     if not 0 < number <= MAX_PORT or host.startswith("[") != (":" in address):
-        raise Unwanted(expected)
+        raise InvalidValue(expected)
     return address, number
 
 
@@ -154,17 +154,17 @@ def registry(value: object) -> str:
     https://github.com/distribution/reference/blob/main/normalize.go).
     """
     expected = "a registry as host or host:port, such as registry.example.com"
-    if "/" in string(value, expected):
-        raise Unwanted(expected, "write it without https:// or a slash; a path belongs in registry_project")
-    text, host, port = matched(_REGISTRY, value, expected).group(0, 1, 2)
+    if "/" in require_string(value, expected):
+        raise InvalidValue(expected, "write it without https:// or a slash; a path belongs in registry_project")
+    text, host, port = require_match(_REGISTRY, value, expected).group(0, 1, 2)
     if port and not 0 < int(port) <= MAX_PORT:
-        raise Unwanted(expected)
+        raise InvalidValue(expected)
     if not port and "." not in host and not host.startswith("[") and host != "localhost":
-        raise Unwanted(expected, "without a dot or a port it would mean a project on docker.io")
+        raise InvalidValue(expected, "without a dot or a port it would mean a project on docker.io")
     try:
         ip_or_name(host.strip("[]"))
-    except Unwanted:
-        raise Unwanted(expected) from None
+    except InvalidValue:
+        raise InvalidValue(expected) from None
     return text
 
 
@@ -173,18 +173,18 @@ def registry_project(value: object) -> str:
     if value == "":
         return ""
     expected = "a project in the registry, in lower case, such as ikubeops or team/etcd"
-    return matched(rf"(?!.{{201}}){_COMPONENT}(?:/{_COMPONENT})*", value, expected)[0]
+    return require_match(rf"(?!.{{201}}){_COMPONENT}(?:/{_COMPONENT})*", value, expected)[0]
 
 
 def image(value: object) -> str:
     """Validate and return a full image reference: registry/path:tag, optionally with a digest."""
     expected = "an image with registry and tag, such as registry.example.com/project/etcd:3.5.16-0"
     # An empty registry_project leaves two slashes.
-    reference = matched(_IMAGE, re.sub("^([^/]*[^/:])//", r"\1/", string(value, expected)), expected)
+    reference = require_match(_IMAGE, re.sub("^([^/]*[^/:])//", r"\1/", require_string(value, expected)), expected)
     try:
         registry(reference[1])
-    except Unwanted as error:
-        raise Unwanted(expected, error.remedy) from None
+    except InvalidValue as error:
+        raise InvalidValue(expected, error.remedy) from None
     return reference[0]
 
 
@@ -193,7 +193,7 @@ def image_tag(reference: str) -> str:
     return reference.partition("@")[0].rpartition(":")[2]
 
 
-def tag_like(release: str, tag: str) -> str:
+def tag_for_release(release: str, tag: str) -> str:
     """Return the image tag for a release in the style of an existing tag; empty if that style is unknown.
 
     For example, the release 3.5.36 and the tag 3.5.21-0 give 3.5.36-0.

@@ -277,7 +277,7 @@ class Settings(BaseModel):
     database that is near its quota."""
     etcd_restarts_warning: Annotated[int, BeforeValidator(values.whole_number(1, 1000000, "restarts"))] = 3
     """`verify` warns if a member's container has restarted more often than this."""
-    etcd_waivers: Annotated[tuple[waivers.WaiverRule, ...], BeforeValidator(waivers.waivers)] = ()
+    etcd_waivers: Annotated[tuple[waivers.WaiverRule, ...], BeforeValidator(waivers.parse_waivers)] = ()
     """Findings that you accept. They stay in the report, but no longer count. Each waiver has `code` (a code, its
     beginning or a pattern) and `reason`, and may have `subject` (a member or the cluster; default: all) and `until`
     (its last day)."""

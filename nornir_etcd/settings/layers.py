@@ -12,8 +12,8 @@ from jinja2.exceptions import SecurityError
 from jinja2.runtime import Context
 from jinja2.sandbox import ImmutableSandboxedEnvironment
 
-from nornir_etcd.settings.problems import shortened, shown_name
-from nornir_etcd.util.quantities import bytes_in
+from nornir_etcd.settings.problems import short_repr, shown_name
+from nornir_etcd.util.quantities import parse_bytes
 
 DEFAULTS = "the role's defaults"
 
@@ -62,7 +62,7 @@ class _Sandbox(ImmutableSandboxedEnvironment):
 
 _ENVIRONMENT = _Sandbox(undefined=StrictUndefined, keep_trailing_newline=True, autoescape=False)
 _ENVIRONMENT.globals = {"range": _ENVIRONMENT.globals["range"]}  # This is the sandbox's `range`, whose size is limited.
-_ENVIRONMENT.filters["bytes"] = bytes_in
+_ENVIRONMENT.filters["bytes"] = parse_bytes
 
 
 @functools.lru_cache(maxsize=1024)
@@ -159,7 +159,7 @@ class Variables:
             template, names = _compile(text)
         except Exception as error:  # noqa: BLE001 - compiled Jinja code can raise anything
             reason = error.message if isinstance(error, TemplateSyntaxError) else type(error).__name__
-            self._fail(f"{shortened(text)} is not valid Jinja: {reason}")
+            self._fail(f"{short_repr(text)} is not valid Jinja: {reason}")
         key = self._chain[-1]
         self.references[key] = self.references.get(key, frozenset()) | names
         reference = re.fullmatch(_BARE_NAME, text)
@@ -169,7 +169,7 @@ class Variables:
         try:
             return template.render(values)
         except Exception as error:  # noqa: BLE001 - a template may raise anything
-            self._fail(f"{shortened(text)} {self._explain_error(error, names)}")
+            self._fail(f"{short_repr(text)} {self._explain_error(error, names)}")
 
     def _explain_error(self, error: Exception, names: Iterable[str]) -> str:
         """Return a phrase that explains a rendering error. `names` are the variables that the template uses."""
@@ -193,7 +193,7 @@ def nearest_hint(name: str, variables: Iterable[str]) -> str:
 
 
 @functools.lru_cache(maxsize=4096)
-def near_miss(name: str, valid_names: tuple[str, ...]) -> str:
+def intended_variable(name: str, valid_names: tuple[str, ...]) -> str:
     """Return the variable that a misspelt name probably means, or an empty string.
 
     A name counts as misspelt if only case, dashes and underscores differ, or if it has the same number of words and at

@@ -14,8 +14,8 @@ from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.settings import rules, values
 from nornir_etcd.settings.backups import S3
 from nornir_etcd.settings.defaults import Settings
-from nornir_etcd.settings.layers import DEFAULTS, HostVariables, Variables, near_miss, nearest_hint
-from nornir_etcd.settings.problems import Unwanted, VariableProblem, problem_lines, shortened
+from nornir_etcd.settings.layers import DEFAULTS, HostVariables, Variables, intended_variable, nearest_hint
+from nornir_etcd.settings.problems import InvalidValue, VariableProblem, problem_lines, short_repr
 
 NAMES = tuple(Settings.model_fields)
 _INVENTORY_ONLY = ("etcd_sudo_password_env",)
@@ -87,7 +87,7 @@ def _override_problems(hosts: Sequence[HostVariables], overrides: Mapping[str, s
     names = {name for host in hosts for _, data in _layers(host) for name in data}
     names |= {*NAMES, *earlier_names.VARIABLES}
     for name in overrides:
-        if name not in names or near_miss(name, NAMES):
+        if name not in names or intended_variable(name, NAMES):
             yield VariableProblem(argument("overrides"), name, f"no such variable{nearest_hint(name, NAMES)}")
         elif name in _INVENTORY_ONLY:
             yield VariableProblem(argument("overrides"), name, "it is only read from the inventory: set it there")
@@ -119,14 +119,16 @@ def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettin
     resolved = variables.resolve(NAMES)
     settings, errors = _validate(resolved)
     faults = dict(variables.problems)
-    faults |= {name: error.message_for(_describe_value(name, resolved[name], variables)) for name, error in errors.items()}
+    faults |= {
+        name: error.message_for(_describe_value(name, resolved[name], variables)) for name, error in errors.items()
+    }
     causes = {name: text for name, text in faults.items() if not _depends_on(errors.keys() - {name}, name, variables)}
     faulty = frozenset(name for name in NAMES if name in variables and name not in resolved) | errors.keys()
 
     def problem(name: str, text: str) -> VariableProblem:
         return VariableProblem(host.name, name, text, variables.source(name))
 
-    conflicts = [problem(names[0], text) for names, text in rules.broken(settings) if faulty.isdisjoint(names)]
+    conflicts = [problem(names[0], text) for names, text in rules.violations(settings) if faulty.isdisjoint(names)]
     advice = [problem(names[0], text) for names, text in rules.recommendations(settings) if faulty.isdisjoint(names)]
     problems = (
         *_host_problems(host),
@@ -149,16 +151,16 @@ def _anchor_paths(settings: Settings, folder: str) -> Settings:
 def _host_problems(host: HostVariables) -> Iterable[VariableProblem]:
     try:
         values.member_name(host.name)
-    except Unwanted as error:
-        yield VariableProblem(host.name, "name", error.message_for(shortened(host.name)))
+    except InvalidValue as error:
+        yield VariableProblem(host.name, "name", error.message_for(short_repr(host.name)))
     for source, data in host.layers:
         if not isinstance(data, Mapping):
             yield VariableProblem(
-                host.name, "data", f"expected a mapping of variables, found {shortened(data)}", source
+                host.name, "data", f"expected a mapping of variables, found {short_repr(data)}", source
             )
 
 
-def _validate(resolved: Mapping[str, Any]) -> tuple[Settings, dict[str, Unwanted]]:
+def _validate(resolved: Mapping[str, Any]) -> tuple[Settings, dict[str, InvalidValue]]:
     """Validate the variables, and return the settings and the errors by name. Invalid values get a placeholder."""
     values = resolved if len(resolved) == len(NAMES) else {**_placeholders(), **resolved}
     try:
@@ -170,7 +172,7 @@ def _validate(resolved: Mapping[str, Any]) -> tuple[Settings, dict[str, Unwanted
             choices = " or ".join(
                 map(repr, get_args(Settings.model_fields[name].annotation))
             )  # the values of a Literal
-            errors[name] = fault.get("ctx", {}).get("error") or Unwanted(choices or fault["type"].partition("_")[0])
+            errors[name] = fault.get("ctx", {}).get("error") or InvalidValue(choices or fault["type"].partition("_")[0])
     return Settings.model_validate({**values, **{name: _placeholders()[name] for name in errors}}), errors
 
 
@@ -196,15 +198,15 @@ def _depends_on(invalid_names: AbstractSet[str], name: str, variables: Variables
 def _describe_value(name: str, value: object, variables: Variables) -> str:
     """Return a variable's value for a message, with the template or fallback that produced it."""
     if variables.references.get(name):
-        return f"{shortened(value)} from {shortened(variables.raw(name))}"
+        return f"{short_repr(value)} from {short_repr(variables.raw(name))}"
     if name == "etcd_address" and not variables.source(name):
-        return f"{shortened(value)} (the host's hostname, else its name)"
-    return shortened(value)
+        return f"{short_repr(value)} (the host's hostname, else its name)"
+    return short_repr(value)
 
 
 def _misspelling_problems(host: HostVariables, variables: Variables) -> Iterable[VariableProblem]:
     references = frozenset[str]().union(*variables.references.values())
     for source, data in _layers(host):
         for name in data:
-            if isinstance(name, str) and name not in references and (variable := near_miss(name, NAMES)):
+            if isinstance(name, str) and name not in references and (variable := intended_variable(name, NAMES)):
                 yield VariableProblem(host.name, name, f"no such variable; nearest is {variable}", source)

@@ -28,7 +28,7 @@ _REPR.maxstring = _REPR.maxother = _REPR.maxlong = 80
 _REPR.maxlevel = 3
 
 
-class Unwanted(ValueError):
+class InvalidValue(ValueError):
     """A variable's value is invalid.
 
     Args:
@@ -48,7 +48,7 @@ class Unwanted(ValueError):
         return f"expected {self.expected}, found {value}" + (f"; {self.remedy}" if self.remedy else "")
 
 
-def shortened(value: object) -> str:
+def short_repr(value: object) -> str:
     """Return a short, one-line repr of any value for a message, with private age keys hidden."""
     try:
         return " ".join(_REPR.repr(value).split())
@@ -61,7 +61,7 @@ def shown_name(name: object) -> str:
     plain = (
         isinstance(name, str) and name.isprintable() and name == name.strip() != "" and len(name) <= _MAX_NAME_LENGTH
     )
-    return str(name) if plain else shortened(name)
+    return str(name) if plain else short_repr(name)
 
 
 class VariableProblem(NamedTuple):

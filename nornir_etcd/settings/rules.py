@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flag_values import MODE, RETENTION, never_compacts
-from nornir_etcd.etcd.flags import refused_with_tls_min
-from nornir_etcd.settings.addresses import image_tag, ip
+from nornir_etcd.etcd.flags import tls_min_conflicts
+from nornir_etcd.settings.addresses import image_tag, parse_ip
 from nornir_etcd.settings.backups import S3
 
 if TYPE_CHECKING:
     from nornir_etcd.settings.defaults import Settings
 
-ADVISED_QUOTA = 8589934592
+MAX_ADVISED_QUOTA_BYTES = 8589934592
 """The largest quota for which etcd prints no warning when it starts.
 
 See https://etcd.io/docs/v3.5/dev-guide/limit/, "Storage size limit".
@@ -55,12 +55,12 @@ _READ_FILE_VARIABLES = (
 Problems = Iterator[tuple[tuple[str, ...], str]]
 
 
-def broken(settings: Settings) -> Problems:
+def violations(settings: Settings) -> Problems:
     """Yield a problem for each combination of settings that would make etcd or a deployment fail."""
     yield from _version_and_time_problems(settings)
     yield from _folder_problems(settings)
     yield from _exposed_key_problems(settings)
-    if settings.etcd_metrics_address == "member" and not ip(settings.etcd_address):
+    if settings.etcd_metrics_address == "member" and not parse_ip(settings.etcd_address):
         text = f"expected all or an IP address, found 'member'; etcd cannot listen at the name {settings.etcd_address}"
         yield ("etcd_metrics_address", "etcd_address"), text
     if settings.etcd_preset == "cfssl":
@@ -70,8 +70,11 @@ def broken(settings: Settings) -> Problems:
 
 def recommendations(settings: Settings) -> Problems:
     """Yield a warning for each setting that is allowed, but not recommended."""
-    if (quota := settings.etcd_quota_backend_bytes) > ADVISED_QUOTA:
-        yield ("etcd_quota_backend_bytes",), f"at most {ADVISED_QUOTA} bytes (8 GiB) are recommended, found {quota}"
+    if (quota := settings.etcd_quota_backend_bytes) > MAX_ADVISED_QUOTA_BYTES:
+        yield (
+            ("etcd_quota_backend_bytes",),
+            f"at most {MAX_ADVISED_QUOTA_BYTES} bytes (8 GiB) are recommended, found {quota}",
+        )
     if never_compacts(settings.etcd_extra_args):
         fault = f"expected a number of revisions for {RETENTION}, found {settings.etcd_extra_args[RETENTION]}"
         yield ("etcd_extra_args",), f"{fault}, so etcd never compacts; write a number, or set {MODE} to periodic"
@@ -100,7 +103,7 @@ def _version_and_time_problems(settings: Settings) -> Problems:
     if settings.etcd_tls_min_version != "TLS1.2" and not versions.has_feature(release, versions.TLS_MIN_VERSION):
         text = f"expected TLS1.2, found '{settings.etcd_tls_min_version}'; etcd {release} has no --tls-min-version"
         yield ("etcd_tls_min_version", "etcd_version"), text
-    for name in refused_with_tls_min({"tls-min-version": settings.etcd_tls_min_version, **settings.etcd_extra_args}):
+    for name in tls_min_conflicts({"tls-min-version": settings.etcd_tls_min_version, **settings.etcd_extra_args}):
         text = (
             f"expected flags that etcd accepts with etcd_tls_min_version {settings.etcd_tls_min_version}, found {name}"
         )

@@ -1,24 +1,21 @@
 """Validates variables. Each function returns a normalized value, or raises InvalidValue."""
 
 import json
-from contextlib import suppress
-from functools import lru_cache
-
-from nornir_etcd.settings.problems import Unwanted
-
 import posixpath
 import re
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from datetime import date, datetime
 from fractions import Fraction
+from functools import lru_cache
 
 from nornir_etcd.etcd import flag_values, versions
-from nornir_etcd.etcd.flags import BOOLEAN, OWN_FLAGS, REFUSED_FLAGS, TEXT, UNKNOWN, WHOLE_NUMBER, value_form
-from nornir_etcd.settings.problems import Unwanted, shortened
+from nornir_etcd.etcd.flags import BOOLEAN, MANAGED_FLAGS, REFUSED_FLAGS, TEXT, UNKNOWN, WHOLE_NUMBER, value_syntax
+from nornir_etcd.settings.problems import InvalidValue, short_repr
 from nornir_etcd.util import quantities
-from nornir_etcd.util.foreign_paths import LOCAL_NAME, is_remote
-from nornir_etcd.util.lists import items_in
-from nornir_etcd.util.quantities import whole
+from nornir_etcd.util.foreign_paths import LOCAL_FOLDER_REMEDY, is_remote
+from nornir_etcd.util.lists import split_items
+from nornir_etcd.util.quantities import int_if_whole
 
 _VERSION = r"v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]{1,64})?"
 _YAML_1_1 = {"yes": "true", "on": "true", "no": "false", "off": "false"}
@@ -31,43 +28,45 @@ _TIME_UNITS = {
 }
 _NODE_PATH = r"(/[A-Za-z0-9._+@=,-]+)+"
 _FLAG = r"[a-z0-9]+(-[a-z0-9]+)*"
-_MAX_PATH = 1024
+_MAX_PATH_LENGTH = 1024
 _SYSTEM_FOLDER = r"/(bin|boot|dev|etc|home|lib|lib64|media|mnt|opt|proc|root|run|sbin|srv|sys|tmp|usr|var|var/lib)"
-MAX_LENGTH = 65536
+MAX_INLINE_CHARACTERS = 65536
 """The maximum length of a YAML value. Parsing this many characters takes about a second."""
-MAX_DEPTH = 8
+MAX_INLINE_DEPTH = 8
 
 
-def not_text(value: object, expected: str) -> Unwanted:
+def not_text_error(value: object, expected: str) -> InvalidValue:
     """Return the error for a value that should be text. It suggests quotes if YAML has read it as something else."""
     kinds = {bool: "true or false", int: "a number", float: "a number", date: "a date", datetime: "a date"}
     kind = kinds.get(type(value))
-    return Unwanted(expected, f"YAML reads it as {kind}: put it in quotes" if kind else "")
+    return InvalidValue(expected, f"YAML reads it as {kind}: put it in quotes" if kind else "")
 
 
-def string(value: object, expected: str) -> str:
+def require_string(value: object, expected: str) -> str:
     """Return a value if it is a string; otherwise raise InvalidValue."""
     if isinstance(value, str):
         return value
-    raise not_text(value, expected)
+    raise not_text_error(value, expected)
 
 
-def matched(pattern: str, value: object, expected: str) -> re.Match[str]:
+def require_match(pattern: str, value: object, expected: str) -> re.Match[str]:
     """Match a whole string against a pattern and return the match; otherwise raise InvalidValue."""
-    if match := re.fullmatch(pattern, string(value, expected)):
+    if match := re.fullmatch(pattern, require_string(value, expected)):
         return match
-    raise Unwanted(expected)
+    raise InvalidValue(expected)
 
 
-def matching(pattern: str, expected: str) -> Callable[[object], str]:
+def pattern_validator(pattern: str, expected: str) -> Callable[[object], str]:
     """Return a validator for strings that must match a pattern."""
-    return lambda value: matched(pattern, value, expected)[0]
+    return lambda value: require_match(pattern, value, expected)[0]
 
 
-plain_version = matching(r"[0-9]{1,5}\.[0-9]{1,5}\.[0-9]{1,5}", "a version such as 1.6.5")
-environment_variable = matching(r"[A-Za-z_][A-Za-z0-9_]*", "the name of an environment variable, not its value")
+plain_version = pattern_validator(r"[0-9]{1,5}\.[0-9]{1,5}\.[0-9]{1,5}", "a version such as 1.6.5")
+environment_variable = pattern_validator(
+    r"[A-Za-z_][A-Za-z0-9_]*", "the name of an environment variable, not its value"
+)
 """A validator for the name of an environment variable (POSIX, Base Definitions 8.1)."""
-simple_name = matching(
+simple_name = pattern_validator(
     r"(?!.*\.\.)[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?",
     "at most 63 letters, digits, dots, dashes or underscores, with a letter or digit first and last",
 )
@@ -79,13 +78,13 @@ A certificate's common name has at most 64 characters.
 
 def whole_number(minimum: int, maximum: int, unit: str) -> Callable[[object], int]:
     """Return a validator for a whole number from `minimum` to `maximum`."""
-    return _range_validator(minimum, maximum, unit, quantities.number_in)
+    return _range_validator(minimum, maximum, unit, quantities.parse_number)
 
 
 def size(minimum: int) -> Callable[[object], int]:
     """Return a validator for a size, which is a number of bytes or has a unit, such as 512Mi."""
     return _range_validator(
-        minimum, 2**63 - 1, "bytes", quantities.bytes_in, "sizes such as 512Mi or 1.5 GiB are read too"
+        minimum, 2**63 - 1, "bytes", quantities.parse_bytes, "sizes such as 512Mi or 1.5 GiB are read too"
     )
 
 
@@ -93,7 +92,7 @@ def duration(minimum: int, maximum: int, unit: str) -> Callable[[object], int]:
     """Return a validator that converts a number or a duration such as 1.5h to a whole number of `unit`."""
 
     def read(value: object) -> Fraction | None:
-        seconds = quantities.seconds_in(value, _TIME_UNITS[unit])
+        seconds = quantities.parse_seconds(value, _TIME_UNITS[unit])
         return None if seconds is None else seconds / _TIME_UNITS[unit]
 
     return _range_validator(minimum, maximum, unit, read, "the units are ms, s, m, h, d, w and y, as in 1.5h")
@@ -101,7 +100,7 @@ def duration(minimum: int, maximum: int, unit: str) -> Callable[[object], int]:
 
 def percentage(minimum: int) -> Callable[[object], int]:
     """Return a validator for a percentage, with or without the % sign."""
-    return _range_validator(minimum, 100, "percent", quantities.percent_in, "write 80% or 80, not 0.8")
+    return _range_validator(minimum, 100, "percent", quantities.parse_percent, "write 80% or 80, not 0.8")
 
 
 def _range_validator(
@@ -119,7 +118,7 @@ def _range_validator(
             return int(number)
         is_misread = number is None or (unit == "percent" and 0 < number < 1)
         remedy = quantities.length_remedy(value) or (notation if is_misread else "")
-        raise Unwanted(f"a whole number of {unit} from {least} to {most}", remedy)
+        raise InvalidValue(f"a whole number of {unit} from {least} to {most}", remedy)
 
     return check
 
@@ -127,12 +126,12 @@ def _range_validator(
 def etcd_version(value: object) -> str:
     """Validate a supported etcd version. Return it unchanged, with any leading v, because it is an image tag."""
     expected = "a version such as 3.5.16-0"
-    text = matched(_VERSION, value, expected)[0]
+    text = require_match(_VERSION, value, expected)[0]
     release = versions.version_or_none(text)
     if release is None:
-        raise Unwanted(expected)
+        raise InvalidValue(expected)
     if release.series not in versions.SUPPORTED:
-        raise Unwanted(f"a version of etcd {', '.join(f'{major}.{minor}' for major, minor in versions.SUPPORTED)}")
+        raise InvalidValue(f"a version of etcd {', '.join(f'{major}.{minor}' for major, minor in versions.SUPPORTED)}")
     return text
 
 
@@ -143,14 +142,14 @@ def member_name(value: object) -> str:
     """
     name = simple_name(value)
     if name.endswith("-key"):
-        raise Unwanted("a name that does not end in -key", "its certificate would be another member's key file")
+        raise InvalidValue("a name that does not end in -key", "its certificate would be another member's key file")
     return name
 
 
 def _path_text(value: object, expected: str) -> str:
-    text = string(value, expected)
-    if len(text) > _MAX_PATH:
-        raise Unwanted(f"a path of at most {_MAX_PATH:,} characters")
+    text = require_string(value, expected)
+    if len(text) > _MAX_PATH_LENGTH:
+        raise InvalidValue(f"a path of at most {_MAX_PATH_LENGTH:,} characters")
     return text
 
 
@@ -163,15 +162,15 @@ def node_path(value: object) -> str:
     text = _path_text(value, expected)
     path = posixpath.normpath(text).replace("//", "/", 1) if text else ""
     if ".." in text.split("/") or not re.fullmatch(_NODE_PATH, path):
-        raise Unwanted(expected)
+        raise InvalidValue(expected)
     if re.fullmatch(_SYSTEM_FOLDER, path):
-        raise Unwanted("a separate folder", f"{path} is a system folder: use a folder below it")
+        raise InvalidValue("a separate folder", f"{path} is a system folder: use a folder below it")
     return path
 
 
 def node_paths(value: object) -> tuple[str, ...]:
     """Validate a list of absolute paths on a host. `list_items` describes how a list may be written."""
-    return checked_items(node_path, value, "a list of absolute paths", start="/")
+    return validate_items(node_path, value, "a list of absolute paths", start="/")
 
 
 def controller_path(value: object) -> str:
@@ -179,50 +178,50 @@ def controller_path(value: object) -> str:
     expected = "a path, absolute or relative to the working directory"
     text = _path_text(value, expected)
     if text.startswith("~"):
-        raise Unwanted(expected, "~ is not expanded: write the path out")
+        raise InvalidValue(expected, "~ is not expanded: write the path out")
     if text.startswith("$"):
-        raise Unwanted(expected, "variables of the shell are not expanded: write the path out")
+        raise InvalidValue(expected, "variables of the shell are not expanded: write the path out")
     if is_remote(text):
-        raise Unwanted(expected, f"if it is on another machine, mount it; {LOCAL_NAME}")
+        raise InvalidValue(expected, f"if it is on another machine, mount it; {LOCAL_FOLDER_REMEDY}")
     if not text or text != text.strip() or not text.isprintable():
-        raise Unwanted(expected)
+        raise InvalidValue(expected)
     path = posixpath.normpath(text)
     if not path.strip("./"):
-        raise Unwanted("a separate folder, below the working directory or elsewhere")
+        raise InvalidValue("a separate folder, below the working directory or elsewhere")
     return path
 
 
 def extra_flags(value: object) -> dict[str, str]:
     """Validate etcd_extra_args, a mapping or its text, and return the values by flag name without dashes."""
     expected = "a mapping of flag names (without dashes in front) to values"
-    flags = parsed(value, expected)
+    flags = parse_inline(value, expected)
     if not isinstance(flags, Mapping):
-        raise Unwanted(expected, "write it as {log-level: debug, max-txn-ops: 256}")
+        raise InvalidValue(expected, "write it as {log-level: debug, max-txn-ops: 256}")
     return {
-        checked_item(_validate_flag_name, name): _validate_flag_value(name, content) for name, content in flags.items()
+        validate_item(_validate_flag_name, name): _validate_flag_value(name, content) for name, content in flags.items()
     }
 
 
 def _validate_flag_name(value: object) -> str:
     expected = "names of etcd's flags"
-    name = string(value, expected)
+    name = require_string(value, expected)
     if name.startswith("-"):
-        raise Unwanted(expected, "remove the leading dashes")
+        raise InvalidValue(expected, "remove the leading dashes")
     if re.search("[:=]", name):
-        raise Unwanted(expected, "put a colon and a space between name and value")
-    matched(_FLAG, name, expected)
-    if name in OWN_FLAGS:
+        raise InvalidValue(expected, "put a colon and a space between name and value")
+    require_match(_FLAG, name, expected)
+    if name in MANAGED_FLAGS:
         variable = "etcd_metrics_address" if name == "listen-metrics-urls" else "the variable for it, if there is one"
-        raise Unwanted("flags that nornir-etcd does not set itself", f"use {variable}")
+        raise InvalidValue("flags that nornir-etcd does not set itself", f"use {variable}")
     if name in REFUSED_FLAGS:
-        raise Unwanted("flags that keep data and members safe", REFUSED_FLAGS[name])
+        raise InvalidValue("flags that keep data and members safe", REFUSED_FLAGS[name])
     return name
 
 
 def _validate_flag_value(flag: str, value: object) -> str:
     """Validate a flag's value of any YAML type, and return it as the string to pass to etcd."""
-    syntax = value_form(flag)
-    error = Unwanted(f"{syntax.expected} for {flag!r} (not {shortened(value)})")
+    syntax = value_syntax(flag)
+    error = InvalidValue(f"{syntax.expected} for {flag!r} (not {short_repr(value)})")
     match value:
         case bool():
             text = str(value).lower()
@@ -233,20 +232,22 @@ def _validate_flag_value(flag: str, value: object) -> str:
         case [_, *_] if all(isinstance(item, str) for item in value):
             text = ",".join(map(str, value))
         case _:
-            raise not_text(value, error.expected) if syntax is TEXT else error
+            raise not_text_error(value, error.expected) if syntax is TEXT else error
     if syntax is BOOLEAN:
         text = _YAML_1_1.get(text.lower(), text)
     elif syntax is WHOLE_NUMBER and not re.fullmatch(f"0[0-9_]+|{syntax.pattern}", text):
-        number = quantities.bytes_in(text) if flag.endswith("-bytes") else whole(quantities.number_in(text))
+        number = (
+            quantities.parse_bytes(text) if flag.endswith("-bytes") else int_if_whole(quantities.parse_number(text))
+        )
         text = text if number is None else str(number)
     elif syntax is UNKNOWN and text.lower() in _YAML_1_1:
         error.remedy = f"write {_YAML_1_1[text.lower()]}"
         raise error
     if not text.isprintable():
         raise error
-    if expected := flag_values.expected_instead(flag, text):
-        spelling = flag_values.spelling(flag, text)
-        raise Unwanted(f"{expected} for {flag!r} (not {shortened(value)})", spelling and f"write {spelling}")
+    if expected := flag_values.expected_if_invalid(flag, text):
+        spelling = flag_values.duration_spelling(flag, text)
+        raise InvalidValue(f"{expected} for {flag!r} (not {short_repr(value)})", spelling and f"write {spelling}")
     return text
 
 
@@ -259,29 +260,29 @@ def list_items(value: object, expected: str, start: str = "") -> Sequence[object
         start: a pattern for the beginning of an item, if items may contain commas or spaces.
     """
     if isinstance(value, str) and not value.lstrip().startswith(("[", "{", "- ")):
-        return items_in(value, start=start) or [value]
-    content = parsed(value, expected)
+        return split_items(value, start=start) or [value]
+    content = parse_inline(value, expected)
     if isinstance(content, Mapping):
         return [content]
     if not isinstance(content, (list, tuple)):
-        raise Unwanted(expected)
+        raise InvalidValue(expected)
     return content
 
 
-def checked_items(check: Callable[[object], str], value: object, expected: str, start: str = "") -> tuple[str, ...]:
+def validate_items(check: Callable[[object], str], value: object, expected: str, start: str = "") -> tuple[str, ...]:
     """Validate each item of a list (see `list_items`) with `check`, and return the results without duplicates."""
-    return tuple(dict.fromkeys(checked_item(check, item) for item in list_items(value, expected, start)))
+    return tuple(dict.fromkeys(validate_item(check, item) for item in list_items(value, expected, start)))
 
 
-def checked_item(check: Callable[[object], str], item: object) -> str:
+def validate_item(check: Callable[[object], str], item: object) -> str:
     """Validate one item of a list or mapping. The error names the item, since the message shows the whole value."""
     try:
         return check(item)
-    except Unwanted as error:
-        raise Unwanted(f"{error.expected} (not {shortened(item)})", error.remedy) from None
+    except InvalidValue as error:
+        raise InvalidValue(f"{error.expected} (not {short_repr(item)})", error.remedy) from None
 
 
-def parsed(value: object, expected: str) -> object:
+def parse_inline(value: object, expected: str) -> object:
     """Parse a string as JSON, or else as YAML like the inventory. Return a value of any other type unchanged."""
     if not isinstance(value, str):
         return value
@@ -294,17 +295,17 @@ def parsed(value: object, expected: str) -> object:
 def _parse_yaml(text: str, expected: str) -> object:
     from ruamel.yaml import YAML, events  # noqa: PLC0415 - ruamel.yaml is slow to import
 
-    if len(text) > MAX_LENGTH:
-        raise Unwanted(f"{expected} of at most {MAX_LENGTH} characters")
+    if len(text) > MAX_INLINE_CHARACTERS:
+        raise InvalidValue(f"{expected} of at most {MAX_INLINE_CHARACTERS} characters")
     try:
         depth = 0
         for event in YAML(typ="safe", pure=True).parse(text):
             depth += isinstance(event, events.CollectionStartEvent) - isinstance(event, events.CollectionEndEvent)
-            if depth > MAX_DEPTH or isinstance(event, events.AliasEvent):  # nested aliases can fill the memory
+            if depth > MAX_INLINE_DEPTH or isinstance(event, events.AliasEvent):  # nested aliases can fill the memory
                 break
         else:
             return YAML(typ="safe", pure=True).load(text)
     except Exception as error:  # noqa: BLE001 - a value that does not fit its tag raises anything
         mark = getattr(error, "problem_mark", None)
-        raise Unwanted(expected, f"correct it near character {mark.index + 1}" if mark else "") from None
-    raise Unwanted(f"{expected} without aliases, nested at most {MAX_DEPTH} deep")
+        raise InvalidValue(expected, f"correct it near character {mark.index + 1}" if mark else "") from None
+    raise InvalidValue(f"{expected} without aliases, nested at most {MAX_INLINE_DEPTH} deep")

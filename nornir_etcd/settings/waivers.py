@@ -6,10 +6,10 @@ from contextlib import suppress
 from datetime import date, datetime
 from typing import NamedTuple
 
-from nornir_etcd.settings.problems import Unwanted, shortened
+from nornir_etcd.settings.problems import InvalidValue, short_repr
 from nornir_etcd.settings.values import list_items
 
-EVERY = "*"
+ALL_SUBJECTS = "*"
 EXPECTED = "a list of waivers, each a mapping of code, subject, reason and until"
 
 _PATTERN = r"[A-Za-z0-9_.*?\[\]!-]{1,100}"
@@ -33,20 +33,22 @@ class WaiverRule(NamedTuple):
     until: date | None
 
 
-def waivers(value: object) -> tuple[WaiverRule, ...]:
+def parse_waivers(value: object) -> tuple[WaiverRule, ...]:
     """Parse etcd_waivers, which is a list of mappings or its text in YAML or JSON."""
     return tuple(_parse_waiver(item) for item in list_items(value, EXPECTED, start="[{]"))
 
 
 def _parse_waiver(item: object) -> WaiverRule:
     if not isinstance(item, Mapping):
-        raise Unwanted(f"{EXPECTED} (not {shortened(item)})")
+        raise InvalidValue(f"{EXPECTED} (not {short_repr(item)})")
     if unknown := [key for key in item if key not in WaiverRule._fields]:
-        raise Unwanted(f"{EXPECTED} (not {', '.join(map(shortened, unknown))})")
+        raise InvalidValue(f"{EXPECTED} (not {', '.join(map(short_repr, unknown))})")
     code = _text_field(item, "code", "code: a finding's code or a pattern of it, such as cert.expiring or cert.*")
     if not re.fullmatch(_PATTERN, code):
-        raise Unwanted(f"code: a finding's code or a pattern of it (not {shortened(code)})")
-    subject = _text_field({"subject": EVERY, **item}, "subject", "subject: a member's or the cluster's name, or '*'")
+        raise InvalidValue(f"code: a finding's code or a pattern of it (not {short_repr(code)})")
+    subject = _text_field(
+        {"subject": ALL_SUBJECTS, **item}, "subject", "subject: a member's or the cluster's name, or '*'"
+    )
     reason = _text_field(item, "reason", "reason: why it is accepted")
     return WaiverRule(code, subject, reason, _parse_date(item.get("until")))
 
@@ -55,7 +57,9 @@ def _text_field(item: Mapping[object, object], key: str, expected: str) -> str:
     """Return a waiver's field, which must be one non-empty line of text."""
     text = item.get(key)
     if not isinstance(text, str) or not text.strip() or not text.isprintable() or len(text) > _MAX_TEXT_LENGTH:
-        raise Unwanted(f"{expected} (not {shortened(text) if key in item else f'none in {shortened(dict(item))}'})")
+        raise InvalidValue(
+            f"{expected} (not {short_repr(text) if key in item else f'none in {short_repr(dict(item))}'})"
+        )
     return text.strip()
 
 
@@ -66,4 +70,4 @@ def _parse_date(value: object) -> date | None:
     with suppress(ValueError):  # for example 30 February
         if isinstance(value, str) and re.fullmatch(_DATE, value):
             return date.fromisoformat(value)
-    raise Unwanted(f"until: a date such as 2027-01-31 (not {shortened(value)})")
+    raise InvalidValue(f"until: a date such as 2027-01-31 (not {short_repr(value)})")

@@ -12,7 +12,7 @@ from nornir_etcd.util import textfile
 _MAX_BYTES = 1023
 """Maximum number of bytes that OpenSSL accepts (PEM_BUFSIZE minus one, which cryptography also uses)."""
 
-entered: list[bytes] = []
+prompted_passphrase: list[bytes] = []
 """The passphrase typed at the prompt, if any. It is kept until the process ends, so a run asks only once."""
 
 
@@ -25,8 +25,8 @@ def ca_passphrase(settings: Settings) -> bytes | None:
     Raises:
         PkiError: the source is missing or empty, or is a file that other users can read.
     """
-    if entered:
-        return _check_length(entered[0], "--ask-ca-passphrase")
+    if prompted_passphrase:
+        return _check_length(prompted_passphrase[0], "--ask-ca-passphrase")
     if (variable := settings.etcd_ca_passphrase_env) is not None:
         source = f"environment variable {variable} (etcd_ca_passphrase_env)"
         if (value := os.environ.get(variable)) is None:
@@ -48,7 +48,7 @@ def _passphrase_from_file(content: bytes, store: Path) -> bytes:
     can only be decrypted that way, the earlier reading is returned.
     """
     try:
-        text = textfile.decoded(content, "").encode()
+        text = textfile.decode_text(content, "").encode()
     except InventoryError:  # The file has another encoding, so its raw bytes are the passphrase.
         text = content.replace(b"\r\n", b"\n")
     passphrase = text.removesuffix(b"\n")

@@ -51,7 +51,7 @@ def write_private_files(*files: tuple[Path, bytes]) -> None:
             _stage(path, content)
         for path, _ in files:
             staging_path(path).replace(path)
-            sync(path.parent)
+            sync_folder(path.parent)
     except OSError as error:
         # Remove the staged files only if nothing was renamed yet. Otherwise they hold the rest of a partial update.
         if staging_path(files[0][0]).exists():
@@ -76,7 +76,7 @@ def make_private_folder(folder: Path) -> None:
         missing.mkdir(mode=0o700, exist_ok=True)
 
 
-def ignore(folder: Path, files: bytes = IGNORE_ALL) -> None:
+def write_gitignore(folder: Path, files: bytes = IGNORE_ALL) -> None:
     """Write a .gitignore with the patterns `files` into a folder, unless the folder already has one.
 
     Raises:
@@ -90,7 +90,7 @@ def ignore(folder: Path, files: bytes = IGNORE_ALL) -> None:
 
 
 @contextmanager
-def writing(*folders: Path) -> Iterator[None]:
+def lock_for_writing(*folders: Path) -> Iterator[None]:
     """Create private folders, give the first folder a .gitignore, and lock it for the `with` block.
 
     The kernel releases the lock if the process is killed.
@@ -108,7 +108,7 @@ def writing(*folders: Path) -> Iterator[None]:
     try:
         _lock(lock, folders[0])
         try:
-            ignore(folders[0])
+            write_gitignore(folders[0])
             yield
         finally:
             # Closing is not enough: a child that another thread is just starting has a copy of the descriptor.
@@ -146,7 +146,7 @@ def read_private_file(path: Path, *, secret: bool = False) -> bytes | None:
                 raise PkiError(f"{path}", expected="a file", found=_file_type(state))
             if secret:
                 _check_private(path, state, expected_mode=0o600)
-            return textfile.content_of(descriptor)
+            return textfile.read_descriptor(descriptor)
     except FileNotFoundError:
         return None
     except OSError as error:
@@ -171,12 +171,12 @@ def _check_private(path: Path, state: os.stat_result, *, expected_mode: int) -> 
 def _stage(path: Path, content: bytes) -> None:
     # This run holds the lock, so an existing staged file was left by an interrupted run.
     staging_path(path).unlink(missing_ok=True)
-    with created(staging_path(path)) as file:
+    with create_private_file(staging_path(path)) as file:
         file.write(content)
 
 
 @contextmanager
-def created(path: Path) -> Iterator[BinaryIO]:
+def create_private_file(path: Path) -> Iterator[BinaryIO]:
     """Create a file that only this user can read. When the block ends, all data is on disk."""
     with open(path, "xb", opener=partial(os.open, mode=0o600)) as file:
         yield file
@@ -184,7 +184,7 @@ def created(path: Path) -> Iterator[BinaryIO]:
         os.fsync(file.fileno())
 
 
-def sync(folder: Path) -> None:
+def sync_folder(folder: Path) -> None:
     """Flush a folder to disk, so that a rename in it survives a crash."""
     with _open_descriptor(folder, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
         os.fsync(descriptor)

@@ -15,16 +15,16 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.acceptance import faults
+from nornir_etcd.pki.acceptance import certificate_faults
 from nornir_etcd.pki.authority import Authority
-from nornir_etcd.pki.leaf import USAGES_OF, Leaf, LeafRequest, issue, key_usages, signing_request, validity
+from nornir_etcd.pki.leaf import REQUIRED_USAGES, Leaf, LeafRequest, issue, key_usages, signing_request, validity
 from nornir_etcd.settings import Settings
 from nornir_etcd.ssh.result import last_lines
 
-TIMEOUT = 30
+TIMEOUT_SECONDS = 30
 """The time limit for one call of cfssl, which normally needs a few hundredths of a second."""
 
-UNSTAMPED = "dev"
+UNSTAMPED_VERSION = "dev"
 """The version that cfssl reports if it was built without its Makefile, as in distributions (cli/version/version.go)."""
 
 _USAGES = {"serverAuth": "server auth", "clientAuth": "client auth"}
@@ -47,7 +47,9 @@ def sign(authority: Authority, request: LeafRequest, settings: Settings, *, now:
         leaf = _sign_with_cfssl(authority, request, find_cfssl(settings), now=now)
     else:
         leaf = issue(authority, request, now=now)
-    problems = faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=authority.pem, request=request, now=now)
+    problems = certificate_faults(
+        leaf.certificate_pem, leaf.key_pem, trusted_pem=authority.pem, request=request, now=now
+    )
     if not problems and (subject := certificates.describe(leaf.certificate_pem).subject) != request.common_name:
         problems = [f"is for '{subject}'"]
     if problems:
@@ -73,7 +75,7 @@ def find_cfssl(settings: Settings) -> str:
     output = _run_program([program, "version"], b"").decode(errors="replace")
     fields = dict(line.partition(":")[::2] for line in output.splitlines())
     version = fields.get("Version", "").strip().removeprefix("v")
-    if version not in {settings.cfssl_version, UNSTAMPED}:
+    if version not in {settings.cfssl_version, UNSTAMPED_VERSION}:
         raise PkiError(
             program,
             expected=f"cfssl {settings.cfssl_version} (cfssl_version)",
@@ -110,7 +112,7 @@ def _cfssl_config(
     """Return cfssl's configuration: one profile with exact dates, so that no certificate outlives its CA."""
     usages = [usage.replace("_", " ") for usage in key_usages(key)]
     profile = {
-        "usages": usages + [_USAGES[usage] for usage in USAGES_OF[request.usage]],
+        "usages": usages + [_USAGES[usage] for usage in REQUIRED_USAGES[request.usage]],
         "expiry": f"{request.days * 24}h",  # required, but the dates take precedence (signer.FillTemplate)
         "not_before": _format_utc(not_before),
         "not_after": _format_utc(not_after),
@@ -147,10 +149,10 @@ def _run_program(argv: list[str], stdin: bytes) -> bytes:
         raise PkiError(f"{command} cannot be run on this machine", found=reason) from error
     with process:
         try:
-            stdout, stderr = process.communicate(stdin, TIMEOUT)
+            stdout, stderr = process.communicate(stdin, TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, signal.SIGKILL)  # Kill its children too, which would keep the pipes open.
-            raise PkiError(f"{command} did not finish within {TIMEOUT} s") from None
+            raise PkiError(f"{command} did not finish within {TIMEOUT_SECONDS} s") from None
     if process.returncode:
         raise PkiError(
             f"{command} failed", found=f"exit code {process.returncode}: {_safe_output(stderr) or 'no output'}"

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 TRUST = "trust.json"
 BUNDLE = "trusted.pem"
-ROLES = "etcd"  # The Ansible role stores etcd.pem and etcd-key.pem in the same folder.
+ANSIBLE_ROLE_PAIR = "etcd"  # The Ansible role stores etcd.pem and etcd-key.pem in the same folder.
 
 # A name must not end in `-key`, or its certificate would have the path of another member's key. In adopted clusters,
 # the name also includes the name of the file on the host, as in apiserver-etcd-client-HOST.
@@ -126,7 +126,7 @@ class CertificateStore:
         Raises:
             PkiError: one of the files is missing.
         """
-        pairs = [_pair_paths(self.directory, name) for name in ("client", ROLES)]
+        pairs = [_pair_paths(self.directory, name) for name in ("client", ANSIBLE_ROLE_PAIR)]
         paths = [self.cacert(), *next((pair for pair in pairs if pair[0].is_file()), pairs[0])]
         if not all(path.is_file() for path in paths):
             cause = "the CA, or the controller's client certificate, is missing"
@@ -184,7 +184,7 @@ class CertificateStore:
         Raises:
             PkiError: there is already a CA, or the new CA cannot be written.
         """
-        with private_files.writing(self.directory, self._members):
+        with private_files.lock_for_writing(self.directory, self._members):
             if self._read_ca().certificate is not None:
                 raise PkiError(f"{self.directory}: there already is a CA")
             self._write_ca(self.directory, authority)
@@ -200,7 +200,7 @@ class CertificateStore:
             PkiError: the name is already used, a rotation is in progress, or the CA cannot be written.
         """
         folder = self._authorities / name
-        with private_files.writing(self.directory, self._members, self._authorities, folder):
+        with private_files.lock_for_writing(self.directory, self._members, self._authorities, folder):
             content = self.read()
             if (folder / CA_CERTIFICATES[0]).exists() or content.trust.phase != "settled":
                 raise PkiError(f"{folder}", found="this CA already exists, or a CA rotation is in progress")
@@ -261,14 +261,14 @@ class CertificateStore:
         if not re.fullmatch(_MEMBER_NAME, name):
             remedy = "use up to 128 letters, digits, '.', '_' and '-', without '-key' at the end"
             raise PkiError(f"member '{name}'", found="its certificate file cannot have this name", remedy=remedy)
-        with _WRITE_LOCK, private_files.writing(self.directory, self._members, folder):
+        with _WRITE_LOCK, private_files.lock_for_writing(self.directory, self._members, folder):
             _write_pair(folder, name, leaf.certificate_pem, leaf.key_pem)
 
     def _write_ca(self, folder: Path, authority: Authority) -> None:
         _write_pair(folder, "ca", authority.pem, keys.dump_key(authority.key, self._passphrase()))
 
     def _change_phase(self, phase: trusts.Phase, change: Callable[[Trust], Trust]) -> None:
-        with private_files.writing(self.directory, self._members):
+        with private_files.lock_for_writing(self.directory, self._members):
             trust = self._read_trust()
             if trust.phase != phase:
                 raise PkiError(f"{self.directory / TRUST}", expected=f"the phase {phase}", found=trust.phase)
@@ -340,7 +340,7 @@ def _read_certificates(path: Path) -> bytes | None:
     """
     if (content := private_files.read_private_file(path)) is None:
         return None
-    text = pem.text(content, path)
+    text = pem.to_pem(content, path)
     try:
         return certificates.only_certificates(text)
     except PkiError:
@@ -350,7 +350,7 @@ def _read_certificates(path: Path) -> bytes | None:
 def _read_key(path: Path) -> bytes | None:
     """Return only the private key in a file, or None if there is no file."""
     content = private_files.read_private_file(path, secret=True)
-    return None if content is None else keys.first_key(pem.text(content, path))
+    return None if content is None else keys.first_key(pem.to_pem(content, path))
 
 
 def _read_pair(folder: Path, name: str) -> Pair:

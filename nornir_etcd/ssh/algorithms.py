@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import HostUnreachable
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 _EXTENSION_PREFIXES = ("ext-info-", "kex-strict-")
 """The prefixes of names that are listed as key exchanges, but only announce a feature (RFC 8308, 2.1)."""
@@ -57,4 +57,4 @@ def mismatch_error(problem: str, own: Algorithms, offered: Algorithms, *, has_di
 
 def _join_names(names: Sequence[str]) -> str:
     text = ", ".join(name for name in names if not name.startswith(_EXTENSION_PREFIXES))
-    return harmless(text[:_MAX_CHARACTERS]) or "none"
+    return escape_controls(text[:_MAX_CHARACTERS]) or "none"

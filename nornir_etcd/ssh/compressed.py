@@ -7,19 +7,19 @@ Only a script that fits into one packet of 32 KiB follows its request without a 
 import gzip
 from collections.abc import Callable
 
-from nornir_etcd.ssh.result import Completed
+from nornir_etcd.ssh.result import CompletedScript
 
-NOT_UNPACKED = 86
+EXIT_NO_GZIP = 86
 """The exit code if the host has no gzip. The script itself must not use it."""
 
 
-def run_compressed(run: Callable[..., Completed], script: str) -> Completed:
+def run_compressed(run: Callable[..., CompletedScript], script: str) -> CompletedScript:
     """Run a script that needs no stdin. A host without gzip gets it as it is, in a second attempt.
 
     Args:
         run: `run_script` with all arguments but the script and its payload, and without `check`.
         script: the script's text.
     """
-    unpack = f"script=$(GZIP='' gzip -d 2>/dev/null) || exit {NOT_UNPACKED}\neval \"$script\""
+    unpack = f"script=$(GZIP='' gzip -d 2>/dev/null) || exit {EXIT_NO_GZIP}\neval \"$script\""
     completed = run(unpack, payload=gzip.compress(script.encode(), compresslevel=6))
-    return run(script) if completed.exit_status == NOT_UNPACKED else completed
+    return run(script) if completed.exit_status == EXIT_NO_GZIP else completed

@@ -10,7 +10,7 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import AuthenticationFailed, InventoryError
-from nornir_etcd.ssh.known_hosts import OWN, damaged_lines, read_known_hosts
+from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS, damaged_lines, read_known_hosts
 from nornir_etcd.ssh.login_key import load_login_key
 from nornir_etcd.ssh.options import look_up_destination, merged_options
 from nornir_etcd.util import textfile
@@ -18,7 +18,7 @@ from nornir_etcd.util import textfile
 logger = logging.getLogger(__name__)
 
 
-def session_files(host: Host, config: Config) -> Iterator[tuple[Any, ...]]:
+def session_file_checks(host: Host, config: Config) -> Iterator[tuple[Any, ...]]:
     """Yield a check for each local file that a host's SSH session reads, as a tuple (function, *arguments).
 
     The function returns the file's problem, or an empty string. Hosts often share files, so the caller can skip
@@ -28,7 +28,7 @@ def session_files(host: Host, config: Config) -> Iterator[tuple[Any, ...]]:
     extras = {"password": options.password, "ssh_config_file": config.ssh.config_file} | (options.extras or {})
     if path := extras.get("key_file"):
         yield _key_problem, str(path), str(extras.get("passphrase") or extras["password"] or "")
-    yield _known_hosts_problem, str(extras.get("alt_key_file") or OWN)
+    yield _known_hosts_problem, str(extras.get("alt_key_file") or USER_KNOWN_HOSTS)
     if path := extras["ssh_config_file"]:
         yield _config_problem, str(path)
 

@@ -14,7 +14,7 @@ from nornir_etcd.ssh.session import open_session
 if TYPE_CHECKING:
     from nornir_etcd.ssh.transport import Transport
 
-KINDS = (
+ALGORITHM_GROUPS = (
     ("ssh-ed25519",),
     ("ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521"),
     ("rsa-sha2-512", "rsa-sha2-256"),
@@ -39,7 +39,7 @@ class _CaptureHostKey(HostKeyCheck):
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:
         transport = cast("Transport", client.get_transport())
         offered = transport.offered.host_keys if transport.offered else ()
-        used_algorithms = next((kind for kind in KINDS if transport.host_key_type in kind), ())
+        used_algorithms = next((kind for kind in ALGORITHM_GROUPS if transport.host_key_type in kind), ())
         other_algorithms = set(offered).intersection(transport.own_algorithms.host_keys).difference(used_algorithms)
         raise _KeySeen(HostKey(hostname, key.get_name(), key.get_base64()), other_algorithms)
 
@@ -60,10 +60,10 @@ def fetch_keys(host: Host, config: Config) -> list[HostKey]:
     options = merged_options(host)
     first = _handshake(host.name, options, config, ())
     keys = [first.key]
-    for kind in KINDS:
+    for kind in ALGORITHM_GROUPS:
         # Only offered key types are tried, because sshd also penalises a failed handshake (see `penalties`).
         if first.other_algorithms.intersection(kind):
-            excluded = [name for algorithms in KINDS if algorithms != kind for name in algorithms]
+            excluded = [name for algorithms in ALGORITHM_GROUPS if algorithms != kind for name in algorithms]
             keys.append(_handshake(host.name, options, config, excluded).key)
     return keys
 

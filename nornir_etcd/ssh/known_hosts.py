@@ -21,11 +21,10 @@ import paramiko
 from nornir_etcd.exceptions import HostKeyChanged, HostKeyUnknown, InventoryError
 from nornir_etcd.pki import keys as private_keys
 from nornir_etcd.util import textfile
-from nornir_etcd.util.memo import remembered
 
-OWN = Path("~/.ssh/known_hosts")
+USER_KNOWN_HOSTS = Path("~/.ssh/known_hosts")
 """The user's own file, which ssh reads by default."""
-MODE = 0o644
+FILE_MODE = 0o644
 MAX_BYTES = 128 * textfile.MIB
 """A host with keys of three types takes about 1 kB, and the file may be that of a whole company."""
 REVOKED = "@revoked"
@@ -79,7 +78,7 @@ class KnownHost(HostKey):
     number: int
     marker: str = ""
 
-    def is_of(self, name: str) -> bool:
+    def matches_host(self, name: str) -> bool:
         """Return whether the line is for a host. Like ssh, a line with `!PATTERN` is for no host that matches it."""
         if self.name.startswith("|"):
             return _hashes_to(self.name, name)
@@ -107,11 +106,11 @@ def parse_known_hosts(text: str) -> tuple[KnownHost, ...]:
     return tuple(entry for _, entry in _parse_lines(text) if entry)
 
 
-def entries_of(text: str, name: str) -> list[KnownHost]:
+def entries_for_host(text: str, name: str) -> list[KnownHost]:
     """Return a host's entries in a known_hosts file, in their order."""
     by_name = _by_name(text)
     candidates = {*by_name.get(name.lower(), ()), *by_name.get(_ANY_NAME, ())}
-    return sorted((entry for entry in candidates if entry.is_of(name)), key=lambda entry: entry.number)
+    return sorted((entry for entry in candidates if entry.matches_host(name)), key=lambda entry: entry.number)
 
 
 @lru_cache(maxsize=4)  # all sessions of a run read the same file
@@ -175,7 +174,7 @@ def compare_host_keys(
         HostKeyChanged: a key differs from the known one, or is revoked.
     """
     name = offered[0].name
-    host_entries = [entry for entry in entries if entry.is_of(name)]
+    host_entries = [entry for entry in entries if entry.matches_host(name)]
     trusted = [entry for entry in host_entries if not entry.marker]
     revoked = {entry.blob: entry for entry in host_entries if entry.marker == REVOKED}
     trusted_blobs = {entry.blob for entry in trusted}
@@ -217,9 +216,9 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
     is_probe: ClassVar[bool] = False
     """Whether it ends every session before the login."""
 
-    def kinds(self, name: str) -> set[str]:
+    def known_key_types(self, name: str) -> set[str]:
         """Return the types of the keys that are known for a host. Like ssh, a session asks for them first."""
-        entries = entries_of(read_known_hosts(self.path), name) if self.path else ()
+        entries = entries_for_host(read_known_hosts(self.path), name) if self.path else ()
         return {entry.kind for entry in entries if not entry.marker}
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:  # noqa: ARG002 - paramiko's interface
@@ -233,11 +232,11 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
             return
         text = read_known_hosts(self.path)
         offered = HostKey(hostname, key.get_name(), key.get_base64())
-        entries = entries_of(text, hostname)
+        entries = entries_for_host(text, hostname)
         if compare_host_keys("", [offered], entries, self.path)[offered] == "known":
             return
         host, *_ = hostname.removeprefix("[").split("]:")  # like ssh, also accept the host's key on port 22
-        if any(entry.blob == offered.blob and not entry.marker for entry in entries_of(text, host)):
+        if any(entry.blob == offered.blob and not entry.marker for entry in entries_for_host(text, host)):
             return
         if not self.is_strict:
             if self.adds_keys:
@@ -267,7 +266,7 @@ def read_known_hosts(path: Path) -> str:
 def _as_ssh_reads(content: bytes, path: Path) -> bytes:
     """Return a file's content, in UTF-8 if it is in UTF-16, as after `ssh-keyscan > known_hosts` in PowerShell."""
     is_wide = textfile.byte_order_mark(content) not in {b"", codecs.BOM_UTF8}
-    return textfile.decoded(content, path).encode() if is_wide else content
+    return textfile.decode_text(content, path).encode() if is_wide else content
 
 
 def add_host_keys(path: Path, keys: Iterable[HostKey]) -> None:
@@ -286,7 +285,7 @@ def add_host_keys(path: Path, keys: Iterable[HostKey]) -> None:
         # Root may add keys to another user's file. That user must still be able to read it.
         owner = (state.st_uid, state.st_gid) if state and state.st_uid != os.geteuid() else None
         try:
-            textfile.write(path, content + lines, state.st_mode & 0o777 if state else MODE, owner)
+            textfile.write(path, content + lines, state.st_mode & 0o777 if state else FILE_MODE, owner)
         except OSError as cause:
             raise InventoryError(f"{path}: cannot be written: {cause.strerror}") from cause
 
@@ -294,9 +293,9 @@ def add_host_keys(path: Path, keys: Iterable[HostKey]) -> None:
 def _read_with_state(path: Path) -> tuple[bytes, os.stat_result | None]:
     """Return a file's content and owner. Both are from the same file, even if another user replaces it meanwhile."""
     try:
-        descriptor = textfile.opened(path, os.O_RDONLY | os.O_NONBLOCK)
+        descriptor = textfile.open_safely(path, os.O_RDONLY | os.O_NONBLOCK)
         try:
-            return textfile.content_of(descriptor, MAX_BYTES), os.fstat(descriptor)
+            return textfile.read_descriptor(descriptor, MAX_BYTES), os.fstat(descriptor)
         finally:
             os.close(descriptor)
     except FileNotFoundError:

@@ -21,7 +21,7 @@ _CERTIFICATE_SUFFIX = "-cert.pub"
 _PARSE_LOCK = threading.Lock()
 
 
-class Client(paramiko.SSHClient):
+class KeyCachingClient(paramiko.SSHClient):
     """An SSHClient that also caches the keys that paramiko loads by itself, from `IdentityFile` and ~/.ssh."""
 
     def _key_from_filepath(self, filename: str, klass: type[paramiko.PKey], password: str | None) -> paramiko.PKey:
@@ -55,7 +55,7 @@ def _parse(kind: type[paramiko.PKey], text: str, passphrase: str | None) -> para
 
 
 def _read_key_text(path: str) -> str:
-    return textfile.output_text(textfile.read_bytes(Path(path)), path)
+    return textfile.decode_output(textfile.read_bytes(Path(path)), path)
 
 
 def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:

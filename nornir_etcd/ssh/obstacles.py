@@ -13,6 +13,6 @@ _REMEDIES = {
 """The remedies, keyed by a pattern that matches the error messages of obstacles.sh and of the C library."""
 
 
-def remedy_for(cause: str) -> str:
+def write_failure_remedy(cause: str) -> str:
     """Return the remedy for the error message of a failed write; empty if the message is not recognised."""
     return next((remedy for pattern, remedy in _REMEDIES.items() if re.search(pattern, cause, re.IGNORECASE)), "")

@@ -24,9 +24,8 @@ from netmiko.base_connection import BaseConnection
 from nornir.core.inventory import ConnectionOptions, Defaults, Host
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.ssh.known_hosts import OWN, HostKeyCheck
-from nornir_etcd.util.memo import remembered
-from nornir_etcd.util.quantities import seconds_in
+from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS, HostKeyCheck
+from nornir_etcd.util.quantities import parse_seconds
 
 OPTIONS_NAME = "netmiko"
 DEVICE_TYPES = ("linux", "linux_ssh")
@@ -81,7 +80,7 @@ def _convert_type(name: str, value: object) -> Any:
 
 def _number(name: str, text: str) -> float | str:
     """Return the number in the text of an option; the text itself if it has none."""
-    if name.endswith(_DURATIONS) and (seconds := seconds_in(text)) is not None:
+    if name.endswith(_DURATIONS) and (seconds := parse_seconds(text)) is not None:
         return float(seconds)
     with suppress(ValueError):
         return int(text)
@@ -180,7 +179,7 @@ def _type_problem(name: str, value: object) -> str:
     return ""
 
 
-def host_key_check_of(extras: dict[str, Any]) -> HostKeyCheck:
+def build_host_key_check(extras: dict[str, Any]) -> HostKeyCheck:
     """Return the check of host keys. It is strict unless `ssh_strict` is false.
 
     Args:
@@ -190,7 +189,7 @@ def host_key_check_of(extras: dict[str, Any]) -> HostKeyCheck:
     if path := extras.get("alt_key_file"):
         return HostKeyCheck(Path(path).expanduser(), is_strict=is_strict, adds_keys=True)
     reads_file = is_strict or extras.get("system_host_keys")
-    return HostKeyCheck(OWN.expanduser() if reads_file else None, is_strict=is_strict)
+    return HostKeyCheck(USER_KNOWN_HOSTS.expanduser() if reads_file else None, is_strict=is_strict)
 
 
 DEFAULT_SSH_CONFIG = str(Path("~/.ssh/config").expanduser())

@@ -21,7 +21,7 @@ _LOCK = threading.Lock()
 _expiries: dict[Hashable, float] = {}
 
 
-def note_penalty(server: Hashable, banner: str, seconds: float) -> None:
+def record_penalty(server: Hashable, banner: str, seconds: float) -> None:
     """Add seconds to the controller's penalty at a server, if the server's banner shows OpenSSH 9.8 or later."""
     release = re.search(r"OpenSSH_(\d{1,3})\.(\d{1,3})", banner)
     if release and (int(release[1]), int(release[2])) >= _FIRST_RELEASE_WITH_PENALTIES:

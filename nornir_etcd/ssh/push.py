@@ -36,11 +36,11 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import CommandFailed
-from nornir_etcd.ssh.obstacles import remedy_for
+from nornir_etcd.ssh.obstacles import write_failure_remedy
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-PREFIX = ".nornir-etcd-"
+STAGED_PREFIX = ".nornir-etcd-"
 """The name prefix of staged files and symlinks. A push removes such files if an interrupted push has left them."""
 
 
@@ -60,7 +60,7 @@ class _PushScript:
 
     def new_staged_path(self, folder: str) -> str:
         self.count += 1
-        path = f"{folder}/{PREFIX}{self.token}-{self.count}"
+        path = f"{folder}/{STAGED_PREFIX}{self.token}-{self.count}"
         self.folders.append(folder)
         self.undo.append(shell_call("rm -f", path))
         return path
@@ -152,7 +152,7 @@ class RewriteFile:
         return self.path, str(len(self.content)), unchanged, self.watched, self.staging, self.kept
 
     @property
-    def question(self) -> str:
+    def check_command(self) -> str:
         """The shell command that prints why this file could not be written, if at all. It needs obstacles.sh."""
         return shell_call("can_write", *self._arguments)
 
@@ -162,7 +162,7 @@ class RewriteFile:
         script.count += 1
         script.payload.append(self.content)
         number = script.count
-        name = f"{PREFIX}{script.token}-{number}"
+        name = f"{STAGED_PREFIX}{script.token}-{number}"
         digest = hashlib.sha256(self.content).hexdigest()
         script.stage.append(shell_call("stage_rewrite", *self._arguments, name, digest, f"{self.mode:04o}"))
         if self.keeps_access:
@@ -272,7 +272,7 @@ class MakeLink(NamedTuple):
     def add_to(self, script: _PushScript) -> None:
         """Add this item's lines to the script."""
         # An existing file is copied rather than renamed, because a container may be using it.
-        backup_path = f"{self.path}{PREFIX}{script.token}"
+        backup_path = f"{self.path}{STAGED_PREFIX}{script.token}"
         no_regular_file = f"[ ! -f {quote(self.path)} ] || [ -L {quote(self.path)} ]"
         script.stage.append(f"{no_regular_file} || {shell_call('keep_copy', self.path, backup_path)}")
         script.stage.append(f"{no_regular_file} && {shell_call('link_can_stand', self.path)}")
@@ -294,7 +294,7 @@ class RunScript(NamedTuple):
         script.commit.append(f"(\n:\n{self.script}\n) </dev/null || exit 1")
 
 
-Item = WriteFile | RewriteFile | MakeDirectory | MakeUser | SwitchDirectory | MakeLink | RunScript
+PushItem = WriteFile | RewriteFile | MakeDirectory | MakeUser | SwitchDirectory | MakeLink | RunScript
 
 
 def check_path(path: str, mode: int = 0) -> None:
@@ -325,7 +325,7 @@ def check_owner(path: str, owner: str) -> None:
         raise ValueError(f"{path}: {owner!r} is not the name or ID of a user, or USER:GROUP")
 
 
-def push_items(host: Host, config: Config, items: Sequence[Item], *, deadline: float) -> None:
+def push_items(host: Host, config: Config, items: Sequence[PushItem], *, deadline: float) -> None:
     """Copy files, directories and links to a host.
 
     All steps that can fail come first: everything is written to temporary names, flushed to disk and checked (by
@@ -351,11 +351,11 @@ def push_items(host: Host, config: Config, items: Sequence[Item], *, deadline: f
     try:
         run_script(host, config, script, payload=payload, deadline=deadline, purpose="write files")
     except CommandFailed as error:
-        error.remedy = remedy_for(error.found) or error.remedy
+        error.remedy = write_failure_remedy(error.found) or error.remedy
         raise
 
 
-def build_script(items: Sequence[Item], token: str) -> tuple[str, bytes]:
+def build_script(items: Sequence[PushItem], token: str) -> tuple[str, bytes]:
     """Return the script that puts the items in place, and its input.
 
     Args:
@@ -374,7 +374,7 @@ def build_script(items: Sequence[Item], token: str) -> tuple[str, bytes]:
     script = _PushScript(token)
     for item in items:
         item.add_to(script)
-    stale = [f"{quote(folder)}/{PREFIX}*" for folder in dict.fromkeys(script.folders)]
+    stale = [f"{quote(folder)}/{STAGED_PREFIX}*" for folder in dict.fromkeys(script.folders)]
     undo = (*script.undo, '[ -n "$committing" ] || { :', *script.undo_uncommitted[::-1], "}")
     functions = load_scripts("ssh/failing.sh", "ssh/obstacles.sh", "ssh/push.sh", work="push")
     lines = [functions, "clean() {", *undo, "} 2>/dev/null"]

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, RemoteError
 from nornir_etcd.util.escape import printable
 
-NOT_FOUND = 127
+EXIT_NOT_FOUND = 127
 """A shell's exit status for a command that it cannot find (POSIX, Shell Command Language 2.8.2)."""
 
 # Each shell reports a missing command differently:
@@ -20,7 +20,7 @@ _MAX_LINE_CHARACTERS = 300
 
 
 @dataclass(frozen=True)
-class Completed:
+class CompletedScript:
     """The exit status, output and duration of a script that ran on a host.
 
     Args:
@@ -52,7 +52,7 @@ def last_lines(stderr: bytes) -> str:
     return " | ".join(lines[-_MAX_LINES:])
 
 
-def script_error(completed: Completed, host: str, purpose: str) -> CommandFailed | CommandMissing | None:
+def script_error(completed: CompletedScript, host: str, purpose: str) -> CommandFailed | CommandMissing | None:
     """Return the error for a script that failed, or None if its exit status is 0.
 
     Args:
@@ -66,13 +66,13 @@ def script_error(completed: Completed, host: str, purpose: str) -> CommandFailed
     if completed.exit_status == 0:
         return None
     lines = last_lines(completed.stderr)
-    if completed.exit_status == NOT_FOUND and (missing := re.search(_MISSING_COMMAND_PATTERN, lines)):
-        return missing_command(missing["command"], host, purpose, lines)
+    if completed.exit_status == EXIT_NOT_FOUND and (missing := re.search(_MISSING_COMMAND_PATTERN, lines)):
+        return missing_command_error(missing["command"], host, purpose, lines)
     status = "killed by a signal" if completed.exit_status < 0 else f"exit status {completed.exit_status}"
     return CommandFailed(f"failed to {purpose}", host=host, found=f"{status}: {lines or 'nothing on stderr'}")
 
 
-def missing_command(command: str, host: str, purpose: str, stderr: str = "") -> CommandMissing:
+def missing_command_error(command: str, host: str, purpose: str, stderr: str = "") -> CommandMissing:
     """Return the error for a command that the host's shell cannot find."""
     problem = f"failed to {purpose}: {command} is not on the host, or not in the PATH of a non-interactive shell"
     remedy = f"install {command}" + (" (Debian, RHEL: util-linux)" if command == "flock" else "")
@@ -80,7 +80,7 @@ def missing_command(command: str, host: str, purpose: str, stderr: str = "") -> 
 
 
 @contextmanager
-def host_in_errors(host: str) -> Iterator[None]:
+def add_host_to_errors(host: str) -> Iterator[None]:
     """Add a host's inventory name to any RemoteError that is raised in the block."""
     try:
         yield

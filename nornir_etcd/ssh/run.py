@@ -18,11 +18,11 @@ from nornir.core.inventory import Host
 from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost, InventoryError, RemoteError
 from nornir_etcd.ssh import sudo
 from nornir_etcd.ssh.options import merged_options
-from nornir_etcd.ssh.result import Completed, host_in_errors, last_lines, script_error
+from nornir_etcd.ssh.result import CompletedScript, add_host_to_errors, last_lines, script_error
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.transport import Transport
 
-OUTPUT_LIMIT = 16 * 1024 * 1024
+MAX_OUTPUT_BYTES = 16 * 1024 * 1024
 """Maximum bytes of stdout and stderr together."""
 
 _CHUNK = 64 * 1024
@@ -52,7 +52,7 @@ kill -TERM -"$group"; sleep 1; kill -KILL -"$group"
 """
 
 
-class Reply(NamedTuple):
+class DeferredInput(NamedTuple):
     """The end of a script's stdin, which is only created when the script asks for it."""
 
     prompt: bytes  # what the script prints on stdout
@@ -98,10 +98,10 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
     deadline: float,
     purpose: str,
     payload: bytes = b"",
-    reply: Reply | None = None,
+    reply: DeferredInput | None = None,
     check: bool = True,
     as_root: bool = True,
-) -> Completed:
+) -> CompletedScript:
     """Run a POSIX sh script on a host and return its output.
 
     The script runs as root (with sudo if the session has another user), with umask 077, LC_ALL=C and the usual folders
@@ -132,12 +132,12 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
         InventoryError: the host's SSH options are invalid.
         AuthenticationFailed: sudo rejects the user. This is tried only once for each session.
         CommandMissing: the shell did not find a command.
-        CommandFailed: the exit status is not 0, or there is more output than `OUTPUT_LIMIT`.
+        CommandFailed: the exit status is not 0, or there is more output than `MAX_OUTPUT_BYTES`.
         CommandTimeout: the deadline passed.
         ConnectionLost: the session broke, so it is unknown whether the script finished.
         RemoteError: another subclass if the session could not be opened.
     """
-    with host_in_errors(host.name):
+    with add_host_to_errors(host.name):
         run = _prepare_run(host, config, purpose, deadline, as_root=as_root)
         completed = _execute(run, _build_stdin(script, payload), reply)
     if check and (error := script_error(completed, host.name, purpose)):
@@ -167,7 +167,7 @@ def start_script(  # noqa: PLR0913 - all but the first three are keywords
     Raises:
         NornirEtcdError: see `run_script`; also CommandFailed if the script ended without a line.
     """
-    with host_in_errors(host.name):
+    with add_host_to_errors(host.name):
         run = _prepare_run(host, config, purpose, deadline)
         with _watch_limit(run), ExitStack() as opened:
             channel = opened.enter_context(closing(run.transport.open_session(timeout=deadline)))
@@ -189,7 +189,7 @@ def _prepare_run(host: Host, config: Config, purpose: str, deadline: float, *, a
     if (transport := session.transport) is None:
         raise _connection_lost(purpose, "the session was already closed")
     if not as_root:
-        return _Run(transport, sudo.AS_LOGIN, purpose, deadline)
+        return _Run(transport, sudo.LOGIN_USER_LAUNCHER, purpose, deadline)
     with session.launcher_lock:
         if session.launcher is None:
             session.launcher = _find_launcher(host, transport)
@@ -202,11 +202,11 @@ def _find_launcher(host: Host, transport: Transport) -> sudo.Launcher | RemoteEr
     """Probe the host. Refusals are stored too: a wrong password is tried only once, and locks no account."""
     user = transport.get_username() or "the user"
     if user == "root":
-        return sudo.AS_LOGIN
-    variable = host.get(sudo.VARIABLE)
+        return sudo.LOGIN_USER_LAUNCHER
+    variable = host.get(sudo.SUDO_ENV_SETTING)
     password = (merged_options(host).extras or {}).get("secret") or (os.environ.get(variable) if variable else None)
-    script = sudo.PROBE_PASSWORD if password else sudo.PROBE
-    run = _Run(transport, sudo.AS_LOGIN, "look for sudo", _PROBE_SECONDS)
+    script = sudo.PASSWORD_PROBE_SCRIPT if password else sudo.PROBE_SCRIPT
+    run = _Run(transport, sudo.LOGIN_USER_LAUNCHER, "look for sudo", _PROBE_SECONDS)
     try:
         answer = _execute(run, _build_stdin(script, f"{password or ''}\n".encode()))
     except CommandTimeout as error:
@@ -256,7 +256,7 @@ def _start(run: _Run, channel: paramiko.Channel, stdin: bytes) -> bytes:
     return run.transport.start_command(channel, run.launcher.command, run.launcher.lead + stdin)
 
 
-def _execute(run: _Run, stdin: bytes, reply: Reply | None = None) -> Completed:
+def _execute(run: _Run, stdin: bytes, reply: DeferredInput | None = None) -> CompletedScript:
     """Run a script to its end, with any exit status. Kill it if it takes too long or prints too much."""
     with _watch_limit(run), closing(run.transport.open_session(timeout=max(0.001, run.remaining))) as channel:
         error = _exchange(run, channel, _start(run, channel, stdin), reply)
@@ -267,7 +267,7 @@ def _execute(run: _Run, stdin: bytes, reply: Reply | None = None) -> Completed:
     return _read_outcome(run, channel)
 
 
-def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes, reply: Reply | None) -> RemoteError | None:
+def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes, reply: DeferredInput | None) -> RemoteError | None:
     """Write stdin and read stdout and stderr at the same time, until the other end has closed both.
 
     Returns:
@@ -287,8 +287,10 @@ def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes, reply: Reply 
             run.stdout.extend(channel.recv(_CHUNK))
         if err := channel.recv_stderr_ready():
             run.stderr.extend(channel.recv_stderr(_CHUNK))
-        if len(run.stdout) + len(run.stderr) > OUTPUT_LIMIT:
-            return CommandFailed(f"failed to {run.purpose}", found=f"too much output (more than {OUTPUT_LIMIT} bytes)")
+        if len(run.stdout) + len(run.stderr) > MAX_OUTPUT_BYTES:
+            return CommandFailed(
+                f"failed to {run.purpose}", found=f"too much output (more than {MAX_OUTPUT_BYTES} bytes)"
+            )
         if closed and not out and not err:
             return None
         if (remaining := run.remaining) <= 0:
@@ -351,7 +353,7 @@ def _kill_script(run: _Run) -> bool:
     return True
 
 
-def _read_outcome(run: _Run, channel: paramiko.Channel) -> Completed:
+def _read_outcome(run: _Run, channel: paramiko.Channel) -> CompletedScript:
     status = channel.exit_status
     # If a signal ended the script, there is no exit status either. In that case sshd sends EOF, which a broken session
     # cannot do. Whether the transport is alive proves little: it closes its channels before it reports that it is dead.
@@ -360,7 +362,7 @@ def _read_outcome(run: _Run, channel: paramiko.Channel) -> Completed:
     stdout, stderr = (re.split(_MARK, stream, maxsplit=1) for stream in (run.stdout, run.stderr))
     if len(stdout) > 1 and len(stderr) > 1:
         took = time.monotonic() - run.started
-        return Completed(status, bytes(stdout[-1]), bytes(stderr[-1]), took, run.launcher.seconds)
+        return CompletedScript(status, bytes(stdout[-1]), bytes(stderr[-1]), took, run.launcher.seconds)
     if run.launcher.by_sudo:
         raise sudo.explain_sudo_refusal(run.transport.get_username() or "the user", bytes(run.stderr))
     raise CommandFailed(

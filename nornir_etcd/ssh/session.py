@@ -18,16 +18,16 @@ from nornir_netmiko.connections import Netmiko
 
 from nornir_etcd.exceptions import InventoryError, RemoteError
 from nornir_etcd.ssh.known_hosts import HostKeyCheck
-from nornir_etcd.ssh.lean_linux import LeanLinux
-from nornir_etcd.ssh.options import OPTIONS_NAME, host_key_check_of, merged_options, resolve_options
-from nornir_etcd.ssh.result import host_in_errors
+from nornir_etcd.ssh.netmiko_session import NetmikoSession
+from nornir_etcd.ssh.options import OPTIONS_NAME, build_host_key_check, merged_options, resolve_options
+from nornir_etcd.ssh.result import add_host_to_errors
 from nornir_etcd.util.threads import in_this_context
 
 __all__ = [
     "BEGUN_LOGIN",
     "CONNECTION_NAME",
     "EtcdSsh",
-    "LeanLinux",
+    "NetmikoSession",
     "begin_login",
     "connect",
     "open_session",
@@ -38,7 +38,7 @@ CONNECTION_NAME = "etcd_ssh"
 BEGUN_LOGIN = "etcd_ssh_login"
 """A host stores a login that has begun under this name, among its connections."""
 
-_CONNECTING: dict[int, Future[LeanLinux]] = {}
+_CONNECTING: dict[int, Future[NetmikoSession]] = {}
 """The running calls of `connect`, keyed by `id(host)`, because a run works on copies of the caller's hosts."""
 
 _ANSWER_SECONDS = 2.0  # A session that takes longer to open a channel is replaced.
@@ -46,7 +46,7 @@ _ANSWER_SECONDS = 2.0  # A session that takes longer to open a channel is replac
 
 def open_session(
     name: str, options: ConnectionOptions, configuration: Config | None, host_key_check: HostKeyCheck | None = None
-) -> LeanLinux:
+) -> NetmikoSession:
     """Log in to a host with these options, and return the new SSH session.
 
     Args:
@@ -61,8 +61,8 @@ def open_session(
     """
     try:
         destination, extras = resolve_options(name, options, configuration.ssh.config_file if configuration else None)
-        with host_in_errors(name):
-            return LeanLinux(destination, host_key_check or host_key_check_of(extras), **extras)
+        with add_host_to_errors(name):
+            return NetmikoSession(destination, host_key_check or build_host_key_check(extras), **extras)
     except (TypeError, ValueError, OSError) as cause:  # OSError means that session_log cannot be written.
         raise InventoryError(f"{options.hostname}: connection_options.{OPTIONS_NAME}: {cause}") from cause
 
@@ -70,7 +70,7 @@ def open_session(
 class EtcdSsh(Netmiko):  # type: ignore[misc]  # nornir-netmiko ships no types
     """The Nornir connection plugin `etcd_ssh`. `connection.remote_conn_pre` is the session's paramiko SSHClient."""
 
-    connection: LeanLinux
+    connection: NetmikoSession
 
     def open(self, configuration: Config | None = None, **options: Any) -> None:
         """Open the session. Nornir passes the arguments by name.
@@ -92,7 +92,7 @@ class EtcdSsh(Netmiko):  # type: ignore[misc]  # nornir-netmiko ships no types
         self.connection = open_session(str(connection_options.hostname), connection_options, configuration)
 
 
-def connect(host: Host, config: Config) -> LeanLinux:
+def connect(host: Host, config: Config) -> NetmikoSession:
     """Return the host's SSH session. Log in if there is none, or if the last session has died.
 
     It also becomes the host's connection `netmiko`, unless there already is one, so that nornir-netmiko's tasks use it.
@@ -116,7 +116,7 @@ def connect(host: Host, config: Config) -> LeanLinux:
         InventoryError: an option is invalid.
         RemoteError: the connection or the login failed; the subclass shows why.
     """
-    own_call: Future[LeanLinux] = Future()
+    own_call: Future[NetmikoSession] = Future()
     running_call = _CONNECTING.setdefault(id(host), own_call)
     if running_call is not own_call:
         return running_call.result()
@@ -135,7 +135,7 @@ class _BegunLogin:
     """A login that runs in a thread, which does not keep the program from ending."""
 
     def __init__(self, host: Host, config: Config) -> None:
-        self.session: Future[LeanLinux] = Future()
+        self.session: Future[NetmikoSession] = Future()
         threading.Thread(target=in_this_context(self._log_in), args=(host, config), daemon=True, name="login").start()
 
     def _log_in(self, host: Host, config: Config) -> None:
@@ -149,7 +149,7 @@ class _BegunLogin:
         self.session.add_done_callback(self._disconnect)
 
     @staticmethod
-    def _disconnect(attempt: Future[LeanLinux]) -> None:
+    def _disconnect(attempt: Future[NetmikoSession]) -> None:
         if attempt.exception() is None:
             attempt.result().disconnect()
 
@@ -159,10 +159,10 @@ def begin_login(host: Host, config: Config) -> None:
     host.connections[BEGUN_LOGIN] = cast("Any", _BegunLogin(host, config))
 
 
-def _live_session(host: Host, config: Config) -> LeanLinux:
+def _live_session(host: Host, config: Config) -> NetmikoSession:
     plugin = host.connections.get(CONNECTION_NAME)
     if plugin is not None and plugin.connection.is_alive():
-        return cast("LeanLinux", plugin.connection)
+        return cast("NetmikoSession", plugin.connection)
     if plugin is not None:
         host.close_connection(CONNECTION_NAME)
     opened = EtcdSsh()

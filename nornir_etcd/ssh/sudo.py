@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from nornir_etcd.exceptions import AuthenticationFailed, CommandFailed, CommandMissing, RemoteError
 from nornir_etcd.ssh.result import last_lines
 
-VARIABLE = "etcd_sudo_password_env"
+SUDO_ENV_SETTING = "etcd_sudo_password_env"
 """The inventory variable that names the controller's environment variable with the sudo password."""
 
 _SHELL = """sh -c 'IFS= read -r boot; eval "$boot"'"""
@@ -21,7 +21,7 @@ _SHELL_AFTER_LEAD = (
 )
 
 _PASSWORD_REMEDY = (
-    f"set netmiko's secret in connection_options.netmiko.extras, or {VARIABLE} to the name of an environment variable, "
+    f"set netmiko's secret in connection_options.netmiko.extras, or {SUDO_ENV_SETTING} to the name of an environment variable, "
     "or pass --ask-sudo-password"
 )
 
@@ -45,10 +45,10 @@ class Launcher:
     seconds: float = 0.0
 
 
-AS_LOGIN = Launcher(_SHELL)
+LOGIN_USER_LAUNCHER = Launcher(_SHELL)
 """The launcher that runs scripts as the login user, without sudo."""
 
-PROBE = """\
+PROBE_SCRIPT = """\
 [ "$(id -u)" -ne 0 ] || { echo root; exit; }
 command -v sudo >/dev/null || { echo missing; exit; }
 why=$(sudo -n sh -c : 2>&1 </dev/null) && { echo free; exit; }
@@ -56,7 +56,7 @@ echo asked; printf '%s\\n' "$why"
 """
 """A script that prints whether the user can become root without a password, followed by sudo's own output."""
 
-PROBE_PASSWORD = f"""{PROBE}
+PASSWORD_PROBE_SCRIPT = f"""{PROBE_SCRIPT}
 echo =tried=
 why=$(sudo -k -S -p '' sh -c : 2>&1) && echo taken
 printf '%s\\n' "$why"
@@ -96,7 +96,7 @@ _REFUSALS = (
 )
 
 
-def by_sudo(password: str | None, token: str) -> Launcher:
+def sudo_launcher(password: str | None, token: str) -> Launcher:
     """Return the command that runs scripts with sudo.
 
     Args:
@@ -130,7 +130,7 @@ def read_probe(user: str, answer: bytes, password: str | None, variable: str | N
     first_line, _, sudo_output = answer.partition(b"\n")
     without_password, separator, with_password = sudo_output.partition(b"=tried=\n")
     if first_line == b"root":
-        return AS_LOGIN
+        return LOGIN_USER_LAUNCHER
     if first_line == b"missing":
         return CommandMissing(
             "sudo is not on the host, or not in the PATH of a non-interactive shell",
@@ -138,7 +138,7 @@ def read_probe(user: str, answer: bytes, password: str | None, variable: str | N
             remedy="install sudo, or log in as root",
         )
     if first_line == b"free" or with_password.startswith(b"taken\n"):
-        return by_sudo(None if first_line == b"free" else password, secrets.token_hex(16))
+        return sudo_launcher(None if first_line == b"free" else password, secrets.token_hex(16))
     if separator and re.search(_NEEDS_AUTHENTICATION, without_password.decode(errors="replace")):
         return explain_sudo_refusal(user, with_password)  # The password was tried, so that attempt shows the reason.
     return explain_sudo_refusal(user, without_password, unset=None if password else variable)
@@ -155,7 +155,7 @@ def explain_sudo_refusal(user: str, sudo_output: bytes, unset: str | None = None
     text = sudo_output.decode(errors="replace")
     if unset and re.search(_NEEDS_AUTHENTICATION, text):
         return AuthenticationFailed(
-            f"sudo requires a password, but the environment variable {unset} ({VARIABLE}) is empty or not set",
+            f"sudo requires a password, but the environment variable {unset} ({SUDO_ENV_SETTING}) is empty or not set",
             remedy="export it before the run",
         )
     last_output = last_lines(sudo_output) or "nothing on stderr"

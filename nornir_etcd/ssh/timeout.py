@@ -7,7 +7,7 @@ from nornir_etcd.exceptions import CommandTimeout
 
 
 @contextmanager
-def naming_timeout(setting: str = "etcd_host_timeout") -> Iterator[None]:
+def add_timeout_remedy(setting: str = "etcd_host_timeout") -> Iterator[None]:
     """If a script in this block times out, add the advice to raise `setting` to the error's remedy."""
     try:
         yield

@@ -16,23 +16,23 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import CommandFailed, ConnectionLost
-from nornir_etcd.ssh.result import Completed
+from nornir_etcd.ssh.result import CompletedScript
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-FOLDER = "/var/lib/nornir-etcd-images"
+UPLOAD_FOLDER = "/var/lib/nornir-etcd-images"
 """The folder on a host for incomplete uploads. Other users cannot write to it, and it usually has enough space."""
 STALE_DAYS = 7
 """The number of days without growth after which the next upload removes an incomplete file."""
-DOWNLOAD_CHUNK = 8 * 1024 * 1024
+DOWNLOAD_CHUNK_BYTES = 8 * 1024 * 1024
 """The size of one downloaded chunk, which is half of the output that `run_script` accepts."""
-UPLOAD_CHUNK = 4 * 1024 * 1024
+UPLOAD_CHUNK_BYTES = 4 * 1024 * 1024
 """The size of one uploaded chunk, which a script reads from stdin."""
-CHUNK_DEADLINE = 300.0
+CHUNK_SECONDS = 300.0
 """The time limit for copying one chunk. A link of 28 KB/s is fast enough to meet it."""
-CHECKSUM_DEADLINE = 120.0
+CHECKSUM_SECONDS = 120.0
 """The time limit for a host to compute the SHA-256 of an incomplete upload."""
-TRIES = 4
+MAX_BROKEN_SESSIONS = 4
 """The number of consecutive broken SSH sessions without progress after which a copy fails."""
 
 _PIECE_FUNCTION = 'piece() { { tail -c +"$(($2 + 1))" | head -c "$3"; } <"$1"; }'
@@ -74,7 +74,7 @@ def download(host: Host, config: Config, file: RemoteFile, *, purpose: str) -> I
     digest = hashlib.sha256()
     offset = 0
     while offset < file.size:
-        size = min(DOWNLOAD_CHUNK, file.size - offset)
+        size = min(DOWNLOAD_CHUNK_BYTES, file.size - offset)
         chunk = read(offset, size)
         offset += len(chunk)
         if len(chunk) != size:
@@ -102,9 +102,9 @@ def read_part(  # noqa: PLR0913 - host, part of a file, and how
     Raises:
         RemoteError: see `run_script`.
     """
-    run = partial(run_script, host, config, deadline=CHUNK_DEADLINE, purpose=purpose)
+    run = partial(run_script, host, config, deadline=CHUNK_SECONDS, purpose=purpose)
     script = f"{_PIECE_FUNCTION}\n{shell_call('piece', path, str(start), str(size))}{' | gzip -1' if packed else ''}"
-    for _ in range(TRIES - 1):
+    for _ in range(MAX_BROKEN_SESSIONS - 1):
         with suppress(ConnectionLost):
             content = run(script).stdout
             break
@@ -133,7 +133,7 @@ class UploadSource(Protocol):
 
 def upload_path(sha256: str) -> str:
     """Return the path on a host to which the file with this SHA-256 is uploaded."""
-    return f"{FOLDER}/{sha256}.part"
+    return f"{UPLOAD_FOLDER}/{sha256}.part"
 
 
 def upload(  # noqa: PLR0913 - host, content, free space and progress
@@ -172,13 +172,13 @@ def upload(  # noqa: PLR0913 - host, content, free space and progress
                 offset = _append_chunk(run, source, offset)
         except ConnectionLost:  # noqa: PERF203 - a retry
             failures += 1
-            if failures >= TRIES:
+            if failures >= MAX_BROKEN_SESSIONS:
                 raise
 
 
 def use_upload(  # noqa: PLR0913 - host, file, script and its limits
     host: Host, config: Config, sha256: str, script: str, *, deadline: float, purpose: str
-) -> Completed:
+) -> CompletedScript:
     """Run a script that uses an uploaded file, remove the file, and return the script's result.
 
     Args:
@@ -196,40 +196,42 @@ def use_upload(  # noqa: PLR0913 - host, file, script and its limits
     return run_script(host, config, _build_script(sha256, "use", script), deadline=deadline, purpose=purpose)
 
 
-def _prepare_upload(host: str, run: Callable[..., Completed], source: UploadSource, room: int, purpose: str) -> int:
+def _prepare_upload(
+    host: str, run: Callable[..., CompletedScript], source: UploadSource, room: int, purpose: str
+) -> int:
     """Create the upload folder, check its free space, and return the offset at which to resume the upload."""
-    answer = run(_build_script(source.sha256, "prepare", STALE_DAYS), deadline=CHECKSUM_DEADLINE).stdout
+    answer = run(_build_script(source.sha256, "prepare", STALE_DAYS), deadline=CHECKSUM_SECONDS).stdout
     if (state := re.fullmatch(_PART_STATE, answer)) is None:
-        problem = f"failed to {purpose}: unexpected output instead of the sizes in {FOLDER}"
+        problem = f"failed to {purpose}: unexpected output instead of the sizes in {UPLOAD_FOLDER}"
         raise CommandFailed(problem, host=host, found=repr(answer[:80]))
     size = int(state[1])
     free = int(state[2]) * 1024
     if free + size < room:
         raise CommandFailed(
-            f"failed to {purpose}: not enough space in {FOLDER}",
+            f"failed to {purpose}: not enough space in {UPLOAD_FOLDER}",
             host=host,
-            expected=f"{megabytes(room)} free, for the file and what is unpacked from it",
-            found=megabytes(free + size),
+            expected=f"{format_megabytes(room)} free, for the file and what is unpacked from it",
+            found=format_megabytes(free + size),
             remedy="free space on that file system",
         )
     return size if 0 < size <= source.size and source.sha256_to(size).encode() == state[3] else 0
 
 
-def megabytes(size: int) -> str:
+def format_megabytes(size: int) -> str:
     """Format a number of bytes as MB, rounded up."""
     return f"{-(-size // 1_000_000)} MB"
 
 
-def _append_chunk(run: Callable[..., Completed], source: UploadSource, offset: int) -> int:
-    stop = min(offset + UPLOAD_CHUNK, source.size)
+def _append_chunk(run: Callable[..., CompletedScript], source: UploadSource, offset: int) -> int:
+    stop = min(offset + UPLOAD_CHUNK_BYTES, source.size)
     script = _build_script(source.sha256, "append", offset, stop - offset, stop)
-    run(script, payload=b"".join(source.pieces(offset, stop)), deadline=CHUNK_DEADLINE)
+    run(script, payload=b"".join(source.pieces(offset, stop)), deadline=CHUNK_SECONDS)
     return stop
 
 
 def _build_script(sha256: str, function: str, *arguments: object) -> str:
     """Return a script that calls a function in upload.sh."""
-    values = {"work": "load", "folder": FOLDER, "part": upload_path(sha256), "sha256": sha256}
+    values = {"work": "load", "folder": UPLOAD_FOLDER, "part": upload_path(sha256), "sha256": sha256}
     return "\n".join(
         [load_scripts("ssh/failing.sh", "ssh/upload.sh", **values), shell_call(function, *map(str, arguments))]
     )

@@ -34,14 +34,14 @@ from nornir.core.plugins.connections import ConnectionPlugin
 
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.exceptions import ConnectionLost, EtcdUnreachable, NornirEtcdError, RemoteError
-from nornir_etcd.ssh.result import host_in_errors
+from nornir_etcd.ssh.result import add_host_to_errors
 from nornir_etcd.ssh.session import CONNECTION_NAME as SSH
-from nornir_etcd.ssh.session import LeanLinux, connect
+from nornir_etcd.ssh.session import NetmikoSession, connect
 from nornir_etcd.ssh.transport import ChannelRefused
 
 CONNECTION_NAME = "etcd_tunnel"
 """The key of the tunnel in `host.connections`, so that Nornir closes the tunnel with the host's other connections."""
-DIAL_TIMEOUT = 2.0
+DIAL_SECONDS = 2.0
 """The time limit for connecting from the host to its etcd. A longer limit would outlast gRPC's connection attempt."""
 
 _CLOSE_SECONDS = 2.0
@@ -78,7 +78,7 @@ class Tunnel:
         """The tunnel itself, because Nornir's `get_connection` returns this attribute of a plugin."""
         return self
 
-    def aim(self, address: str) -> None:
+    def set_address(self, address: str) -> None:
         """Set the address on which etcd now listens. If it has changed, close the Unix socket for the old address."""
         if address != self.address and self._listener is not None:
             self._listener.close()
@@ -117,7 +117,7 @@ class Tunnel:
 
         Unlike the socket from `dial`, a bare channel needs no threads.
         """
-        with host_in_errors(self._host.name):
+        with add_host_to_errors(self._host.name):
             return self._open_channel(address, port, timeout)
 
     def listen(self, address: str, port: int) -> str:
@@ -136,16 +136,16 @@ class Tunnel:
         connect(self._host, self._config)
         if self._listener is None:
             name = f"{address}:{port}"  # gRPC's errors quote the socket's path, so they show this address.
-            self._listener = TunnelSocket(name, lambda accepted: self._forward(accepted, address, port, DIAL_TIMEOUT))
+            self._listener = TunnelSocket(name, lambda accepted: self._forward(accepted, address, port, DIAL_SECONDS))
         return self._listener.target
 
-    def trouble(self) -> NornirEtcdError | None:
+    def last_error(self) -> NornirEtcdError | None:
         """Return why the last connection through the socket of `listen` failed; None if it succeeded.
 
         gRPC itself only notices that its connection was closed. The error is an EtcdUnreachable if nothing listens on
         the port, and otherwise a RemoteError.
         """
-        return self._listener.trouble if self._listener else None
+        return self._listener.last_error if self._listener else None
 
     def close(self) -> None:
         """Close the Unix socket and every forwarded connection. The SSH session stays open."""
@@ -175,7 +175,7 @@ class Tunnel:
 
     def _open_channel(self, address: str, port: int, timeout: float) -> paramiko.Channel:
         plugin = self._host.connections.get(SSH)
-        transport = None if plugin is None or self._closed else cast("LeanLinux", plugin.connection).transport
+        transport = None if plugin is None or self._closed else cast("NetmikoSession", plugin.connection).transport
         name = f"{url_host(address)}:{port}"
         lost = ConnectionLost(f"port {name} cannot be reached", found="no open SSH session")
         if transport is None or not transport.is_active():
@@ -204,7 +204,7 @@ def open_tunnel(host: Host, config: Config) -> Tunnel:
     return cast("Tunnel", host.connections.setdefault(CONNECTION_NAME, cast("ConnectionPlugin", tunnel)))
 
 
-def opened_tunnel(host: Host) -> Tunnel | None:
+def existing_tunnel(host: Host) -> Tunnel | None:
     """Return the host's tunnel, or None if there is none."""
     return cast("Tunnel | None", host.connections.get(CONNECTION_NAME))
 
@@ -232,7 +232,7 @@ def _unreachable_error(port: str, reason: str) -> RemoteError:
 
 
 _CHUNK_BYTES = 32 * 1024
-GONE = (OSError, EOFError, paramiko.SSHException)
+CLOSED_ERRORS = (OSError, EOFError, paramiko.SSHException)
 """The exceptions that a socket or a paramiko channel may raise when either end has been closed."""
 
 
@@ -266,13 +266,13 @@ class ForwardedConnection(threading.Thread):
 
     def close(self) -> None:
         """Shut down the channel and the socket, which wakes up the threads that are blocked on them."""
-        with contextlib.suppress(*GONE):  # The SSH session may have died.
+        with contextlib.suppress(*CLOSED_ERRORS):  # The SSH session may have died.
             self._channel.close()
         with contextlib.suppress(OSError):  # The other end may already be closed.
             self._socket.shutdown(socket.SHUT_RDWR)
 
     def _copy(self, receive: Callable[[int], bytes], send: Callable[[bytes], object]) -> None:
-        with contextlib.suppress(*GONE):
+        with contextlib.suppress(*CLOSED_ERRORS):
             while data := receive(_CHUNK_BYTES):
                 send(data)
         self.close()
@@ -289,7 +289,7 @@ class TunnelSocket:
         RemoteError: the socket cannot be created.
     """
 
-    trouble: NornirEtcdError | None = None
+    last_error: NornirEtcdError | None = None
     """The error that kept the last accepted connection from being forwarded; None if it was forwarded."""
 
     def __init__(self, name: str, forward: Callable[[socket.socket], None]) -> None:
@@ -340,16 +340,16 @@ class TunnelSocket:
                 continue
             try:
                 self._forward(accepted)
-                self.trouble = None
+                self.last_error = None
             except (ConnectionRefusedError, NornirEtcdError) as error:
                 refused = "connection refused on the host"
                 remedy = "check that etcd runs and listens there"
                 unreachable = EtcdUnreachable(f"etcd at {self._name}", found=refused, remedy=remedy)
-                self.trouble = error if isinstance(error, NornirEtcdError) else unreachable
+                self.last_error = error if isinstance(error, NornirEtcdError) else unreachable
                 accepted.close()
 
 
-def remove_folders() -> None:
+def remove_socket_folders() -> None:
     """Remove the temporary folders of all tunnel sockets, for a program that exits without closing them."""
     for folder in list(_SOCKET_FOLDERS):
         shutil.rmtree(folder, ignore_errors=True)

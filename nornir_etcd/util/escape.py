@@ -6,7 +6,7 @@ _CONTROLS = "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028\u2029\u202a-\u
 """Control characters, characters that change the text direction, and surrogates, which UTF-8 cannot encode."""
 
 
-def harmless(text: str) -> str:
+def escape_controls(text: str) -> str:
     """Return a text with control characters, direction marks and surrogates escaped. Newlines and tabs stay."""
     if text.isprintable():  # Most texts are printable, and this test is much faster than the pattern.
         return text

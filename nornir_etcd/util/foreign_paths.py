@@ -2,7 +2,7 @@
 
 import re
 
-LOCAL_NAME = "for a local folder of this name, put ./ in front"
+LOCAL_FOLDER_REMEDY = "for a local folder of this name, put ./ in front"
 
 
 def is_remote(path: str) -> bool:

@@ -3,7 +3,7 @@
 import re
 
 
-def items_in(*texts: str, start: str = "") -> list[str]:
+def split_items(*texts: str, start: str = "") -> list[str]:
     """Split texts at commas, spaces and line breaks, and return all items in order.
 
     Args:

@@ -9,7 +9,7 @@ import re
 from datetime import timedelta
 from fractions import Fraction
 
-MAX_LENGTH = 100
+MAX_CHARACTERS = 100
 """The maximum length of a value that is parsed."""
 
 MILLISECOND = Fraction(1, 1000)
@@ -39,18 +39,18 @@ _MONTH = "M"
 """The unit M is refused, because systemd reads it as a month and other programs as a minute."""
 
 
-def number_in(value: object) -> Fraction | None:
+def parse_number(value: object) -> Fraction | None:
     """Parse a number without a unit, such as 10000, 10_000, 1e4, 0.5 or -1; return None if it is invalid."""
     text = _text(value)
     return Fraction(text.replace("_", "")) if re.fullmatch(f"-?{_NUMBER}", text) else None
 
 
-def whole(number: Fraction | None) -> int | None:
+def int_if_whole(number: Fraction | None) -> int | None:
     """Return a number as an int if it has no fractional part; otherwise None."""
     return int(number) if number is not None and number.denominator == 1 else None
 
 
-def bytes_in(value: object) -> int | None:
+def parse_bytes(value: object) -> int | None:
     """Parse a size such as 8Gi, 8 GiB, 1.5GB or a plain number into bytes; return None if it is invalid.
 
     As in Kubernetes, G is a power of 1000, Gi is a power of 1024, and a fraction of a byte is rounded up.
@@ -62,13 +62,13 @@ def bytes_in(value: object) -> int | None:
     digits, prefix, is_binary = size.groups()
     number = Fraction(digits.replace("_", ""))
     if not prefix:
-        return whole(number)
+        return int_if_whole(number)
     base = 1024 if is_binary else 1000
     factor: int = base ** (_PREFIXES.index(prefix.lower()) + 1)
     return math.ceil(number * factor)
 
 
-def seconds_in(value: object, unit: Fraction | None = None) -> Fraction | None:
+def parse_seconds(value: object, unit: Fraction | None = None) -> Fraction | None:
     """Parse a duration such as 5s, 1.5h, 1h 30min or 30 days into seconds; return None if it is invalid.
 
     Args:
@@ -77,7 +77,7 @@ def seconds_in(value: object, unit: Fraction | None = None) -> Fraction | None:
     """
     if isinstance(value, timedelta):
         return Fraction(value // timedelta(microseconds=1), 10**6)
-    if (number := number_in(value)) is not None:
+    if (number := parse_number(value)) is not None:
         return None if unit is None else number * unit
     text = _text(value)
     if not re.fullmatch(f"(?:{_TIME})+", text):
@@ -90,23 +90,23 @@ def seconds_in(value: object, unit: Fraction | None = None) -> Fraction | None:
     return seconds
 
 
-def percent_in(value: object) -> Fraction | None:
+def parse_percent(value: object) -> Fraction | None:
     """Parse a percentage, so that 80%, 80 % and 80 all give 80; return None if it is invalid."""
-    return number_in(_text(value).removesuffix("%"))
+    return parse_number(_text(value).removesuffix("%"))
 
 
 def length_remedy(value: object) -> str:
     """Return advice for an error message if a value is too long to be parsed; otherwise empty."""
-    is_long_number = isinstance(value, int) and abs(value) >= 10**MAX_LENGTH
-    is_long_text = isinstance(value, str) and len(value.strip()) > MAX_LENGTH
-    return f"write it with at most {MAX_LENGTH} characters" if is_long_number or is_long_text else ""
+    is_long_number = isinstance(value, int) and abs(value) >= 10**MAX_CHARACTERS
+    is_long_text = isinstance(value, str) and len(value.strip()) > MAX_CHARACTERS
+    return f"write it with at most {MAX_CHARACTERS} characters" if is_long_number or is_long_text else ""
 
 
 def _text(value: object) -> str:
     """Return a number or a string as text without spaces around it; empty for anything else, or if it is too long."""
     if isinstance(value, bool) or not isinstance(value, (str, int, float)):
         return ""
-    if isinstance(value, int) and abs(value) >= 10**MAX_LENGTH:  # Python refuses to convert very long integers
+    if isinstance(value, int) and abs(value) >= 10**MAX_CHARACTERS:  # Python refuses to convert very long integers
         return ""
     text = str(value).strip()
-    return text if len(text) <= MAX_LENGTH else ""
+    return text if len(text) <= MAX_CHARACTERS else ""

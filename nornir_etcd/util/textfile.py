@@ -45,7 +45,7 @@ After `> report.json` in a shell, a stream is a regular file, but must still be 
 """
 
 
-def decoded(content: bytes, source: object, encoding: str = "utf-8") -> str:
+def decode_text(content: bytes, source: object, encoding: str = "utf-8") -> str:
     """Decode a user's file, remove its byte-order mark, and convert all line endings to newlines.
 
     Args:
@@ -84,7 +84,7 @@ def byte_order_mark(content: bytes) -> bytes:
     return next((mark for mark in _BYTE_ORDER_MARKS if content.startswith(mark)), b"")
 
 
-def output_text(content: bytes, source: object) -> str:
+def decode_output(content: bytes, source: object) -> str:
     """Decode a program's saved output, even if a shell re-encoded it or a crash cut it off.
 
     Unlike `decode_text`, this guesses the encoding, so use it only if nothing depends on characters outside of ASCII.
@@ -102,7 +102,7 @@ def output_text(content: bytes, source: object) -> str:
         without_mark = "utf-8"
     encoding = _BYTE_ORDER_MARKS.get(mark, without_mark)
     if content.startswith(tuple(_COMPRESSION_MAGIC)):
-        return decoded(content, source)
+        return decode_text(content, source)
     try:
         # An incremental decoder drops an incomplete last character.
         text = codecs.getincrementaldecoder(encoding)().decode(content)
@@ -118,12 +118,12 @@ def read(path: Path, encoding: str = "utf-8") -> str:
     Raises:
         InventoryError: the file cannot be read.
     """
-    with errors_named(path):
-        return decoded(read_bytes(path), path, encoding)
+    with convert_read_errors(path):
+        return decode_text(read_bytes(path), path, encoding)
 
 
 @contextmanager
-def errors_named(path: Path) -> Iterator[None]:
+def convert_read_errors(path: Path) -> Iterator[None]:
     """Turn a failure to read a file in the `with` block into a one-line error that names the path.
 
     Raises:
@@ -132,7 +132,7 @@ def errors_named(path: Path) -> Iterator[None]:
     try:
         yield
     except FileNotFoundError:
-        raise InventoryError(f"{path}: no such file{nearest(path)}") from None
+        raise InventoryError(f"{path}: no such file{similar_file_hint(path)}") from None
     except OSError as error:
         raise InventoryError(f"{path}: cannot be read: {error.strerror}") from error
     except MemoryError:
@@ -148,12 +148,12 @@ def read_bytes(path: Path, limit: int = MAX_BYTES) -> bytes:
     # If stdin is a socket, as under ssh, it cannot be opened again. Without O_NONBLOCK, opening a pipe may never end.
     descriptor = os.dup(0) if path == STDIN else os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     try:
-        return content_of(descriptor, limit)
+        return read_descriptor(descriptor, limit)
     finally:
         os.close(descriptor)
 
 
-def content_of(descriptor: int, limit: int = MAX_BYTES) -> bytes:
+def read_descriptor(descriptor: int, limit: int = MAX_BYTES) -> bytes:
     """Read an open file to its end and leave it open. The limit and the errors are as in `read_bytes`."""
     state = os.fstat(descriptor)
     if state.st_size > limit:
@@ -176,7 +176,7 @@ def content_of(descriptor: int, limit: int = MAX_BYTES) -> bytes:
     return b"".join(chunks)
 
 
-def nearest(path: Path) -> str:
+def similar_file_hint(path: Path) -> str:
     """Return "; nearest is NAME" if a missing file's folder has a file with a similar name; otherwise empty.
 
     Notepad, for example, saves `hosts.yaml.txt`.
@@ -205,7 +205,7 @@ def read_yaml(path: Path, encoding: str = "utf-8", kind: str = "safe") -> Any:
 
 
 @contextmanager
-def folder_of(path: Path) -> Iterator[tuple[int, str]]:
+def open_parent_folder(path: Path) -> Iterator[tuple[int, str]]:
     """Yield a descriptor of a file's folder and the file's name, following only symlinks of root or this user.
 
     The kernel has the same rule for links in folders that all users can write to (protected_symlinks in proc(5)). Here
@@ -252,7 +252,7 @@ def make_folder(path: Path) -> None:
         OSError: see `open_parent_folder`; or a folder cannot be created.
     """
     for ancestor in (*reversed(path.parents), path):
-        with folder_of(ancestor) as (folder, name), suppress(FileExistsError):
+        with open_parent_folder(ancestor) as (folder, name), suppress(FileExistsError):
             os.mkdir(name, 0o700, dir_fd=folder)
 
 
@@ -268,7 +268,7 @@ def is_device(path: Path) -> bool:
     return str(path) in _STREAMS or (path.exists() and not path.is_file() and not path.is_dir())
 
 
-def opened(path: Path, flags: int, mode: int = 0o666) -> int:
+def open_safely(path: Path, flags: int, mode: int = 0o666) -> int:
     """Open a file like `os.open` and return its descriptor, but never follow another user's symlink.
 
     Without O_NONBLOCK in the flags, opening a pipe without a reader blocks forever.
@@ -278,7 +278,7 @@ def opened(path: Path, flags: int, mode: int = 0o666) -> int:
     """
     if stream := _STREAMS.get(str(path)):
         return os.dup(stream)
-    with folder_of(path) as (folder, name):
+    with open_parent_folder(path) as (folder, name):
         # If /dev/stdout is a link to a pipe, the pipe has no name in the link's folder.
         if Path(f"/proc/self/fd/{folder}").readlink().is_relative_to("/proc"):
             return os.open(path, (flags & ~os.O_CREAT) | os.O_CLOEXEC)
@@ -297,7 +297,7 @@ def write(path: Path, text: str | bytes, mode: int | None = None, owner: tuple[i
     Raises:
         OSError: the file cannot be written; no partial file is left.
     """
-    with folder_of(path) as (folder, name):
+    with open_parent_folder(path) as (folder, name):
         staged = f".{name}.{os.urandom(4).hex()}"
         content = text if isinstance(text, bytes) else text.encode(errors="backslashreplace")
         initial_mode = 0o666 if mode is None else mode & 0o600

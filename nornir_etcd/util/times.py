@@ -13,7 +13,7 @@ _TIME = re.compile(
 )
 
 
-def time_in(text: str) -> datetime | None:
+def parse_timestamp(text: str) -> datetime | None:
     """Parse a time such as 2027-01-02T09:30:00Z; return None if it is invalid. The default time zone is UTC."""
     if match := _TIME.fullmatch(text.strip()):
         # In Python 3.10, `fromisoformat` only reads the format that `isoformat` writes.
@@ -26,6 +26,6 @@ def time_in(text: str) -> datetime | None:
     return None
 
 
-def exact_time(time: datetime) -> str:
+def format_exact_time(time: datetime) -> str:
     """Format a time as ISO 8601 in UTC, from which `parse_timestamp` returns exactly the same time."""
     return time.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")

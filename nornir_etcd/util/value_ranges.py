@@ -6,7 +6,7 @@ _MAX_MAGNITUDE = 2**64
 """The largest plausible number, because etcd counts with 64 bits."""
 
 
-def impossible(value: object) -> str:
+def range_problem(value: object) -> str:
     """Return why this program cannot have written a number or time, such as "a number out of range"; else empty."""
     if isinstance(value, int | float) and not -_MAX_MAGNITUDE <= value <= _MAX_MAGNITUDE:
         return "a number out of range"

@@ -10,7 +10,7 @@ from ruamel.yaml.nodes import Node
 from ruamel.yaml.reader import ReaderError
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.util.yaml_limits import UNMARKED, check_limits
+from nornir_etcd.util.yaml_limits import ERRORS_WITHOUT_POSITION, check_limits
 
 _QUOTED = r"(alias|anchor|from|handle|tag|value) ['\"].*"
 """The part of a parser's message that quotes the file. It is removed, since a password may begin with *, & or !."""
@@ -49,7 +49,7 @@ def load(text: str, source: object, kind: str = "safe") -> Any:
         problem = f"the control character U+{error.character:04X} is not allowed; remove it"
     except MemoryError:
         raise InventoryError(f"{source}: not enough memory to read it") from None
-    except UNMARKED:
+    except ERRORS_WITHOUT_POSITION:
         raise InventoryError(f"{source}: not valid YAML: a %YAML line or an escape cannot be read") from None
     line = text.count("\n", 0, position) + 1
     raise InventoryError(f"{source}: line {line}: {problem}")
@@ -69,14 +69,14 @@ class _Constructor:
     def construct_object(self, node: Node, deep: bool = False) -> Any:
         try:
             return super().construct_object(node, deep)  # type: ignore[misc]  # a mixin
-        except UNMARKED:
+        except ERRORS_WITHOUT_POSITION:
             raise _RefusedValue(node) from None
 
     def construct_document(self, node: Node) -> Any:
         """Build the document, and catch errors in collections, which are filled after `construct_object` returns."""
         try:
             return super().construct_document(node)  # type: ignore[misc]  # a mixin
-        except UNMARKED:
+        except ERRORS_WITHOUT_POSITION:
             raise ConstructorError(problem=_INVALID_KEY, problem_mark=node.start_mark) from None
 
 

@@ -18,7 +18,7 @@ MAX_CHARACTERS = 200_000_000
 
 Ten lines of aliases can expand to a billion values.
 """
-UNMARKED = (ArithmeticError, AssertionError, AttributeError, LookupError, TypeError, ValueError)
+ERRORS_WITHOUT_POSITION = (ArithmeticError, AssertionError, AttributeError, LookupError, TypeError, ValueError)
 """The built-in errors, without a position, that ruamel.yaml raises for some invalid documents."""
 
 
@@ -34,7 +34,7 @@ def check_limits(text: str, source: object) -> None:
         from ruamel.yaml import YAML  # noqa: PLC0415 - ruamel.yaml is slow to import
         from ruamel.yaml.error import YAMLError  # noqa: PLC0415
 
-        with suppress(YAMLError, *UNMARKED):
+        with suppress(YAMLError, *ERRORS_WITHOUT_POSITION):
             _check_events(YAML(typ="safe", pure=True).parse(text), source)
 
 

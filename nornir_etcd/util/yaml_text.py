@@ -27,14 +27,14 @@ from nornir_etcd.util.yaml_writer import quoted, scalar, single_quoted
 
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """PyYAML's safe loader in C if it is available, which is seven times as fast as the loader in Python."""
-BROKEN = (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError, ArithmeticError, RecursionError)
+YAML_ERRORS = (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError, ArithmeticError, RecursionError)
 """PyYAML's exceptions for invalid YAML, or for a value that does not match its tag, such as `!!bool x`."""
-_MOST_NODES = 5000
+_MAX_NODES = 5000
 """The maximum number of values in a manifest, which normally has about a hundred.
 
 Malicious keys can force a comparison of every key with every other key.
 """
-DEEPEST = 100
+MAX_NESTING = 100
 
 _DASH = r"[ \t]*-[ \t]+"
 _NULL = "tag:yaml.org,2002:null"
@@ -45,7 +45,7 @@ class OverLimit(ValueError):
     """A document exceeds a limit. The message names the limit, and quotes nothing of the document."""
 
 
-class FewBrackets(yaml.scanner.Scanner):
+class BracketLimitScanner(yaml.scanner.Scanner):
     """A mixin that stops PyYAML's Python loader at `MAX_NESTING` open brackets.
 
     PyYAML looks at all open brackets for each token, so deep nesting is very slow.
@@ -53,12 +53,12 @@ class FewBrackets(yaml.scanner.Scanner):
 
     def fetch_flow_collection_start(self, TokenClass: type[yaml.Token]) -> None:  # noqa: N803 - PyYAML's name
         """Read an opening bracket, or raise OverLimit if too many brackets are open."""
-        if self.flow_level >= DEEPEST:
-            raise OverLimit(f"more than the limit of {DEEPEST} open brackets")
+        if self.flow_level >= MAX_NESTING:
+            raise OverLimit(f"more than the limit of {MAX_NESTING} open brackets")
         super().fetch_flow_collection_start(TokenClass)
 
 
-def odd_shape(text: str) -> str:
+def complexity_problem(text: str) -> str:
     """Return why a document may need far more memory or time than its size suggests; empty if it does not.
 
     Raises:
@@ -69,8 +69,8 @@ def odd_shape(text: str) -> str:
         if isinstance(event, yaml.AliasEvent):  # nested aliases can expand beyond all memory
             return "it has a YAML alias, which is not supported"
         depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-        if count > _MOST_NODES or depth > DEEPEST:
-            return f"it has more than {_MOST_NODES} values or {DEEPEST} levels of nesting"
+        if count > _MAX_NODES or depth > MAX_NESTING:
+            return f"it has more than {_MAX_NODES} values or {MAX_NESTING} levels of nesting"
     return ""
 
 
@@ -90,7 +90,7 @@ def compose(text: str) -> yaml.MappingNode:
             message has one line.
     """
     try:
-        problem = odd_shape(text)
+        problem = complexity_problem(text)
         node = None if problem else yaml.compose(text, Loader=yaml.SafeLoader)
     except (yaml.YAMLError, RecursionError) as error:
         raise ValueError(f"not valid YAML: {one_line(error)}") from error
@@ -101,7 +101,7 @@ def compose(text: str) -> yaml.MappingNode:
     return node
 
 
-def strings(node: yaml.Node) -> Any:
+def untyped_content(node: yaml.Node) -> Any:
     """Return the content of a node, with each scalar as its text, or None if it is null.
 
     Parsers disagree about the types of scalars. PyYAML even fails on some strings that Go writes without quotes, such
@@ -113,11 +113,11 @@ def strings(node: yaml.Node) -> Any:
     if isinstance(node, yaml.ScalarNode):
         return None if node.tag == _NULL else node.value
     if isinstance(node, yaml.SequenceNode):
-        return [strings(item) for item in node.value]
+        return [untyped_content(item) for item in node.value]
     for key, _ in node.value:
         if not isinstance(key, yaml.ScalarNode) or key.tag == _MERGE:
             raise ValueError(f"cannot edit line {key.start_mark.line + 1}: its key is not a plain name")
-    return {key.value: strings(value) for key, value in node.value}
+    return {key.value: untyped_content(value) for key, value in node.value}
 
 
 def mapping_entry(node: yaml.Node, *keys: str) -> tuple[yaml.Node, yaml.Node] | None:

@@ -73,7 +73,7 @@ def single_quoted(text: str) -> str:
     return "'" + text.replace("'", "''") + "'"
 
 
-def as_written(content: object) -> str:
+def dump_round_trip(content: object) -> str:
     """Return YAML for content that was loaded in ruamel's round-trip mode, with its original tags and quotes.
 
     So the program that the file is meant for still decides what `yes` or `!vault` means.

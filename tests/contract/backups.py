@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.apply.data.backup import SavedBackup
-from nornir_etcd.apply.temporary_etcd.on_controller import Programs
+from nornir_etcd.apply.temporary_etcd.on_controller import EtcdBinaries
 from nornir_etcd.backups.archive import SourceFile, save_archive
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
@@ -98,7 +98,7 @@ def restore(snapshot: Path, release: Path, directory: Path) -> EtcdCluster:
     return made
 
 
-def tools(release: str, directory: Path) -> Programs:
+def tools(release: str, directory: Path) -> EtcdBinaries:
     folder = programs(release, directory)
     restores = folder / "etcdutl" if (folder / "etcdutl").exists() else folder / "etcdctl"
-    return Programs((str(folder / "etcd"),), (str(restores),))
+    return EtcdBinaries((str(folder / "etcd"),), (str(restores),))

@@ -52,7 +52,7 @@ def carried_out(
 def listed(cluster: EtcdCluster, via: Node) -> dict[str, MemberInfo]:
     """Return the member list by peer URL, each member having one."""
     with closing(cluster.open(via)) as plugin:
-        live = membership_rpc.live_members(plugin.connection, timeout=TIMEOUT)
+        live = membership_rpc.read_current_members(plugin.connection, timeout=TIMEOUT)
     return {info.peer_urls[0]: info for info in live.members}
 
 

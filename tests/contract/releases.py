@@ -114,10 +114,10 @@ def programs(release: str, directory: Path) -> Path:
     if folder.exists():
         return folder
     if release in ARCHIVES:
-        archives.unpack_programs(ARCHIVES[release], folder)
+        archives.unpack_binaries(ARCHIVES[release], folder)
         return folder
     storage = RegistryStorage(debian.ready_build().storage)
-    for name in archives.PROGRAMS:
+    for name in archives.BINARY_NAMES:
         if program := storage.read_file(debian.REPOSITORY, release, f"{PROGRAM_DIRECTORY}/{name}"):
             replace_file(folder / name, program, 0o755)
     return folder

@@ -10,8 +10,8 @@ import pytest
 
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import AnsibleMember, load_members
-from nornir_etcd.ansible.nornir_inventory import inventory_files, left_out, ssh_config
-from nornir_etcd.ansible.proxy_command import NO_PROXY
+from nornir_etcd.ansible.nornir_inventory import inventory_files, omission_notes, ssh_config
+from nornir_etcd.ansible.proxy_command import DROPPED_PROXY_NOTE
 from nornir_etcd.exceptions import InventoryError
 from tests.mentions import Mentions
 
@@ -74,7 +74,7 @@ def test_kubesprays_members_are_reached_at_one_address_and_listen_at_another() -
         "10.3.0.33",
     ]
     assert "bin_dir" not in str(inventory_files(carried))
-    assert [line for line in left_out(carried) if line.startswith("variables that are not used here (")]
+    assert [line for line in omission_notes(carried) if line.startswith("variables that are not used here (")]
     one = "m1 ansible_host=198.51.100.1 ip=10.3.0.1"
     other = "m2 ansible_host=198.51.100.2 ip='{{ ansible_host }}'"
     plain = load_members(written({"hosts": f"[etcd]\n{one}\n{other}\n"}))
@@ -153,7 +153,7 @@ def test_a_password_that_cannot_be_looked_up_matters_only_if_secrets_are_carried
     files = {"hosts": f"{ONE}[etcd:vars]\nansible_become_pass=\"{{{{ lookup('no.such.plugin', 'ops') }}}}\"\n"}
     carried = load_members(written(files), secrets=False)
     assert not [text for text in inventory_files(carried).values() if "lookup" in text or "not read" in text]
-    assert Mentions("m1:", "etcd_sudo_password_env", "-K") in left_out(carried)
+    assert Mentions("m1:", "etcd_sudo_password_env", "-K") in omission_notes(carried)
     assert refused(files) == ("m1: ansible_become_pass: it cannot be read",)
 
 
@@ -210,7 +210,7 @@ def test_a_secret_variable_in_a_proxy_command_is_neither_written_nor_shown(secre
         "kept": "sshpass -e ssh -W %h:%p gate",
         "file": "ssh -i /k -W %h:%p gate",
     }
-    assert f"name, through, login: ansible_ssh_common_args: {NO_PROXY}" in left_out(carried)
+    assert f"name, through, login: ansible_ssh_common_args: {DROPPED_PROXY_NOTE}" in omission_notes(carried)
 
 
 @pytest.mark.parametrize(
@@ -268,7 +268,7 @@ def test_no_secret_is_printed_or_written() -> None:
     files = {"hosts": f"[etcd]\nm1 {secrets} ansible_ssh_private_key_file=keys/id\nm2\n[other]\nhunter2\n"}
     carried = load_members(written(files))
     assert carried.members["m1"].connection.password == "hunter2"  # noqa: S105 - the point of the test
-    assert "hunter2" not in f"{carried}{inventory_files(carried)}{left_out(carried)}"
+    assert "hunter2" not in f"{carried}{inventory_files(carried)}{omission_notes(carried)}"
     assert f"key_file: {Path.cwd()}/keys/id" in inventory_files(carried)["inventory/hosts.yaml"], (
         "from where Ansible is started"
     )

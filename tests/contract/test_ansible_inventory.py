@@ -14,7 +14,7 @@ import yaml
 from nornir_etcd import clusters_in
 from nornir_etcd.ansible_inventory import AnsibleInventory
 from nornir_etcd.engine.nornir_config import init_nornir
-from nornir_etcd.etcd_client.plugin import variables_of
+from nornir_etcd.etcd_client.plugin import layered_variables
 from nornir_etcd.settings import load_settings
 from nornir_etcd.ssh.options import check_options, merged_options
 from tests.mentions import Mentions
@@ -56,7 +56,7 @@ def init(folder: Path, inventories: list[Path], playbook: Path | None = None) ->
 
 def settings_of(nr: Nornir) -> dict[str, Settings]:
     """The settings of each member."""
-    return load_settings([variables_of(host) for host in nr.inventory.hosts.values()])[0]
+    return load_settings([layered_variables(host) for host in nr.inventory.hosts.values()])[0]
 
 
 @pytest.mark.long

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from etcd3 import etcdrpc
 
-from nornir_etcd.apply.data.database import ATTEMPTS, streamed
+from nornir_etcd.apply.data.database import MAX_ATTEMPTS, stream_database
 from nornir_etcd.backups.archive import fetch
-from nornir_etcd.backups.catalogue import backups
+from nornir_etcd.backups.catalogue import list_complete_backups
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.exceptions import BackupError, EtcdRefused, EtcdTimeout, EtcdUnreachable
@@ -149,15 +149,15 @@ def test_a_compaction_between_hash_and_copy_begins_the_backup_again(
     with cluster_of(tmp_path / "one", programs(name, tmp_path)) as one:
         fill(one)
         with client_of(one) as client:
-            monkeypatch.setattr(rpc, "hash_kv", _compacting(client, ATTEMPTS - 1))
-            with streamed(client, timeout=TIMEOUT, patience=TIMEOUT, tell=lambda *_: None) as database:
+            monkeypatch.setattr(rpc, "hash_kv", _compacting(client, MAX_ATTEMPTS - 1))
+            with stream_database(client, timeout=TIMEOUT, patience=TIMEOUT, tell=lambda *_: None) as database:
                 assert database.hashed.compact_revision == rpc.member_status(client, timeout=TIMEOUT).revision
                 assert sum(map(len, database.chunks)) == database.size
             monkeypatch.undo()
-            monkeypatch.setattr(rpc, "hash_kv", _compacting(client, ATTEMPTS))
+            monkeypatch.setattr(rpc, "hash_kv", _compacting(client, MAX_ATTEMPTS))
             with (
                 pytest.raises(BackupError, match=r"compaction.*hash"),
-                streamed(client, timeout=TIMEOUT, patience=TIMEOUT, tell=lambda *_: None),
+                stream_database(client, timeout=TIMEOUT, patience=TIMEOUT, tell=lambda *_: None),
             ):
                 pass
 
@@ -188,7 +188,7 @@ def test_backups_in_a_row_have_their_own_names_and_replace_the_oldest(large: Etc
     ids = [one.manifest.backup.id for one in taken]
     assert len(set(ids)) == 3
     assert [one.removed for one in taken] == [(), (), (f"example/{ids[0]}.json", f"example/{ids[0]}.tar.zst")]
-    assert [one.id for one in backups(FolderStore(tmp_path), "example")] == ids[1:]
+    assert [one.id for one in list_complete_backups(FolderStore(tmp_path), "example")] == ids[1:]
     assert f"example: removed older backups: {ids[0]}" in taken[-1].lines
     later = taken[-1].manifest.backup._replace(time=taken[-1].manifest.created_at + timedelta(days=1))
     (tmp_path / later.manifest).write_bytes(b"")  # of a machine whose clock is ahead
@@ -225,7 +225,7 @@ def _interrupted(cluster: EtcdCluster, store: Path, monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(rpc, "snapshot", snapshot)
     done = run(cluster, "m1", etcd_backup_store=str(store), etcd_snapshot_timeout=3)
     assert done.failed
-    assert backups(FolderStore(store), "example") == ()
+    assert list_complete_backups(FolderStore(store), "example") == ()
     assert [path.name for path in (store / "example").iterdir() if "tar" in path.name] == []
     return str(done[0].exception)
 
@@ -276,7 +276,7 @@ def test_the_command_saves_any_etcd_by_its_endpoints_from_a_follower(tmp_path: P
         done = run_program(PROGRAM, *argv, cwd=tmp_path)
     assert (done.code, "1 backup saved" in done.out) == (0, True), done.out + done.err
     assert "a follower, to spare the leader" in done.out
-    assert len(backups(FolderStore(tmp_path / "store"), "endpoints")) == 1
+    assert len(list_complete_backups(FolderStore(tmp_path / "store"), "endpoints")) == 1
 
 
 def _memory(field: str) -> int:

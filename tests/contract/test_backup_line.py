@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.apply.data.lineage import KUBE_SYSTEM, SAMPLE
+from nornir_etcd.apply.data.lineage import KUBE_SYSTEM, SAMPLE_KEYS
 from nornir_etcd.backups.archive import fetch
-from nornir_etcd.backups.catalogue import backups
+from nornir_etcd.backups.catalogue import list_complete_backups
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.model.backup_manifest import DATABASE
@@ -33,7 +33,7 @@ pytestmark = pytest.mark.contract
 ONLY_THE_LAST = {f"etcd_backup_keep_{period}": 0 for period in ("hourly", "daily", "weekly")} | {
     "etcd_backup_keep_last": 1
 }
-MANY = [f"key{number:03}" for number in range(SAMPLE + 6)]
+MANY = [f"key{number:03}" for number in range(SAMPLE_KEYS + 6)]
 
 
 @pytest.fixture
@@ -57,7 +57,7 @@ def reasons(backup: SavedBackup) -> list[str]:
 
 
 def stored(cluster: EtcdCluster) -> list[str]:
-    return [backup.id for backup in backups(FolderStore(cluster.directory / "store"), "example")]
+    return [backup.id for backup in list_complete_backups(FolderStore(cluster.directory / "store"), "example")]
 
 
 def put(cluster: EtcdCluster, keys: Iterable[str | bytes], value: str = "value", *, compact: bool = False) -> None:

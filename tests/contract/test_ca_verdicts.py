@@ -12,7 +12,7 @@ import pytest
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.acceptance import faults
+from nornir_etcd.pki.acceptance import certificate_faults
 from nornir_etcd.pki.authority import Authority, load_authority, make_authority
 from nornir_etcd.pki.leaf import issue, member_request
 from tests.contract.etcd_cluster import EtcdCluster, etcd_binary
@@ -133,7 +133,9 @@ def test_what_etcd_refuses_is_a_fault_and_nothing_else(world: World, name: str, 
     (node,) = world.cluster.nodes
     request = member_request(node.name, node.address)
     leaf = issue(authority, request, now=now())
-    found = faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=authority.pem, request=request, now=now())
+    found = certificate_faults(
+        leaf.certificate_pem, leaf.key_pem, trusted_pem=authority.pem, request=request, now=now()
+    )
     assert (found == []) is (name not in REFUSED), found
     assert etcd_takes(world, authority, tmp_path) is (name not in REFUSED)
 
@@ -165,7 +167,7 @@ def test_a_bundle_is_refused_if_etcd_does_not_start_with_it(options: list[str], 
     bundle = sound.pem + made(tmp_path, "odd", options).pem
     request = member_request("m1", "127.0.0.1")
     leaf = issue(sound, request, now=now())
-    found = faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=bundle, request=request, now=now())
+    found = certificate_faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=bundle, request=request, now=now())
     assert found == ([Mentions("'odd'", odd)] if odd else [])
     if odd:
         with pytest.raises(PkiError, match="which etcd cannot read"):

@@ -15,12 +15,12 @@ import pytest
 from etcd3 import etcdrpc
 
 from nornir_etcd.etcd.answers import Alarm
-from nornir_etcd.etcd.log import damage, fatal_messages, initial_check
+from nornir_etcd.etcd.log import fatal_messages, find_damage, initial_check_hashes
 from nornir_etcd.etcd.versions import FEATURE_GATES, has_feature
 from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
-from nornir_etcd.plan.corruption import damages, doubts
+from nornir_etcd.plan.corruption import corruption_doubts, corruption_evidence
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import EtcdCluster, Node
 from tests.contract.inventory import nornir
@@ -201,7 +201,7 @@ def test_messages_about_damaged_data_are_found_in_the_logs_of_real_members(stopp
     for name, (harm, means) in DAMAGED.items():
         ended, lines = stopped.says(harm)
         assert ended, (name, lines[-3:])
-        assert means in str(damage(lines)), (name, fatal_messages(lines), lines[-3:])
+        assert means in str(find_damage(lines)), (name, fatal_messages(lines), lines[-3:])
 
 
 @pytest.mark.long
@@ -209,20 +209,20 @@ def test_messages_about_damaged_data_are_the_same_with_zap(stopped: Stopped) -> 
     for name, (harm, means) in DAMAGED.items():
         ended, lines = stopped.says(harm, ZAP)
         assert ended, (name, lines[-3:])
-        assert means in str(damage(lines)), (name, fatal_messages(lines), lines[-3:])
+        assert means in str(find_damage(lines)), (name, fatal_messages(lines), lines[-3:])
 
 
 def test_what_may_be_something_else_is_no_damage(stopped: Stopped) -> None:
     for name, harm in ELSE.items():
         ended, lines = stopped.says(harm)
         assert ended, (name, lines[-3:])
-        assert damage(lines) is None, name
+        assert find_damage(lines) is None, name
     ended, lines = stopped.says(lambda _: None, "--no-such-flag=1")
     assert ended
-    assert (damage(lines), initial_check(lines)) == (None, None)
+    assert (find_damage(lines), initial_check_hashes(lines)) == (None, None)
     ended, lines = stopped.says(lambda _: None, f"--listen-peer-urls={stopped.cluster.nodes[0].peer_url}")
     assert ended, lines[-3:]
-    assert damage(lines) is None, lines
+    assert find_damage(lines) is None, lines
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
@@ -240,7 +240,7 @@ def test_data_that_may_not_be_read_are_no_damage(stopped: Stopped, tmp_path: Pat
     assert ended, lines[-3:]
     # 3.4 does not say why.
     assert any("permission denied" in line or "error listing data dir" in line for line in lines), lines
-    assert damage(lines) is None
+    assert find_damage(lines) is None
 
 
 def test_the_initial_check_names_the_hashes_of_the_others(stopped: Stopped, release: str) -> None:
@@ -248,8 +248,8 @@ def test_the_initial_check_names_the_hashes_of_the_others(stopped: Stopped, rele
     check = "--feature-gates=InitialCorruptCheck=true" if gated else "--experimental-initial-corrupt-check=true"
     ended, lines = stopped.says(change, check, ZAP)
     assert ended, lines[-3:]
-    assert damage(lines) is None
-    found = initial_check(lines)
+    assert find_damage(lines) is None
+    found = initial_check_hashes(lines)
     assert found is not None, lines[-5:]
     assert list(found.values()) == [frozenset(node.peer_url for node in stopped.cluster.nodes[:2])]
 
@@ -262,7 +262,7 @@ def test_what_etcd_repairs_is_not_damage(name: str, tmp_path: Path) -> None:
         member = with_data(cluster)
         ended, lines = member.says(MENDED[name], seconds=2)
         assert not ended, lines[-5:]
-        assert damage(lines) is None
+        assert find_damage(lines) is None
         member.node.start()
         cluster.wait_healthy()
 
@@ -284,8 +284,8 @@ def test_a_member_whose_database_was_changed_is_found_by_its_hash(tmp_path: Path
         member.node.start()
         cluster.wait_healthy()
         found, observation = seen(cluster)
-        assert set(damages(cluster_state(found, observation))) == {member.node.name}, observation.endpoints
-        assert doubts(cluster_state(found, observation)) == []
+        assert set(corruption_evidence(cluster_state(found, observation))) == {member.node.name}, observation.endpoints
+        assert corruption_doubts(cluster_state(found, observation)) == []
 
 
 def test_a_corrupt_alarm_refuses_writes_and_neither_reads_nor_the_list(release: str, tmp_path: Path) -> None:
@@ -308,9 +308,9 @@ def test_a_corrupt_alarm_refuses_writes_and_neither_reads_nor_the_list(release: 
                 assert not any(isinstance(one.hash, Unknown) for one in observation.endpoints.values())
                 # Releases before 3.6 name whomever the leader contradicts. Later ones do so in their periodic check,
                 # and without SSH it is not known whether that is on.
-                assert damages(state) == {}
+                assert corruption_evidence(state) == {}
                 doubt = "releases before 3.6" if version_of(release).series < (3, 6) else "are not known"
-                assert doubt in "".join(doubts(state))
+                assert doubt in "".join(corruption_doubts(state))
                 if not restarted:
                     for node in cluster.nodes:
                         node.stop()

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import InventoryError
-from nornir_etcd.engine.dask import Sites
+from nornir_etcd.engine.dask import SiteExecutor
 from nornir_etcd.report.document import from_json
 from tests.dask_cluster import Dask, certificate, client_environment, dask_cluster
 from tests.mentions import Mentions
@@ -116,4 +116,4 @@ def test_a_scheduler_or_worker_that_others_reach_without_tls_is_refused(own: str
         scheduler_info=lambda **_: {"address": own, "workers": {worker: {"resources": {}}}},
     )
     with pytest.raises(InventoryError, match=r"tcp://192\.0\.2\.1:1.*run code"):
-        Sites(client)
+        SiteExecutor(client)

@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.backups.contents import Contents
+from nornir_etcd.backups.contents import SnapshotContents
 from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.stored_values import StoredValues
-from nornir_etcd.etcd.database import LITTLE_ENDIAN, last_applied_entry, members_in_database, reader
+from nornir_etcd.etcd.database import LITTLE_ENDIAN, file_reader, last_applied_entry, members_in_database
 from nornir_etcd.etcd.membership import current_members
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.lease import grant
-from nornir_etcd.etcd_client.membership_rpc import live_members, member_add
-from nornir_etcd.etcd_client.scan import Scan
+from nornir_etcd.etcd_client.membership_rpc import member_add, read_current_members
+from nornir_etcd.etcd_client.scan import KeyScan
 from nornir_etcd.exceptions import BackupDamaged
-from nornir_etcd.plan.data.restoration import BUMP
+from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.clients import client_of, put
 from tests.contract.etcd_cluster import EtcdCluster
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.contract
 
 QUICK_ELECTION = ("--heartbeat-interval=5", "--election-timeout=50")
-RAISED = (f"--bump-revision={BUMP}", "--mark-compacted")
+RAISED = (f"--bump-revision={REVISION_BUMP}", "--mark-compacted")
 SECRETS = b"/registry/secrets/shop/"
 ENCRYPTED = b"k8s:enc:aescbc:v1:first:" + b"x" * 500
 
@@ -51,7 +51,7 @@ def ignore(_: int) -> None:
 @pytest.fixture(autouse=True)
 def _without_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nobody else uses these members, and the pauses of a scan would double the time."""
-    monkeypatch.setattr("nornir_etcd.etcd_client.scan.PAUSE", 0)
+    monkeypatch.setattr("nornir_etcd.etcd_client.scan.PAUSE_FACTOR", 0)
 
 
 @pytest.fixture(scope="module")
@@ -108,9 +108,9 @@ def assert_keys_agree(client: MultiEndpointEtcd3Client, content: bytes, folder: 
     """Compare what the readers of keys find in a file, and in the member, with the member's answers."""
     answer = all_keys(client)
     compacted = max(0, rpc.hash_kv(client, revision=0, timeout=TIMEOUT).compact_revision)
-    scan = Scan(client, timeout=TIMEOUT, tell=ignore)
+    scan = KeyScan(client, timeout=TIMEOUT, tell=ignore)
     with opened(content, folder) as snapshot, StoredValues(snapshot, ignore) as values:
-        contents = Contents(snapshot, ignore)
+        contents = SnapshotContents(snapshot, ignore)
         sizes = {pair.key: pair.ByteSize() for pair in answer.kvs}
         assert {key: size for key, size, *_ in scan} == sizes
         deleted = {key for key, _, created in values.changes(b"") if not created}
@@ -135,15 +135,17 @@ def assert_readers_agree(client: MultiEndpointEtcd3Client, folder: Path) -> byte
     assert_keys_agree(client, content, folder)
     status = rpc.member_status(client, timeout=TIMEOUT)
     with opened(content, folder) as snapshot:
-        listed = members_in_database(reader(snapshot.file))
-        term, index = last_applied_entry(reader(snapshot.file))
+        listed = members_in_database(file_reader(snapshot.file))
+        term, index = last_applied_entry(file_reader(snapshot.file))
         assert term in {0, status.raft_term}
         assert 0 < index <= status.raft_applied_index
     data = folder / "m1/member"
     newest = max(data.glob("snap/*.snap"), default=None)
     logs = map(Path.read_bytes, sorted(data.glob("wal/*.wal")))
     members = current_members(listed, index, newest.read_bytes() if newest else b"", lambda _: logs)
-    assert {member.id for member in members} == {member.id for member in live_members(client, timeout=TIMEOUT).members}
+    assert {member.id for member in members} == {
+        member.id for member in read_current_members(client, timeout=TIMEOUT).members
+    }
     return content
 
 
@@ -174,7 +176,7 @@ def test_readers_agree_with_etcd_through_the_life_of_a_database(tools: Path, tmp
             assert_readers_agree(client, tmp_path)
             revision = write(client)
             saved = assert_readers_agree(client, tmp_path)
-    assert revision > 3 * BUMP
+    assert revision > 3 * REVISION_BUMP
     with running(cluster, tools) as client:
         client.compact(revision, physical=True)
         assert_readers_agree(client, tmp_path)
@@ -193,7 +195,7 @@ def test_a_bump_at_the_very_end_of_a_small_bucket_is_read(keys: int, tools: Path
     # etcdutl refuses a bump without --mark-compacted, so the mark gets a name that etcd does not know.
     file_of(cluster).write_bytes(marked.replace(b"scheduledCompactRev", b"scheduledCompactOff"))
     with running(cluster, tools) as client:
-        assert all_keys(client, revision=1).header.revision >= BUMP
+        assert all_keys(client, revision=1).header.revision >= REVISION_BUMP
         assert_readers_agree(client, tmp_path)
 
 
@@ -228,6 +230,6 @@ def test_a_revision_that_has_lost_its_value_is_not_taken_for_a_bump(tools: Path,
     ):
         with opened(content.replace(intact, damaged.ljust(len(intact), b"\0")), tmp_path) as snapshot:
             with pytest.raises(BackupDamaged):
-                list(Contents(snapshot, ignore))
+                list(SnapshotContents(snapshot, ignore))
             with pytest.raises(BackupDamaged), StoredValues(snapshot, ignore):
                 pass

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.apply.temporary_etcd import restore as prove
-from nornir_etcd.apply.temporary_etcd.on_controller import restored_etcd
+from nornir_etcd.apply.temporary_etcd.on_controller import restore_on_controller
 from nornir_etcd.backups import catalogue
 from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.snapshot import open_snapshot
-from nornir_etcd.backups.stream import no_room
-from nornir_etcd.engine.backup_ages import backup_lines, backup_report, reading
+from nornir_etcd.backups.stream import no_space_error
+from nornir_etcd.engine.backup_ages import backup_lines, backup_report, start_reading_backups
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from tests.contract import backups
 from tests.contract.backups import TIMEOUT, tools
@@ -94,10 +94,12 @@ def test_a_report_has_what_the_last_test_restore_has_counted(tmp_path: Path, mon
         write_values(client)
         assert run(PROGRAM, "backup", "create", *endpoints(cluster), cwd=work).code == 0
         store = FolderStore(work / "backups")
-        manifest = catalogue.backup_manifest_of(store, *catalogue.backups(store, "endpoints"))
+        manifest = catalogue.read_backup_manifest(store, *catalogue.list_complete_backups(store, "endpoints"))
         nr, model = nornir(cluster, deploy_name="endpoints", etcd_backup_store=str(work / "backups"))
-        assert prove.proof_line(manifest, prove.rehearse(nr, model, manifest)).endswith(f"it was saved; {secrets}")
-    report = backup_report(reading(model)())
+        assert prove.describe_test_restore(manifest, prove.run_test_restore(nr, model, manifest)).endswith(
+            f"it was saved; {secrets}"
+        )
+    report = backup_report(start_reading_backups(model)())
     assert list(backup_lines(report, report.newest_at))[1:] == [f"the last test restore counted {secrets}"]
     assert rows(report.encryption) == COUNTS
 
@@ -106,14 +108,14 @@ def test_a_backup_is_proven_even_if_its_values_cannot_be_counted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: object) -> None:
-        raise no_room("database or disk is full")
+        raise no_space_error("database or disk is full")
 
     monkeypatch.setattr(prove, "count_encryption", fail)
     store = FolderStore(tmp_path / "store")
     with EtcdCluster(tmp_path) as cluster, client_of(cluster) as client:
         put(client, b"/registry/secrets/shop/db", PLAIN)
         manifest = backups.stored(store, backups.manifest(client), backups.database(client))
-    restore = partial(restored_etcd, programs=tools(OWN, tmp_path), quota=manifest.quota, timeout=TIMEOUT)
-    proof = prove.prove(store, manifest, restore, identity=None, timeout=TIMEOUT)
+    restore = partial(restore_on_controller, programs=tools(OWN, tmp_path), quota=manifest.quota, timeout=TIMEOUT)
+    proof = prove.restore_and_compare(store, manifest, restore, identity=None, timeout=TIMEOUT)
     assert proof.encryption is None
-    assert prove.proof_line(manifest, proof) == Mentions("Secrets", "not counted")
+    assert prove.describe_test_restore(manifest, proof) == Mentions("Secrets", "not counted")

@@ -196,7 +196,7 @@ def test_etcd_accepts_the_flags_that_the_table_lists_for_it(etcd: tuple[versions
     """A flag that etcd does not define ends it before --version is looked at; a wrong value is another fault."""
     version, binary = etcd
     wrong = {}
-    for name in flags.FLAG_LIVES:
+    for name in flags.FLAG_SUPPORT:
         command = [str(binary), f"--{name}=x", "--version"]
         said = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_TIMEOUT, check=False, env={})  # noqa: S603
         knows = f"flag provided but not defined: -{name}" not in said.stdout + said.stderr
@@ -208,8 +208,8 @@ def test_etcd_accepts_the_flags_that_the_table_lists_for_it(etcd: tuple[versions
 def test_etcd_accepts_the_values_that_the_table_accepts(etcd: tuple[versions.Version, Path]) -> None:
     version, binary = etcd
     wrong = {}
-    for name in filter(partial(flags.knows_flag, version), flags.FLAG_LIVES):
-        form = flags.value_form(name)
+    for name in filter(partial(flags.knows_flag, version), flags.FLAG_SUPPORT):
+        form = flags.value_syntax(name)
         for value in ("true", "5", "5s", "yes") if form is not flags.TEXT else ():
             command = [str(binary), f"--{name}={value}", "--version"]
             said = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_TIMEOUT, check=False, env={})  # noqa: S603
@@ -223,7 +223,7 @@ def test_the_table_has_every_flag_in_etcds_help(etcd: tuple[versions.Version, Pa
     _, binary = etcd
     said = subprocess.run([binary, "--help"], capture_output=True, text=True, timeout=COMMAND_TIMEOUT, check=False)  # noqa: S603
     told = set(re.findall(r"^\s+--([a-z0-9-]+)", said.stdout + said.stderr, re.MULTILINE))
-    assert {name for name in told - set(flags.FLAG_LIVES) if not name.startswith("discovery")} <= {
+    assert {name for name in told - set(flags.FLAG_SUPPORT) if not name.startswith("discovery")} <= {
         *REFUSED_FLAGS,
         "version",
     }
@@ -231,7 +231,7 @@ def test_the_table_has_every_flag_in_etcds_help(etcd: tuple[versions.Version, Pa
 
 def test_etcd_does_not_start_on_a_value_that_is_gone(etcd: tuple[versions.Version, Path], tmp_path: Path) -> None:
     version, binary = etcd
-    for (name, value), gone in flags.GONE_VALUES.items():
+    for (name, value), gone in flags.REMOVED_VALUES.items():
         if version < gone:
             continue
         command = [str(binary), f"--{name}={value}", f"--data-dir={tmp_path}/data"]
@@ -248,7 +248,7 @@ def test_etcd_does_not_start_with_what_is_refused_beside_its_tls_min_version(
     if not versions.has_feature(version, versions.TLS_MIN_VERSION):
         pytest.skip(f"{version} has no --tls-min-version")
     name, _, value = other.partition("=")
-    assert flags.refused_with_tls_min({"tls-min-version": "TLS1.3", name: value}) == [name]
+    assert flags.tls_min_conflicts({"tls-min-version": "TLS1.3", name: value}) == [name]
     command = [str(binary), "--tls-min-version=TLS1.3", f"--{other}", f"--data-dir={tmp_path}/data"]
     said = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_TIMEOUT, check=False, env={})  # noqa: S603
     assert said.returncode != 0

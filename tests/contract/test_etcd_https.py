@@ -17,7 +17,7 @@ from nornir_etcd.etcd.answers import Quantile
 from nornir_etcd.etcd.metrics import parse_metrics, read_metrics
 from nornir_etcd.etcd_client import https
 from nornir_etcd.etcd_client.rpc import member_status
-from nornir_etcd.etcd_client.tls import dial, served_certificate
+from nornir_etcd.etcd_client.tls import dial, fetch_certificate
 from nornir_etcd.exceptions import EtcdRefused, EtcdTimeout, EtcdTlsError, EtcdUnreachable, PkiError
 from nornir_etcd.observe.examination import probe_paths
 from nornir_etcd.unknown import Unknown
@@ -64,7 +64,7 @@ def test_the_client_port_serves_metrics_and_every_probe_that_the_version_has(tmp
             assert {path: session.get(path).status for path in paths} == dict.fromkeys(paths, 200)
             answer = session.get("/metrics")
             assert (answer.status, session.get("/no-such-path").status) == (200, 404)
-    assert 10_000 < len(answer.body) < https.LIMIT / 10
+    assert 10_000 < len(answer.body) < https.MAX_RESPONSE_BYTES / 10
 
 
 def test_the_metrics_of_a_real_etcd_hold_every_figure(three: EtcdCluster, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -214,7 +214,11 @@ def compressed(body: bytes) -> bytes:
         (lambda tls: tls.sendall(OK + b"Content-Length: 9\r\n\r\nabc"), EtcdRefused, "IncompleteRead|EOF"),
         (lambda tls: tls.sendall(OK + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n"), EtcdRefused, "IncompleteRead|EOF"),
         (endlessly(OK + b"\r\n", b"x" * 65536), EtcdRefused, "the answer is larger than"),
-        (lambda tls: tls.sendall(compressed(gzip.compress(bytes(2 * https.LIMIT)))), EtcdRefused, "is larger than"),
+        (
+            lambda tls: tls.sendall(compressed(gzip.compress(bytes(2 * https.MAX_RESPONSE_BYTES)))),
+            EtcdRefused,
+            "is larger than",
+        ),
         (lambda tls: tls.sendall(compressed(gzip.compress(b"text")[:-4])), EtcdRefused, "body is incomplete"),
         (lambda tls: tls.sendall(compressed(b"text")), EtcdRefused, "incorrect header check"),
         (endlessly(OK, b"X-Header: x\r\n"), EtcdRefused, "got more than 100 headers"),
@@ -271,7 +275,7 @@ def test_a_server_without_tls_is_reported(ca: TestCa) -> None:
 
 def test_requests_that_are_sent_together_are_answered_in_their_order(three: EtcdCluster) -> None:
     with https.session(three.nodes[0].address, 2379, files(three), timeout=TIMEOUT) as session:
-        assert session.certificate == served_certificate(three.nodes[0].address, 2379, timeout=TIMEOUT)
+        assert session.certificate == fetch_certificate(three.nodes[0].address, 2379, timeout=TIMEOUT)
         for _ in range(2):
             version, scrape, absent, health = session.get_all(["/version", "/metrics", "/no-such-path", "/health"])
             assert b"etcdcluster" in version.body

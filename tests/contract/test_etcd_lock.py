@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 from etcd3 import etcdrpc
 
-from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, NoWrites, take_etcd_lock
+from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, WritesRefused, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder
 from nornir_etcd.etcd_client import lease
 from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable
@@ -252,7 +252,7 @@ def test_an_etcd_without_space_takes_no_lock(tmp_path: Path) -> None:
         time.sleep(SECONDS)
         assert lock.lost() == "", "one that is there is kept"
         lock.free()
-        with pytest.raises(NoWrites, match="database space exceeded"):
+        with pytest.raises(WritesRefused, match="database space exceeded"):
             take(cluster)
 
 
@@ -276,7 +276,7 @@ def test_an_etcd_that_gives_no_permission_takes_no_lock(tmp_path: Path) -> None:
     with EtcdCluster(tmp_path) as cluster:
         cluster.wait_healthy()
         enable_auth(cluster)
-        with pytest.raises(NoWrites, match="PERMISSION_DENIED"):
+        with pytest.raises(WritesRefused, match="PERMISSION_DENIED"):
             take(cluster)
 
 

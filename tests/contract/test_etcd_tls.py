@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.etcd_client.tls import port_open, served_certificate
+from nornir_etcd.etcd_client.tls import fetch_certificate, is_port_open
 from nornir_etcd.exceptions import EtcdTlsError, EtcdUnreachable
 from tests.contract.etcd_cluster import EtcdCluster, TestCa
 
@@ -73,23 +73,23 @@ def test_client_and_peer_port_show_their_certificate_without_a_client_certificat
     cluster: EtcdCluster, port: int
 ) -> None:
     expected = (cluster.directory / "pki" / "m1.pem").read_bytes()
-    assert served_certificate(cluster.nodes[0].address, port, timeout=TIMEOUT) == expected
+    assert fetch_certificate(cluster.nodes[0].address, port, timeout=TIMEOUT) == expected
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize("demand", [False, True])
 def test_the_certificate_is_seen_in_each_version_of_tls(files: Files, version: ssl.TLSVersion, demand: bool) -> None:
     with tls_server(files, version, demand=demand) as port:
-        assert served_certificate("127.0.0.1", port, timeout=TIMEOUT) == files.cert.read_bytes()
+        assert fetch_certificate("127.0.0.1", port, timeout=TIMEOUT) == files.cert.read_bytes()
 
 
 def test_a_renewed_certificate_is_seen_without_a_restart(tmp_path: Path) -> None:
     with EtcdCluster(tmp_path) as cluster:
         cluster.wait_healthy()
         node = cluster.nodes[0]
-        old = served_certificate(node.address, 2379, timeout=TIMEOUT)
+        old = fetch_certificate(node.address, 2379, timeout=TIMEOUT)
         renewed = cluster.ca.leaf("m1", [node.address, "127.0.0.1"]).cert.read_bytes()
-        assert served_certificate(node.address, 2379, timeout=TIMEOUT) == renewed != old
+        assert fetch_certificate(node.address, 2379, timeout=TIMEOUT) == renewed != old
 
 
 def test_a_port_without_tls_shows_no_certificate() -> None:
@@ -104,7 +104,7 @@ def test_a_port_without_tls_shows_no_certificate() -> None:
         thread.start()
         port = listener.getsockname()[1]
         with pytest.raises(EtcdTlsError, match=rf"127\.0\.0\.1:{port}: .*TLS handshake.*: .+; "):
-            served_certificate("127.0.0.1", port, timeout=TIMEOUT)
+            fetch_certificate("127.0.0.1", port, timeout=TIMEOUT)
         thread.join(10)
 
 
@@ -112,18 +112,18 @@ def test_a_silent_port_shows_no_certificate_and_ends_in_time() -> None:
     with closing(socket.create_server(("127.0.0.1", 0))) as listener:
         start = time.monotonic()
         with pytest.raises(EtcdUnreachable, match=r": no TLS handshake within 0\.5 s"):
-            served_certificate("127.0.0.1", listener.getsockname()[1], timeout=0.5)
+            fetch_certificate("127.0.0.1", listener.getsockname()[1], timeout=0.5)
         assert time.monotonic() - start < 1.5
 
 
 def test_a_closed_port_shows_no_certificate(cluster: EtcdCluster) -> None:
     with pytest.raises(EtcdUnreachable, match=": connection refused"):
-        served_certificate(cluster.nodes[0].address, 1, timeout=TIMEOUT)
+        fetch_certificate(cluster.nodes[0].address, 1, timeout=TIMEOUT)
 
 
 def test_an_open_and_a_closed_port_are_distinguished(cluster: EtcdCluster) -> None:
     address = cluster.nodes[0].address
-    assert [port_open(address, port, timeout=TIMEOUT) for port in (2379, 2380, 1)] == [True, True, False]
+    assert [is_port_open(address, port, timeout=TIMEOUT) for port in (2379, 2380, 1)] == [True, True, False]
 
 
 def test_a_port_that_drops_packets_is_neither_open_nor_closed() -> None:
@@ -133,11 +133,11 @@ def test_a_port_that_drops_packets_is_neither_open_nor_closed() -> None:
             one.setblocking(False)
             one.connect_ex(listener.getsockname())
         with pytest.raises(EtcdUnreachable, match=r": no answer within 0\.5 s"):
-            port_open("127.0.0.1", listener.getsockname()[1], timeout=0.5)
+            is_port_open("127.0.0.1", listener.getsockname()[1], timeout=0.5)
         for one in waiting:
             one.close()
 
 
 def test_a_name_that_does_not_resolve_is_neither_open_nor_closed() -> None:
     with pytest.raises(EtcdUnreachable, match=r"^port no-such-host\.invalid:2379: .+; check address"):
-        port_open("no-such-host.invalid", 2379, timeout=TIMEOUT)
+        is_port_open("no-such-host.invalid", 2379, timeout=TIMEOUT)

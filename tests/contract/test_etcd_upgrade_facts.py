@@ -19,7 +19,7 @@ from nornir_etcd.etcd_client.rpc import auth_enabled, downgrade, member_status
 from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment.releases import running_releases
-from nornir_etcd.plan.upgrade.facts import Facts, facts
+from nornir_etcd.plan.upgrade.facts import UpgradeFacts, facts
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
@@ -162,7 +162,7 @@ def move(cluster: EtcdCluster, number: int, release: str) -> None:
     cluster.wait_healthy()
 
 
-def await_facts(etcd: EtcdCluster, holds: Callable[[Facts], bool]) -> None:
+def await_facts(etcd: EtcdCluster, holds: Callable[[UpgradeFacts], bool]) -> None:
     """Wait until the cluster reports what is expected."""
     _, cluster = nornir(etcd)
     deadline = time.monotonic() + SETTLE

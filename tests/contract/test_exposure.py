@@ -13,9 +13,9 @@ import yaml
 from nornir_etcd import MemberLog, verify
 from nornir_etcd.cli.endpoints import nornir_for
 from nornir_etcd.etcd_client import tls
-from nornir_etcd.etcd_client.anonymous import Reader
+from nornir_etcd.etcd_client.anonymous import AnonymousClient
 from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST
-from nornir_etcd.observe.exposure import read
+from nornir_etcd.observe.exposure import probe_port
 from nornir_etcd.observe.scripts import processes, targets
 from nornir_etcd.report.model import Severity
 from nornir_etcd.util.shell_scripts import load_scripts
@@ -27,12 +27,12 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from nornir_etcd.model.exposure import Target
+    from nornir_etcd.model.exposure import ExposureTarget
 
 pytestmark = pytest.mark.contract
 
 
-def targets_of(node: Node) -> dict[int, Target]:
+def targets_of(node: Node) -> dict[int, ExposureTarget]:
     assert node.process is not None
     script = f"{load_scripts(*processes.ANY_ETCD, targets.FUNCTIONS)}\nshow_sockets /proc/{node.process.pid}"
     done = subprocess.run(["/bin/sh"], input=script, capture_output=True, text=True, check=True, timeout=60)
@@ -44,7 +44,7 @@ def answers(node: Node) -> dict[int, tuple[str | None, str, str | None]]:
     results: dict[int, tuple[str | None, str, str | None]] = {}
     for number, target in targets_of(node).items():
         for scheme in SCHEMES:
-            port, answer = read(Reader(scheme, target.address, number, 10), None)
+            port, answer = probe_port(AnonymousClient(scheme, target.address, number, 10), None)
             if answer is not None:
                 results[number] = (port, scheme, answer)
                 break
@@ -124,8 +124,8 @@ def test_the_log_shows_other_rejections_but_not_our_attempts(tmp_path: Path, rel
     with member(tmp_path, release) as cluster:
         (node,) = cluster.nodes
         for number in (2379, 2380):
-            assert Reader("https", node.address, number, 10).as_peer() != "open"
-        tls.served_certificate(node.address, 2379, timeout=10)
+            assert AnonymousClient("https", node.address, number, 10).probe_as_peer() != "open"
+        tls.fetch_certificate(node.address, 2379, timeout=10)
         deadline = time.monotonic() + 30
         while node.log.read_text().count(error) < 3:
             assert time.monotonic() < deadline, node.log.read_text()
@@ -176,7 +176,7 @@ def test_a_password_is_enough_only_if_it_guards_more_than_keys(tmp_path: Path, r
             words = [str(etcd_binary().with_name("etcdctl")), *patient, *command.split()]
             subprocess.run(words, check=True, capture_output=True, timeout=60)  # noqa: S603 - arguments of our own
         assert answers(node)[2379] == ("client", "http", "authenticates")
-        assert Reader("http", node.address, 2379, 10).release() == str(version_of(release))
+        assert AnonymousClient("http", node.address, 2379, 10).read_release() == str(version_of(release))
         words = [words[0], *patient, "lease", "grant", "60"]
         lease = subprocess.run(words, check=False, capture_output=True, timeout=60)  # noqa: S603 - as above
         expected = Severity.OK if lease.returncode else Severity.WARNING

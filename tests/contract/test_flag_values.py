@@ -12,7 +12,7 @@ from urllib.request import urlopen
 
 import pytest
 
-from nornir_etcd.etcd.flag_values import expected_instead, value_faults
+from nornir_etcd.etcd.flag_values import expected_if_invalid, value_faults
 from nornir_etcd.etcd.flags import flag_faults, knows_flag
 from tests.contract.releases import RELEASES, programs, version_of
 from tests.ports import free_port
@@ -94,7 +94,7 @@ def test_what_is_refused_is_what_etcd_does_not_start_with(release: str, cases: t
         flags = dict(word.split("=", 1) for word in case.split())
         if any(knows_flag(version, name) is False for name in flags):
             continue
-        faults = [*filter(None, map(expected_instead, flags, flags.values()))]
+        faults = [*filter(None, map(expected_if_invalid, flags, flags.values()))]
         is_refused = any((faults, [*value_faults(flags, version)], [*flag_faults(flags, version)]))
         with TemporaryDirectory(dir=tmp_path) as folder:
             if starts(program, flags, Path(folder)) == is_refused:

@@ -14,8 +14,8 @@ import pytest
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
 from nornir_etcd.images import push as push_module
-from nornir_etcd.images.archive import images_in
-from nornir_etcd.images.choice import ChosenImage, choose
+from nornir_etcd.images.archive import read_archive_images
+from nornir_etcd.images.choice import ChosenImage, choose_image
 from nornir_etcd.images.push import image_size, push_image
 from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.images.registry import Registry, RegistryLogin
@@ -45,12 +45,12 @@ def server(tmp_path: Path) -> Iterator[Server]:
 
 @pytest.fixture(autouse=True)
 def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(push_module, "PAUSE", 0.05)
+    monkeypatch.setattr(push_module, "RETRY_SECONDS", 0.05)
 
 
 def chosen(folder: Path, address: str, files: dict[str, bytes] | None = None) -> ChosenImage:
-    images = images_in(pack(folder / "image.tar", files or saved_files(make())))
-    return choose(parse_reference(f"{address}/ikubeops/etcd:3.5.16-0"), images)
+    images = read_archive_images(pack(folder / "image.tar", files or saved_files(make())))
+    return choose_image(parse_reference(f"{address}/ikubeops/etcd:3.5.16-0"), images)
 
 
 def pushed(to: Registry, one: ChosenImage) -> list[int]:
@@ -228,7 +228,7 @@ def test_a_registry_that_goes_away_for_good_ends_the_push_and_the_next_one_ends_
 ) -> None:
     one = chosen(tmp_path, server.address, saved_files(make(contents=[b"first", os.urandom(BIG)])))
     to = Registry(server.address, ca=server.ca)
-    monkeypatch.setattr(push_module, "PAUSE", 0.01)
+    monkeypatch.setattr(push_module, "RETRY_SECONDS", 0.01)
 
     def stop(count: int) -> None:
         if count > BIG // 3:

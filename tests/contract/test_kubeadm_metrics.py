@@ -10,7 +10,7 @@ import pytest
 
 from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.model.kubeadm_config import with_metrics_address
-from nornir_etcd.model.metrics_urls import ALL, FLAG, LOOPBACK
+from nornir_etcd.model.metrics_urls import ALL_ADDRESSES, FLAG, LOOPBACK
 from tests.needs import kubernetes_programs
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ def test_kubeadm_opens_the_port_and_closes_it_again(tmp_path: Path, api: str, *,
         f"{ARGUMENTS[api] * has_arguments}kind: ClusterConfiguration\nkubernetesVersion: {programs.version}\n"
     )
     before = StaticPod.flags(manifest(programs.folder / "kubeadm", api, text, tmp_path))
-    for address in (ALL, LOOPBACK):
+    for address in (ALL_ADDRESSES, LOOPBACK):
         text = with_metrics_address(text, address)
         written = manifest(programs.folder / "kubeadm", api, text, tmp_path)
         assert StaticPod.flags(written) == before | {FLAG: f"http://{address}:2381"}

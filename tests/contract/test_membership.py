@@ -180,10 +180,10 @@ def test_a_learner_keeps_its_peer_url_since_etcd_would_list_it_as_a_voter(one: E
 def test_a_member_without_a_quorum_returns_no_list_that_may_be_stale(three: EtcdCluster) -> None:
     alone, *others = three.nodes
     with closing(three.open(alone)) as plugin:
-        assert len(membership_rpc.live_members(plugin.connection, timeout=TIMEOUT).members) == 3
+        assert len(membership_rpc.read_current_members(plugin.connection, timeout=TIMEOUT).members) == 3
         suspend_all(others)
         with pytest.raises(EtcdTimeout):
-            membership_rpc.live_members(plugin.connection, timeout=1)
+            membership_rpc.read_current_members(plugin.connection, timeout=1)
         with pytest.raises(EtcdTimeout):
             carried_out(three, alone, remove_member, member_id=7, within=1)  # in no list, and yet not "unchanged"
 

@@ -12,7 +12,7 @@ import yaml
 
 from nornir_etcd import load_workspace
 from nornir_etcd.engine.workers import site_of
-from nornir_etcd.workspace import lay_out
+from nornir_etcd.workspace import create_workspace
 from tests.lab import pages
 from tests.unit.program import PROGRAM, run
 
@@ -63,7 +63,7 @@ def netbox() -> Iterator[str]:
 @pytest.fixture
 def workspace(tmp_path: Path) -> Path:
     """A new workspace, changed as the page shows."""
-    lay_out(tmp_path)
+    create_workspace(tmp_path)
     inventory, group = pages.sections("python/netbox.md")[""]
     config = yaml.safe_load((tmp_path / "config.yaml").read_text()) | yaml.safe_load(inventory.text)
     (tmp_path / "config.yaml").write_text(yaml.safe_dump(config | {"logging": {"enabled": False}}))

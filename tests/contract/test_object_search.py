@@ -14,19 +14,18 @@ from uuid import uuid4
 
 import pytest
 
-from nornir_etcd.apply.undelete.search.all_sources import Findings, find_objects
+from nornir_etcd.apply.undelete.search.all_sources import SearchResult, find_objects
 from nornir_etcd.apply.undelete.search.listing import list_deleted
-from nornir_etcd.apply.undelete.search.reader import Reader
+from nornir_etcd.apply.undelete.search.reader import ObjectReader
 from nornir_etcd.apply.undelete.search.rows import object_rows, search_notes
-from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.apply.undelete.search.source import ObjectSource
 from nornir_etcd.etcd_client.maintenance_rpc import compact
 from nornir_etcd.exceptions import BackupError, StepFailed
 from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource
 from nornir_etcd.plan.undelete.choice import choose
-from nornir_etcd.plan.undelete.request import apply_exclusions
-from nornir_etcd.plan.undelete.item import Item, Present
-from nornir_etcd.plan.undelete.request import Request, exclusions_in, targets_in
-from nornir_etcd.util.times import exact_time, time_in
+from nornir_etcd.plan.undelete.item import LiveObjects, UndeleteItem
+from nornir_etcd.plan.undelete.request import UndeleteRequest, apply_exclusions, parse_exclusions, parse_targets
+from nornir_etcd.util.times import format_exact_time, parse_timestamp
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.clients import client_of
 from tests.contract.etcd_cluster import EtcdCluster
@@ -60,13 +59,18 @@ class Story:
     def wait(self, **duration: int) -> int:
         self.now += timedelta(**duration)
         key = ObjectId("leases", "kube-system", "kube-scheduler").key(self.prefix)
-        return self.client.put(key, json.dumps({"spec": {"renewTime": exact_time(self.now)}})).header.revision
+        return self.client.put(key, json.dumps({"spec": {"renewTime": format_exact_time(self.now)}})).header.revision
 
     def key(self, name: str) -> bytes:
         return ObjectId(WIDGETS, self.bodies[name]["metadata"]["namespace"], name).key(self.prefix)
 
     def create(self, name: str, spec: str = "first", owner: str = "", namespace: str = "shop") -> None:
-        fields = {"name": name, "namespace": namespace, "uid": str(uuid4()), "creationTimestamp": exact_time(self.now)}
+        fields = {
+            "name": name,
+            "namespace": namespace,
+            "uid": str(uuid4()),
+            "creationTimestamp": format_exact_time(self.now),
+        }
         kind = {"apiVersion": "example.com/v1", "kind": "Widget"}
         if owner:
             fields["ownerReferences"] = [{**kind, "name": owner, "uid": self.bodies[owner]["metadata"]["uid"]}]
@@ -88,21 +92,21 @@ class Story:
         self.backups.insert(0, partial(self.source, f"backup {len(self.backups) + 1}", database(self.client)))
 
     @contextmanager
-    def source(self, name: str, content: bytes) -> Iterator[Source]:
+    def source(self, name: str, content: bytes) -> Iterator[ObjectSource]:
         self.opened.append(name)
         (self.folder / name).mkdir(exist_ok=True)
         with stored(content, self.folder / name) as values:
-            yield Source(name, values, self.prefix)
+            yield ObjectSource(name, values, self.prefix)
 
-    def find(self, words: str = "shop", **options: Any) -> Findings:
-        request = Request(targets_in(words, "shop"), "shop", **options)
+    def find(self, words: str = "shop", **options: Any) -> SearchResult:
+        request = UndeleteRequest(parse_targets(words, "shop"), "shop", **options)
         with self.source("history", database(self.client)) as cluster:
-            reader = Reader(CATALOGUE, pytest.fail, lambda: None)
+            reader = ObjectReader(CATALOGUE, pytest.fail, lambda: None)
             return find_objects(cluster, reader, request, lambda: self.backups)
 
     def listed(self) -> list[str]:
         with self.source("history", database(self.client)) as cluster:
-            objects, _ = list_deleted(cluster, Request(), lambda: self.backups, lambda: None)
+            objects, _ = list_deleted(cluster, UndeleteRequest(), lambda: self.backups, lambda: None)
         return [missing.name.name for missing in objects]
 
 
@@ -117,16 +121,16 @@ def story(client: Any, tmp_path: Path) -> Story:
     return Story(client, tmp_path)
 
 
-def specs(findings: Findings) -> dict[str, str]:
+def specs(findings: SearchResult) -> dict[str, str]:
     objects = (deleted.stored for deleted in findings.objects.values())
     return {entry.id.name: entry.body["spec"]["text"] for entry in objects if not entry.skipped}
 
 
-def items(findings: Findings) -> list[Item]:
-    return choose([deleted.stored for deleted in findings.objects.values()], Present(CATALOGUE))
+def items(findings: SearchResult) -> list[UndeleteItem]:
+    return choose([deleted.stored for deleted in findings.objects.values()], LiveObjects(CATALOGUE))
 
 
-def rows(findings: Findings) -> dict[str, Any]:
+def rows(findings: SearchResult) -> dict[str, Any]:
     return {row.name: row for row in object_rows(items(findings), findings)}
 
 
@@ -164,9 +168,9 @@ def test_the_time_in_a_report_selects_an_earlier_state_even_within_one_second(st
     findings = story.find()
     assert specs(findings) == {"db": "third"}
     row = rows(findings)["db"]
-    times = [exact_time(state.content_at) for state in row.other_states]
+    times = [format_exact_time(state.content_at) for state in row.other_states]
     assert times[0] in row.remedy
-    assert [specs(story.find(at=time_in(time)))["db"] for time in times] == ["second", "first"]
+    assert [specs(story.find(at=parse_timestamp(time)))["db"] for time in times] == ["second", "first"]
 
 
 def test_one_time_selects_the_earlier_states_of_a_whole_accident(story: Story) -> None:
@@ -175,7 +179,7 @@ def test_one_time_selects_the_earlier_states_of_a_whole_accident(story: Story) -
         story.create("web", spec)
         story.delete("db", "web")
     (remedy,) = {row.remedy for row in rows(story.find()).values()}
-    at = time_in(remedy.partition(";")[0].split()[-1])
+    at = parse_timestamp(remedy.partition(";")[0].split()[-1])
     assert specs(story.find(at=at)) == {"db": "first", "web": "first"}
 
 
@@ -221,7 +225,7 @@ def test_one_command_brings_back_many_older_deletions(story: Story) -> None:
     story.delete("db")
     (remedy,) = {row.remedy for row in rows(story.find()).values() if row.remedy}
     target, _, time = remedy.strip("`").split()[-3:]
-    assert specs(story.find(target, at=time_in(time))).keys() == {*names, "db"}
+    assert specs(story.find(target, at=parse_timestamp(time))).keys() == {*names, "db"}
 
 
 def test_other_deletions_of_the_same_moment_are_named_with_their_command(story: Story) -> None:
@@ -260,7 +264,7 @@ def test_an_object_that_waits_for_a_finalizer_or_was_orphaned_is_found(story: St
     for name in ("held", "orphan"):
         story.create(name, owner="db")
     story.delete("db")
-    story.edit("held", "marked", deletionTimestamp=exact_time(story.now))
+    story.edit("held", "marked", deletionTimestamp=format_exact_time(story.now))
     story.edit("orphan", "alone", ownerReferences=[])
     assert specs(story.find("widget/db")) == dict.fromkeys(("db", "held", "orphan"), "first")
 
@@ -313,8 +317,8 @@ def test_an_exclusion_takes_its_dependents_along_and_must_match(story: Story) ->
     story.create("web")
     story.delete("db", "password", "web")
     findings = story.find()
-    objects = apply_exclusions(findings.objects, exclusions_in("Widget/db"), CATALOGUE)
+    objects = apply_exclusions(findings.objects, parse_exclusions("Widget/db"), CATALOGUE)
     states = {item.id.name: item.state for item in items(findings._replace(objects=objects))}
     assert states == {"db": "left-out", "password": "left-out", "web": "planned"}
     with pytest.raises(StepFailed, match="widget/bd is not among"):
-        apply_exclusions(findings.objects, exclusions_in("widget/bd"), CATALOGUE)
+        apply_exclusions(findings.objects, parse_exclusions("widget/bd"), CATALOGUE)

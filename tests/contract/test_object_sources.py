@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.apply.undelete.search.history import opened_history
+from nornir_etcd.apply.undelete.search.history import open_history
 from nornir_etcd.apply.undelete.search.listing import list_deleted
-from nornir_etcd.apply.undelete.search.reader import Reader
-from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.apply.undelete.search.reader import ObjectReader
+from nornir_etcd.apply.undelete.search.source import ObjectSource
 from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.etcd_client.maintenance_rpc import compact
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.model.objects import Catalogue, ObjectId
-from nornir_etcd.plan.undelete.request import Request
+from nornir_etcd.plan.undelete.request import UndeleteRequest
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.clients import client_of
 from tests.contract.etcd_cluster import EtcdCluster
@@ -33,7 +33,7 @@ KEYS = [b"%s%d" % (FOLDER, number) for number in range(12)]
 
 
 def history_of(client: Any) -> Any:
-    return opened_history(client, TIMEOUT, b"/registry/", lambda _total: lambda _done: None)
+    return open_history(client, TIMEOUT, b"/registry/", lambda _total: lambda _done: None)
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -83,7 +83,7 @@ def test_a_large_folder_is_read_whole_and_its_deleted_keys_are_listed(tmp_path: 
         deleted = [ObjectId("configmaps", "shop", key.rpartition(b"/")[2].decode()) for key in (keys[0], keys[-1])]
         with history_of(client) as history:
             for namespace, expected in {"": deleted, "shop": deleted, "configmaps": []}.items():
-                listed, _ = list_deleted(history, Request(namespace=namespace), list, lambda: None)
+                listed, _ = list_deleted(history, UndeleteRequest(namespace=namespace), list, lambda: None)
                 assert [missing.name for missing in listed] == expected
 
 
@@ -104,8 +104,8 @@ def test_a_value_that_is_not_what_its_key_says_is_unreadable(tmp_path: Path) -> 
             body = {"apiVersion": "example.com/v1beta1", "metadata": {"name": name.name}} | changes[name.name]
             client.put(name.key(b"/registry/"), json.dumps(body))
         with stored(database(client), tmp_path) as values:
-            source = Source("file", values, b"/registry/")
-            reader = Reader(Catalogue(), pytest.fail, lambda: None)
+            source = ObjectSource("file", values, b"/registry/")
+            reader = ObjectReader(Catalogue(), pytest.fail, lambda: None)
             real, *forged = reader.objects(source, [(name, source.revision) for name in names])
     assert (real.body["metadata"], real.problem) == ({"name": "real"}, "")
     problem = Mentions("apiVersion", "not match", "another backup")

@@ -20,10 +20,17 @@ import pytest
 
 from nornir_etcd.backups import s3
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive, verify_archive
-from nornir_etcd.backups.catalogue import Keep, backup_manifest_of, backups, history_of, prune_backups, save_start
+from nornir_etcd.backups.catalogue import (
+    RetentionPolicy,
+    list_complete_backups,
+    prune_backups,
+    read_backup_history,
+    read_backup_manifest,
+    save_start_record,
+)
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import DATABASE
-from nornir_etcd.model.lineage import Present
+from nornir_etcd.model.lineage import CurrentData
 from tests.contract.object_stores import BUCKET, KEY, KEY_ID, LIFETIME, Rclone, moto, rclone
 from tests.unit.backups.samples import database, key_file, manifest, stored
 from tests.unit.program import ROOT
@@ -42,7 +49,7 @@ SMALL = 16 * 1024
 def _credentials(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", KEY_ID)
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", KEY)
-    monkeypatch.setattr(s3, "TRIES", 2)
+    monkeypatch.setattr(s3, "MAX_ATTEMPTS", 2)
 
 
 @pytest.fixture
@@ -73,33 +80,33 @@ def silent(_: int) -> None:
 
 def test_another_controller_sees_the_line_and_the_restore_that_continues_it(url: str) -> None:
     place = store(url)
-    restored = Present("cd", frozenset(), revision=2)
+    restored = CurrentData("cd", frozenset(), revision=2)
     for hours, revision in enumerate((50, 1, 1, 1)):
         save_archive(place, manifest(hours, revision=revision, last_revision=revision), [], ())
-    former, first, _, last = backups(place, "east")
-    save_start(place, "east", history_of(place, "east").start("cd", ()))
-    list(prune_backups(place, "east", Keep(last=1, hourly=0, daily=0, weekly=0)))
-    assert backups(place, "east") == (former, first, last)
-    history = history_of(store(url), "east")
+    former, first, _, last = list_complete_backups(place, "east")
+    save_start_record(place, "east", read_backup_history(place, "east").start("cd", ()))
+    list(prune_backups(place, "east", RetentionPolicy(last=1, hourly=0, daily=0, weekly=0)))
+    assert list_complete_backups(place, "east") == (former, first, last)
+    history = read_backup_history(store(url), "east")
     assert ([gap.after for gap in history.breaks], history.breaks_for(restored)) == ([former.id], ())
 
 
 def test_what_is_stored_comes_back(url: str, tmp_path: Path) -> None:
     place = store(url)
     content = database(LARGE)
-    assert (backups(place, "east"), place.folders()) == ((), ())
+    assert (list_complete_backups(place, "east"), place.folders()) == ((), ())
     stored(place, [key_file(tmp_path / "key")], content=content)
     stored(place, hours=1)
-    first, second = backups(place, "east")
-    files = fetch(place, backup_manifest_of(place, first), tmp_path / "key", tmp_path / "out", silent)
+    first, second = list_complete_backups(place, "east")
+    files = fetch(place, read_backup_manifest(place, first), tmp_path / "key", tmp_path / "out", silent)
     assert files[DATABASE].read_bytes() == content
     assert place.folders() == ("east",)
     for recipients in ([], [key_file(tmp_path / "key")]):
         with pytest.raises(BackupError, match="the file already exists"):
             stored(place, recipients)
     assert len(list(place.names("east"))) == 4
-    assert len(list(prune_backups(place, "east", Keep(1, 0, 0, 0)))) == 2
-    assert backups(place, "east") == (second,)
+    assert len(list(prune_backups(place, "east", RetentionPolicy(1, 0, 0, 0)))) == 2
+    assert list_complete_backups(place, "east") == (second,)
 
 
 def test_a_bucket_with_object_lock_takes_backups() -> None:
@@ -135,7 +142,7 @@ def test_a_failed_upload_leaves_nothing_and_the_next_backup_removes_abandoned_on
     place._client.create_multipart_upload(Bucket=BUCKET, Key=key)
     stored(place)
     assert uploads(place) == [key]
-    monkeypatch.setattr(s3, "ABANDONED", -60)
+    monkeypatch.setattr(s3, "ABANDONED_SECONDS", -60)
     stored(place, hours=1)
     assert uploads(place) == []
 
@@ -150,7 +157,7 @@ def test_a_store_that_hangs_or_dies_ends_in_an_error_and_no_backup_appears(
     server: Rclone, monkeypatch: pytest.MonkeyPatch, fault: int
 ) -> None:
     with monkeypatch.context() as impatient:
-        impatient.setattr(s3, "READ", 1)  # an answer that is late on a busy machine ends in the same error
+        impatient.setattr(s3, "READ_SECONDS", 1)  # an answer that is late on a busy machine ends in the same error
         place = store(server.url)
 
     def failing() -> Iterator[bytes]:
@@ -229,7 +236,7 @@ def test_missing_credentials_are_named(monkeypatch: pytest.MonkeyPatch, tmp_path
 
 
 def refused(place: s3.S3Store, *expected: str) -> None:
-    for work in (lambda: backups(place, "east"), lambda: stored(place)):
+    for work in (lambda: list_complete_backups(place, "east"), lambda: stored(place)):
         with pytest.raises(BackupError) as caught:
             work()
         line = str(caught.value)

@@ -46,7 +46,7 @@ def begun(client: Any, method: str, request: Any, timeout: float = 1) -> Any:
 
 def applied(data: Path) -> tuple[int, int]:
     with (data / "member/snap/db").open("rb") as file:
-        return database.last_applied_entry(database.reader(file))
+        return database.last_applied_entry(database.file_reader(file))
 
 
 def log_of(data: Path) -> RaftLog:

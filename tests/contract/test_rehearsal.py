@@ -16,9 +16,14 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from etcd3 import etcdrpc
 
-from nornir_etcd.apply.temporary_etcd.on_controller import Programs, restore_in_workplace, restored_etcd, started_etcd
-from nornir_etcd.apply.temporary_etcd.restore import proof_line, prove
-from nornir_etcd.apply.temporary_etcd.scratch import Workplace
+from nornir_etcd.apply.temporary_etcd.on_controller import (
+    EtcdBinaries,
+    restore_in_scratch_directory,
+    restore_on_controller,
+    start_temporary_etcd,
+)
+from nornir_etcd.apply.temporary_etcd.restore import describe_test_restore, restore_and_compare
+from nornir_etcd.apply.temporary_etcd.scratch import ScratchDirectory
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.lab.machine import attempts
@@ -34,7 +39,7 @@ if TYPE_CHECKING:
 
     from etcd3 import MultiEndpointEtcd3Client
 
-    from nornir_etcd.model.backup_manifest import BackupManifest, Proof
+    from nornir_etcd.model.backup_manifest import BackupManifest, RestoreTestResult
 
 pytestmark = pytest.mark.contract
 
@@ -57,12 +62,12 @@ def store(tmp_path: Path) -> FolderStore:
 
 
 @pytest.fixture(scope="module")
-def own(tmp_path_factory: pytest.TempPathFactory) -> Programs:
+def own(tmp_path_factory: pytest.TempPathFactory) -> EtcdBinaries:
     return tools(OWN, tmp_path_factory.mktemp("own"))
 
 
 @contextmanager
-def client_of(directory: Path, with_programs: Programs) -> Iterator[MultiEndpointEtcd3Client]:
+def client_of(directory: Path, with_programs: EtcdBinaries) -> Iterator[MultiEndpointEtcd3Client]:
     """An etcd with some history: keys that were changed, deleted and compacted."""
     cluster = EtcdCluster(directory)
     cluster.nodes[0].binary = Path(with_programs.etcd[0])
@@ -78,7 +83,7 @@ def client_of(directory: Path, with_programs: Programs) -> Iterator[MultiEndpoin
 
 
 @pytest.fixture(scope="module")
-def taken(own: Programs, tmp_path_factory: pytest.TempPathFactory) -> tuple[BackupManifest, bytes]:
+def taken(own: EtcdBinaries, tmp_path_factory: pytest.TempPathFactory) -> tuple[BackupManifest, bytes]:
     """A manifest without an archive, and its database."""
     with client_of(tmp_path_factory.mktemp("one"), own) as client:
         return backups.manifest(client), backups.database(client)
@@ -88,12 +93,12 @@ def command(line: str) -> None:
     subprocess.run(line.split(), check=True, capture_output=True, timeout=TIMEOUT)  # noqa: S603 - etcdctl or mount
 
 
-def run(store: FolderStore, manifest: BackupManifest, with_programs: Programs) -> Proof:
-    how = partial(restored_etcd, programs=with_programs, quota=manifest.quota, timeout=TIMEOUT)
-    return prove(store, manifest, how, identity=None, timeout=TIMEOUT)
+def run(store: FolderStore, manifest: BackupManifest, with_programs: EtcdBinaries) -> RestoreTestResult:
+    how = partial(restore_on_controller, programs=with_programs, quota=manifest.quota, timeout=TIMEOUT)
+    return restore_and_compare(store, manifest, how, identity=None, timeout=TIMEOUT)
 
 
-def refused(store: FolderStore, manifest: BackupManifest, content: bytes, with_programs: Programs) -> str:
+def refused(store: FolderStore, manifest: BackupManifest, content: bytes, with_programs: EtcdBinaries) -> str:
     with pytest.raises(BackupError) as caught:
         run(store, stored(store, manifest, content), with_programs)
     line = str(caught.value)
@@ -112,7 +117,7 @@ def test_a_backup_is_proven_by_its_own_release(release: str, store: FolderStore,
             store, first.model_copy(update={"last_revision": first.revision + 1}), backups.database(client)
         )
     proof = run(store, manifest, used)
-    assert proof_line(manifest, proof) == Mentions(
+    assert describe_test_restore(manifest, proof) == Mentions(
         "proven:", f"{proof.seconds:.1f} s", "9 keys", "revision 32", "same hash", lines=1
     )
 
@@ -150,7 +155,7 @@ def test_a_backup_under_alarms_is_proven_and_one_that_fills_the_quota_is_not(
 
 
 def test_a_database_of_another_revision_is_refused(
-    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs, tmp_path: Path
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: EtcdBinaries, tmp_path: Path
 ) -> None:
     manifest, content = taken
     later = manifest.model_copy(update={"revision": 40, "last_revision": 41})
@@ -160,7 +165,7 @@ def test_a_database_of_another_revision_is_refused(
 
 
 def test_one_changed_value_is_found_though_all_checksums_fit(
-    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: EtcdBinaries
 ) -> None:
     manifest, content = taken
     changed = content[:-32].replace(b"value29", b"value28")  # also in free pages, which still have older copies
@@ -169,14 +174,14 @@ def test_one_changed_value_is_found_though_all_checksums_fit(
 
 
 def test_a_snapshot_that_was_restored_changed_and_saved_again_is_found(
-    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: EtcdBinaries
 ) -> None:
     """The forger lets etcd itself write database and checksum, and puts the deleted key back."""
     manifest, content = taken
-    with Workplace(0) as place:
+    with ScratchDirectory(0) as place:
         (place.folder / "etcd.db").write_bytes(content)
-        restore_in_workplace(place, own, "etcd.db", timeout=TIMEOUT)
-        with started_etcd(place, own, quota=2**31, timeout=TIMEOUT) as client:
+        restore_in_scratch_directory(place, own, "etcd.db", timeout=TIMEOUT)
+        with start_temporary_etcd(place, own, quota=2**31, timeout=TIMEOUT) as client:
             client.put("key9", "another")
             again = backups.database(client)
     wide = manifest.model_copy(update={"revision": 33, "last_revision": 33})
@@ -184,7 +189,7 @@ def test_a_snapshot_that_was_restored_changed_and_saved_again_is_found(
 
 
 def test_a_truncated_archive_and_a_database_that_is_none_are_refused(
-    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs, tmp_path: Path
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: EtcdBinaries, tmp_path: Path
 ) -> None:
     manifest, content = taken
     damaged = content[:8192] + bytes(len(content) - 8192 - 32)
@@ -198,7 +203,7 @@ def test_a_truncated_archive_and_a_database_that_is_none_are_refused(
 
 
 def test_an_etcd_that_does_not_start_is_reported_with_its_crash_log(
-    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: EtcdBinaries
 ) -> None:
     manifest, content = taken
     small = own._replace(etcd=(*own.etcd, "--quota-backend-bytes=none"))
@@ -206,7 +211,7 @@ def test_an_etcd_that_does_not_start_is_reported_with_its_crash_log(
 
 
 def test_without_enough_space_nothing_is_unpacked(
-    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs, monkeypatch: pytest.MonkeyPatch
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: EtcdBinaries, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     manifest, content = taken
     usage: Any = type("usage", (), {"free": 1024})
@@ -219,9 +224,9 @@ def test_a_killed_controller_leaves_neither_data_nor_processes(places: Path) -> 
     """`places` sees that nothing is left."""
     script = f"""if True:
         import tempfile, time
-        from nornir_etcd.apply.temporary_etcd.scratch import Workplace
+        from nornir_etcd.apply.temporary_etcd.scratch import ScratchDirectory
         tempfile.tempdir = {str(places)!r}
-        with Workplace(0) as place:
+        with ScratchDirectory(0) as place:
             (place.folder / "etcd.db").write_bytes(b"secret")
             place.start(["tail", "-f", str(place.folder / "etcd.db")], "log")
             print(place.folder, flush=True)
@@ -238,7 +243,7 @@ def test_a_killed_controller_leaves_neither_data_nor_processes(places: Path) -> 
         time.sleep(0.02)
 
 
-def test_a_backup_with_authentication_is_proven(store: FolderStore, own: Programs, tmp_path: Path) -> None:
+def test_a_backup_with_authentication_is_proven(store: FolderStore, own: EtcdBinaries, tmp_path: Path) -> None:
     with EtcdCluster(tmp_path / "one") as cluster:
         cluster.wait_healthy()
         node = cluster.nodes[0]
@@ -254,7 +259,7 @@ def test_a_backup_with_authentication_is_proven(store: FolderStore, own: Program
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root: mounts a small disk")
 @pytest.mark.parametrize("size", ["16k", "1m"])  # too small for the snapshot, and for etcd's WAL
 def test_a_disk_that_becomes_full_is_reported_and_nothing_is_left(
-    taken: tuple[BackupManifest, bytes], own: Programs, places: Path, monkeypatch: pytest.MonkeyPatch, size: str
+    taken: tuple[BackupManifest, bytes], own: EtcdBinaries, places: Path, monkeypatch: pytest.MonkeyPatch, size: str
 ) -> None:
     """The disk had room when it was checked."""
     usage: Any = type("usage", (), {"free": 2**40})

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.apply.data.restore_data import NewData, restore_script, restored_folder
+from nornir_etcd.apply.data.restore_data import RestoreArguments, restore_script, restored_folder
 from nornir_etcd.etcd_client.rpc import count_keys, member_status, snapshot
-from nornir_etcd.plan.data.restoration import BUMP
+from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.releases import OWN, RELEASES, programs, version_of
 from tests.unit.builders import make_cluster
@@ -59,7 +59,7 @@ def test_a_restored_member_has_every_key_and_a_higher_revision(release: str, tmp
 
         data = tmp_path / "one" / node.name
         (member,) = make_cluster(1, etcd_version=version, etcd_data_dir=str(data)).members
-        new = NewData(str(saved), "20260102T030405Z-1", f"{member.name}={member.peer_url}")
+        new = RestoreArguments(str(saved), "20260102T030405Z-1", f"{member.name}={member.peer_url}")
         done = restore(restore_script(member, new), folder)
         assert done.returncode == 0, done.stderr
         made = data / restored_folder(member, new.token).rpartition("/")[2]
@@ -74,7 +74,7 @@ def test_a_restored_member_has_every_key_and_a_higher_revision(release: str, tmp
         client = cluster.open(node).connection
         assert count_keys(client, revision=0, timeout=TIMEOUT) == 20
         bumped = member_status(client, timeout=TIMEOUT).revision
-        assert bumped == before + (BUMP if "--bump-revision" in restore_script(member, new) else 0)
+        assert bumped == before + (REVISION_BUMP if "--bump-revision" in restore_script(member, new) else 0)
         client.close()
 
 
@@ -89,7 +89,7 @@ def test_a_database_without_a_checksum_is_restored_only_if_all_its_pages_are_who
         database = tmp_path / "one" / cluster.nodes[0].name / "member/snap/db"
         content = database.read_bytes()
     (member,) = make_cluster(1, etcd_version="3.5.1", etcd_data_dir=str(tmp_path / "data")).members
-    new = NewData(str(database), "t", f"{member.name}={member.peer_url}", checksum=False)
+    new = RestoreArguments(str(database), "t", f"{member.name}={member.peer_url}", checksum=False)
     pages = [content[start : start + 4096] for start in range(0, len(content), 4096)]
     # Some pages with these values are no longer in use.
     database.write_bytes(b"".join(b"x" * 4096 if b"value" in page else page for page in pages))
@@ -104,7 +104,7 @@ def test_a_database_without_a_checksum_is_restored_only_if_all_its_pages_are_who
 def test_a_damaged_snapshot_leaves_nothing_behind_and_the_reason_is_shown(tmp_path: Path) -> None:
     (tmp_path / "a.db").write_bytes(b"x" * 4096)
     (member,) = make_cluster(1, etcd_version="3.5.1", etcd_data_dir=str(tmp_path / "data")).members
-    script = restore_script(member, NewData(str(tmp_path / "a.db"), "t", f"{member.name}={member.peer_url}"))
+    script = restore_script(member, RestoreArguments(str(tmp_path / "a.db"), "t", f"{member.name}={member.peer_url}"))
     done = restore(script, programs(OWN, tmp_path))
     assert done.returncode == 1
     assert "the snapshot was not restored: Error: " in done.stderr

@@ -13,8 +13,8 @@ import pytest
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.http_ports import NoHttp
 from nornir_etcd.etcd_client import rpc, scheme, tls
-from nornir_etcd.etcd_client.anonymous import Reader
-from nornir_etcd.etcd_client.keys import with_leases
+from nornir_etcd.etcd_client.anonymous import AnonymousClient
+from nornir_etcd.etcd_client.keys import read_key_leases
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.unknown import Unknown
@@ -160,7 +160,9 @@ def test_endpoints_with_only_grpc_get_one_advice_and_nothing_unknown(tmp_path: P
 
 def test_a_whitelist_does_not_hide_that_a_port_is_open(tmp_path: Path) -> None:
     with running(tmp_path, newest(), "http", f"{SEPARATE_PLAIN} host-whitelist=etcd.example") as cluster:
-        assert Reader("http", cluster.nodes[0].address, 2382, 5, host="etcd.example").as_client() == "open"
+        assert (
+            AnonymousClient("http", cluster.nodes[0].address, 2382, 5, host="etcd.example").probe_as_client() == "open"
+        )
 
 
 def test_a_certificate_without_the_allowed_name_gets_the_flag_as_a_cause(tmp_path: Path) -> None:
@@ -181,5 +183,5 @@ def test_leases_are_read_again_if_an_answer_has_none(tmp_path: Path) -> None:
         answer = read_range(key=b"a", range_end=b"c", keys_only=True)
         answer.kvs[0].lease = 0  # as from 3.7 on
         client.delete("a")
-        pairs = [(pair.key, pair.value, pair.lease) for pair in with_leases(read_range, answer)]
+        pairs = [(pair.key, pair.value, pair.lease) for pair in read_key_leases(read_range, answer)]
         assert pairs == [(b"a", b"", lease.id), (b"b", b"", 0)]

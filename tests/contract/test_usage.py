@@ -15,10 +15,10 @@ from benchmarks.kubernetes_data import fill
 from nornir_etcd import usage
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.lease import grant
-from nornir_etcd.etcd_client.scan import Scan
+from nornir_etcd.etcd_client.scan import KeyScan
 from nornir_etcd.exceptions import BackupError, EtcdRefused
 from nornir_etcd.report.document import from_json
-from nornir_etcd.report.outputs import FORMS
+from nornir_etcd.report.outputs import RENDERERS
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.clients import MIB, client_of, endpoints, put
 from tests.contract.etcd_cluster import EtcdCluster
@@ -113,7 +113,7 @@ def test_writes_do_not_count_until_a_compaction_removes_the_revision(tmp_path: P
         for key in [b"/a/%d" % number for number in range(10)] * 3:
             revision = put(client, key)
         client.compact(12)
-        scan = Scan(client, timeout=TIMEOUT, tell=lambda _: None)
+        scan = KeyScan(client, timeout=TIMEOUT, tell=lambda _: None)
         keys = iter(scan)
         first = next(keys)
         newest = put(client, b"/z")
@@ -169,7 +169,7 @@ def test_the_command_shows_growth_and_the_name_of_a_secret_but_never_its_content
     recipients = f"--set=etcd_backup_recipients={key.to_public()}"
     assert run(PROGRAM, "backup", "create", *endpoints(filled), recipients, cwd=work).code == 0
     (archive,) = work.glob("backups/*/*.age")
-    outputs = [f"--output=report{suffix}" for suffix in FORMS]
+    outputs = [f"--output=report{suffix}" for suffix in RENDERERS]
     common = [*outputs, "--since=report.json", "--events=events", f"--set=etcd_backup_identity={identity}", "-v"]
     sources = (endpoints(filled), [*endpoints(filled), "--from=newest"], [f"--from={archive.relative_to(work)}"])
     totals = []

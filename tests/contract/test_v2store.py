@@ -18,7 +18,7 @@ import pytest
 
 from nornir_etcd.etcd.versions import WITHOUT_V2, Version
 from nornir_etcd.observe import disks
-from nornir_etcd.ssh.result import Completed
+from nornir_etcd.ssh.result import CompletedScript
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import EtcdCluster, Node, loopback_addresses
 from tests.contract.releases import ARCHIVES, newer_patch, programs, version_of
@@ -36,7 +36,7 @@ CHECKING = [tag for tag in ARCHIVES if disks.V2_CHECK <= version_of(tag) < Versi
 
 def check(data: Path) -> Maybe[bool]:
     done = subprocess.run(["/bin/sh", "-c", disks.v2store_script(str(data))], capture_output=True, check=False)  # noqa: S603
-    return disks.v2store_verdict(Completed(done.returncode, done.stdout, done.stderr, 0))
+    return disks.v2store_verdict(CompletedScript(done.returncode, done.stdout, done.stderr, 0))
 
 
 @pytest.mark.parametrize("release", [pytest.param("", id=pytest.HIDDEN_PARAM), *CHECKING])

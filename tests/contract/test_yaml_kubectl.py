@@ -8,7 +8,7 @@ import pytest
 
 from nornir_etcd.util import yaml_writer
 from tests.needs import kubernetes_programs
-from tests.unit.texts.yaml_samples import WORDS, sample
+from tests.unit.deployment.files.yaml_samples import WORDS, sample
 
 pytestmark = pytest.mark.contract
 

@@ -125,8 +125,8 @@ def frozen(tmp_path: Path) -> Iterator[Path]:
 def test_no_backup_appears_if_the_disk_stops_answering_and_comes_back(
     frozen: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(watched, "LIMIT", 3.0)
-    monkeypatch.setattr(watched, "_failed", {})
+    monkeypatch.setattr(watched, "TIMEOUT_SECONDS", 3.0)
+    monkeypatch.setattr(watched, "_timed_out_at", {})
     store = watched.WatchedFolder(frozen / "backups")
     former = stored(store, content=database(MIB))
     (source, *_) = sources(database(16 * MIB))
@@ -142,6 +142,6 @@ def test_no_backup_appears_if_the_disk_stops_answering_and_comes_back(
         save_archive(store, manifest(hours=1), [source._replace(chunks=chunks())], [])
     assert time.monotonic() - began < 20
     _run("fsfreeze", "--unfreeze", str(frozen))
-    monkeypatch.setattr(watched, "_failed", {})
+    monkeypatch.setattr(watched, "_timed_out_at", {})
     assert [name for name in store.names("east") if former.backup.id not in name] == []
     stored(store, hours=2, content=database(MIB))

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.apply.data.backup import RESERVE
+from nornir_etcd.apply.data.backup import RESERVE_BYTES
 from nornir_etcd.etcd.versions import parse_version
 from tests.faults.boundaries import Watched
 from tests.faults.faults import MANIFEST, NODES, Faults, nothing_is_half, reads, wait_for
@@ -172,7 +172,7 @@ def disk(tmp_path: Path) -> Iterator[Path]:
     """A folder of the controller on a file system of its own, in memory."""
     place = tmp_path / "disk"
     place.mkdir()
-    size = RESERVE + 32 * 1024 * 1024
+    size = RESERVE_BYTES + 32 * 1024 * 1024
     command = ["mount", "-t", "tmpfs", "-o", f"size={size},mode=0700", "tmpfs", str(place)]
     subprocess.run(command, check=True, timeout=20)  # noqa: S603 - a folder of our own
     try:
@@ -196,7 +196,7 @@ def test_no_member_is_touched_if_a_backup_has_no_room(workspace: Workspace, disk
     with Watched(workspace, "upgrade", "--to", later) as run:
         run.planned()
         with paused(run):
-            filler.write_bytes(bytes(RESERVE + 32 * 1024 * 1024))
+            filler.write_bytes(bytes(RESERVE_BYTES + 32 * 1024 * 1024))
         done = run.finish()
     assert done.code == 3, done.out
     (backup,) = done.steps("save-backup")

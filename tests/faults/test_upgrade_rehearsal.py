@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.etcd.database import last_applied_entry, reader
+from nornir_etcd.etcd.database import file_reader, last_applied_entry
 from nornir_etcd.etcd.raft_log import _read_records
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.etcd.wal import SNAPSHOT
@@ -174,7 +174,7 @@ def test_the_database_of_a_copy_has_every_snapshot_of_its_log(  # noqa: PLR0913,
         faults.held("node-1", "ctr")
         (member,) = (workspace.lab.root("node-1") / "var/lib/etcd").glob(".rehearsal-*/member")
         with (member / "snap/db").open("rb") as file:
-            _, applied = last_applied_entry(reader(file))
+            _, applied = last_applied_entry(file_reader(file))
         assert keys < last_snapshot(member) <= applied
         faults.release("node-1", "ctr")
         done = run.finish()

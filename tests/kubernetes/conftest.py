@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.apply.undelete.api import Api
+from nornir_etcd.apply.undelete.api import KubernetesClient
 from nornir_etcd.apply.undelete.search.control_plane import find_control_plane
 from nornir_etcd.lab.kubernetes import control_plane
 from nornir_etcd.ssh.tunnel import Tunnel
@@ -56,9 +56,12 @@ def shop(small: Plane, request: pytest.FixtureRequest) -> Shop:
 
 
 @pytest.fixture
-def api(small: Plane, monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
+def api(small: Plane, monkeypatch: pytest.MonkeyPatch) -> Iterator[KubernetesClient]:
     monkeypatch.chdir(small.workspace.directory)
     with small.workspace.nornir() as nr:
         found = find_control_plane([nr.inventory.hosts["node-1"]], nr.config, "/etc/kubernetes/admin.conf", 30)
-        with closing(Tunnel(found.host, nr.config)) as tunnel, closing(Api(found.server(), tunnel)) as opened:
+        with (
+            closing(Tunnel(found.host, nr.config)) as tunnel,
+            closing(KubernetesClient(found.server(), tunnel)) as opened,
+        ):
             yield opened

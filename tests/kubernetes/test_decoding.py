@@ -17,10 +17,10 @@ import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from nornir_etcd.apply.temporary_etcd import on_controller
-from nornir_etcd.apply.undelete.api import Api, Server
+from nornir_etcd.apply.undelete.api import ApiServerAccess, KubernetesClient
 from nornir_etcd.apply.undelete.search import decoder as programs
-from nornir_etcd.apply.undelete.search.decoding import Decoder, Unreadable
-from nornir_etcd.apply.undelete.search.reader import each
+from nornir_etcd.apply.undelete.search.decoding import Decoder, UnreadableValue
+from nornir_etcd.apply.undelete.search.reader import map_in_threads
 from nornir_etcd.model.objects import DEFINITIONS, ObjectId
 from tests.contract.etcd_cluster import etcd_binary
 from tests.kubernetes.plane import eventually
@@ -66,7 +66,7 @@ def start(opened: ExitStack, folder: Path, *words: str) -> int:
 @pytest.fixture(scope="module")
 def decoder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Decoder]:
     folder = tmp_path_factory.mktemp("kms")
-    files = on_controller.one_day_certificates(folder, LOOPBACK)
+    files = on_controller.write_one_day_certificates(folder, LOOPBACK)
     (folder / "keys").write_text(configuration(folder))
     with ExitStack() as opened:
         plugin = grpc.server(ThreadPoolExecutor(1))  # It answers each call with an error.
@@ -82,9 +82,11 @@ def decoder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Decoder]:
         context.load_verify_locations(files["cacert"])
         context.load_cert_chain(files["cert"], files["key"])
         direct: Any = SimpleNamespace(dial=lambda host, port, timeout: socket.create_connection((host, port), timeout))
-        api = opened.enter_context(closing(Api(Server("node-1", LOOPBACK, port, context), direct)))
+        api = opened.enter_context(
+            closing(KubernetesClient(ApiServerAccess("node-1", LOOPBACK, port, context), direct))
+        )
         programs._await_ready(api)
-        yield Decoder(api, opened.enter_context(on_controller.connected(files, target, timeout=60)), PREFIX)
+        yield Decoder(api, opened.enter_context(on_controller.connect_when_ready(files, target, timeout=60)), PREFIX)
 
 
 def sealed(name: ObjectId, content: bytes, key: bytes = b"key1") -> bytes:
@@ -122,7 +124,7 @@ CAUSES = {
 @pytest.mark.parametrize("cause", CAUSES)
 def test_each_cause_is_named_without_the_value(decoder: Decoder, cause: str) -> None:
     name, value, reason = CAUSES[cause]
-    with pytest.raises(Unreadable, match=reason) as error:
+    with pytest.raises(UnreadableValue, match=reason) as error:
         decoder.read(name, value, "example.k8s.io/v1" if name.is_custom else "v1")
     assert PASSWORD not in str(error.value)
 
@@ -154,12 +156,12 @@ def test_custom_objects_are_read_as_stored_between_any_states_of_their_definitio
 
     for number in range(15):
         read(number)
-    each(read, range(40))
+    map_in_threads(read, range(40))
 
 
 def test_an_unreadable_definition_does_not_affect_later_values(decoder: Decoder) -> None:
     definition = ObjectId(DEFINITIONS, "", WIDGET.resource)
-    with pytest.raises(Unreadable):
+    with pytest.raises(UnreadableValue):
         decoder.read(definition, sealed(definition, b"{}", b"other"), "apiextensions.k8s.io/v1")
     name = WIDGET._replace(namespace="")
     assert decoder.read(name, sealed(name, stored(name, "example.k8s.io/v1", "Widget")), "example.k8s.io/v1")
@@ -180,4 +182,4 @@ def test_each_former_value_of_a_name_is_read(decoder: Decoder, name: ObjectId, v
         body = decoder.read(name, stored(name, version, kind, uid=uid, **DELETED), version)
         return body["kind"], body["metadata"]["uid"]
 
-    assert each(read, "abcdefgh") == [(kind, uid) for uid in "abcdefgh"]
+    assert map_in_threads(read, "abcdefgh") == [(kind, uid) for uid in "abcdefgh"]

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING
 import pytest
 import yaml
 
-from nornir_etcd.apply.undelete.api import Api
+from nornir_etcd.apply.undelete.api import KubernetesClient
 from nornir_etcd.etcd_client.rpc import call_etcd, snapshot
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.plan.undelete.accident import SAME_COMMAND
-from nornir_etcd.ssh.transfer import FOLDER
+from nornir_etcd.ssh.transfer import UPLOAD_FOLDER
 from tests.contract.clients import client_of
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.kubernetes.plane import HOSTS, Plane, eventually
@@ -75,7 +75,7 @@ def split(blocks: list[pages.Block]) -> tuple[list[pages.Block], list[pages.Bloc
 
 def assert_nothing_is_left(plane: Plane, hosts: tuple[str, ...] = HOSTS[:1]) -> None:
     for host in hosts:
-        assert plane.lab.run(host, f"ls -A {FOLDER} 2>/dev/null; pgrep -fa '^/proc/self/' || true").stdout == ""
+        assert plane.lab.run(host, f"ls -A {UPLOAD_FOLDER} 2>/dev/null; pgrep -fa '^/proc/self/' || true").stdout == ""
     secrets = [PASSWORD, base64.b64encode(PASSWORD.encode()).decode(), key_of("key1")]
     for path in plane.workspace.directory.rglob("*"):
         if path.is_file() and "files" not in path.parts and "backups" not in path.parts:
@@ -258,7 +258,7 @@ def test_hosts_keep_nothing_if_the_controller_is_killed(small: Plane, shop: Shop
         assert time.monotonic() < end
     process.kill()
     small.workspace.finish(process)
-    eventually(lambda: not small.lab.run("node-1", f"ls -A {FOLDER} 2>/dev/null || true").stdout, "a clean host")
+    eventually(lambda: not small.lab.run("node-1", f"ls -A {UPLOAD_FOLDER} 2>/dev/null || true").stdout, "a clean host")
     assert_nothing_is_left(small)
 
 
@@ -280,14 +280,16 @@ def test_the_api_server_may_be_on_a_host_that_is_no_member(small: Plane, shop: S
     assert password(shop) == PASSWORD
 
 
-def test_an_api_server_that_is_starting_is_waited_for(small: Plane, api: Api) -> None:
+def test_an_api_server_that_is_starting_is_waited_for(small: Plane, api: KubernetesClient) -> None:
     """It listens before it has read who may do what, and forbids everything until then."""
     small.lab.run("node-1", "pkill -KILL -x kube-apiserver; while pgrep -x kube-apiserver; do sleep 0.1; done")
     small.lab.run("node-1", "until ss -Hltn sport = 6443 | grep .; do sleep 0.05; done", timeout=120)
     assert api.find("/api/v1/namespaces/kube-system")["kind"] == "Namespace"
 
 
-def test_an_api_server_without_etcd_is_named(small: Plane, api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_api_server_without_etcd_is_named(
+    small: Plane, api: KubernetesClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("nornir_etcd.apply.undelete.api.START_SECONDS", 0)
     small.lab.run("node-1", "pkill -STOP -x etcd")
     try:

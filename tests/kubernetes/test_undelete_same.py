@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.apply.undelete.search.present import living, read_items
+from nornir_etcd.apply.undelete.search.present import read_existing, read_items
 from nornir_etcd.apply.undelete.stages import create_objects
 from nornir_etcd.apply.undelete.undeletion import Undeletion
-from nornir_etcd.model.objects import ObjectId, Stored
+from nornir_etcd.model.objects import ObjectId, StoredObject
 from tests.kubernetes.plane import Plane, eventually
 from tests.kubernetes.shop import PASSWORD, POD, VOLUMES, Shop
 from tests.kubernetes.undelete import password, rows, secret, states, undelete
@@ -25,7 +25,7 @@ from tests.needs import helm_program, kubernetes_programs
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nornir_etcd.apply.undelete.api import Api
+    from nornir_etcd.apply.undelete.api import KubernetesClient
     from tests.lab.workspace import Run
 
 pytestmark = pytest.mark.lab
@@ -210,7 +210,9 @@ def test_rollouts_stand_where_they_were_and_no_other_pod_starts(admin: Admin, sh
     shop.delete()
 
 
-def test_a_run_continues_after_any_write(admin: Admin, shop: Shop, api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_run_continues_after_any_write(
+    admin: Admin, shop: Shop, api: KubernetesClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
     for image in ("old", "new"):
         workload(admin, "StatefulSet", "db", image, updateStrategy={"rollingUpdate": {"partition": 1}})
         eventually(lambda: admin.get("pods"), "the Pod")
@@ -246,8 +248,8 @@ def test_a_run_continues_after_any_write(admin: Admin, shop: Shop, api: Api, mon
     catalogue = api.catalogue()
     for _ in range(40):
         cut.clear()
-        existing = living(api, catalogue, bodies)
-        objects = [Stored(name, "a list", body, exists=name in existing) for name, body in bodies.items()]
+        existing = read_existing(api, catalogue, bodies)
+        objects = [StoredObject(name, "a list", body, exists=name in existing) for name, body in bodies.items()]
         items, present = read_items(api, catalogue, objects, creates=True)
         work = Undeletion(api, {item.id: item for item in items}, dict(present.uids), lambda: None)
         if not work.with_state("planned"):

@@ -11,7 +11,14 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.etcd.versions import DEFRAGMENT, DOWNGRADES, has_feature, known_bad, missed_floors, parse_version
+from nornir_etcd.etcd.versions import (
+    DEFRAGMENT,
+    DOWNGRADES,
+    find_bad_release,
+    has_feature,
+    missed_floors,
+    parse_version,
+)
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.contract.releases import ARCHIVES, DEBIAN, TAGS, lacks
 
@@ -21,8 +28,10 @@ if TYPE_CHECKING:
 
 def release_refusal(tag: str) -> str:
     """Return why the program does not install a release; empty if it does."""
-    bad = known_bad(parse_version(tag))
-    return f"the program refuses {tag} ({bad.source}); add an archive of {bad.fixed_in}" if bad and bad.is_refused else ""
+    bad = find_bad_release(parse_version(tag))
+    return (
+        f"the program refuses {tag} ({bad.source}); add an archive of {bad.fixed_in}" if bad and bad.is_refused else ""
+    )
 
 
 def step_refusal(former: str, later: str) -> str:

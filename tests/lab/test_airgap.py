@@ -111,7 +111,7 @@ def closed() -> Iterator[Lab]:
     """A lab of its own, whose registry and hosts are changed; the last host has Docker."""
     with lab_of("-gap", docker=1) as made:
         for node in NODES:
-            made.run(node, f"crictl pull {REGISTRY}/{debian.PAUSE}:{debian.PAUSE_TAG}", timeout=60)
+            made.run(node, f"crictl pull {REGISTRY}/{debian.PAUSE_REPOSITORY}:{debian.PAUSE_TAG}", timeout=60)
         yield made
 
 

@@ -275,7 +275,7 @@ def test_one_that_does_not_start_with_our_files_gets_its_former_manifest_back(pl
 
 
 def test_one_that_does_not_serve_is_reported_as_not_asked(plane: ControlPlane, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nornir_etcd.apply.apiserver.pod.SETTLED", 3.0)
+    monkeypatch.setattr("nornir_etcd.apply.apiserver.pod.ASSUME_READY_SECONDS", 3.0)
     plane.start(port=0)
     plane.run(place_apiserver_files)
     written = plane.run(write_apiserver_manifest, trust="5eed")[0]

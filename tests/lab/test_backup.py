@@ -9,7 +9,7 @@ import pytest
 
 from nornir_etcd import runbooks
 from nornir_etcd.backups.archive import fetch
-from nornir_etcd.backups.catalogue import backup_manifest_of, backups
+from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_manifest
 from nornir_etcd.backups.folder import FolderStore
 from tests.lab import leaks
 from tests.lab.upgrades import writer
@@ -43,8 +43,8 @@ def test_an_encrypted_backup_has_what_a_new_machine_needs_and_changes_nothing(fr
     leaks.hold_nothing(workspace, run, arguments, leaks.keys(workspace.directory / "certs"))
 
     store = FolderStore(workspace.directory / "backups")
-    (backup,) = backups(store, "example")
-    manifest = backup_manifest_of(store, backup)
+    (backup,) = list_complete_backups(store, "example")
+    manifest = read_backup_manifest(store, backup)
     assert manifest.image.endswith(manifest.etcd_version + "-0")
     assert manifest.flags["name"] == manifest.member
     found = fetch(store, manifest, identity, tmp_path / "unpacked", lambda _: None)
@@ -57,7 +57,7 @@ def test_an_encrypted_backup_has_what_a_new_machine_needs_and_changes_nothing(fr
     again = workspace.run("backup", "create", "--set", "etcd_preset=kubeadm", "--hosts", "node-2")
     assert again.code == 0, again.out + again.err
     assert [step["host"] for step in again.steps("save-backup")] == ["node-2"]
-    assert len(backups(store, "example")) == 2
+    assert len(list_complete_backups(store, "example")) == 2
 
 
 def test_a_saved_backup_counts_though_nothing_can_be_read_afterwards(
@@ -74,6 +74,6 @@ def test_a_saved_backup_counts_though_nothing_can_be_read_afterwards(
 
     report = runbooks.backup(workspace.nornir(), events=open_certificates_to_all)
     assert report.exit_code == 0
-    (saved,) = backups(FolderStore(workspace.directory / "backups"), "example")
+    (saved,) = list_complete_backups(FolderStore(workspace.directory / "backups"), "example")
     assert report.clusters[0].backup.id == saved.id
     assert [note for note in report.clusters[0].notes if note.startswith("the cluster could not be read after")]

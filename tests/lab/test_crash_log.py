@@ -14,7 +14,7 @@ from nornir_etcd.apply.deployment.await_member import await_container
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.containers import observe_crash_logs
-from nornir_etcd.plan.corruption import damages, doubts
+from nornir_etcd.plan.corruption import corruption_doubts, corruption_evidence
 from tests.lab.workspace import MANIFEST, Workspace
 from tests.mentions import Mentions
 
@@ -52,11 +52,11 @@ def test_a_member_whose_wal_is_damaged_is_found_by_its_log(fresh_lab: Lab, tmp_p
             words = observe_crash_logs(nr, cluster, observation)
             assert set(words) <= {"node-3"}
             observation = replace(observation, crash_logs=words)
-            found = damages(cluster_state(cluster, observation))
+            found = corruption_evidence(cluster_state(cluster, observation))
             if found or time.monotonic() > until:
                 break
             time.sleep(0.2)
-        assert set(found) == {"node-3"}, doubts(cluster_state(cluster, observation))
+        assert set(found) == {"node-3"}, corruption_doubts(cluster_state(cluster, observation))
         assert found["node-3"] == Mentions("refuses to start", "WAL", "checksum")
     finally:
         nr.close_connections()

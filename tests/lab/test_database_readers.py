@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.observe.disks import disk_at
+from nornir_etcd.observe.disks import read_wal_folder
 from tests.contract.releases import newer_patch, older_minor
 from tests.lab.databases import SMALL, fragment
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
@@ -54,7 +54,7 @@ def assert_readers_agree(workspace: Workspace, stage: str) -> None:
     members = json.loads(lab.run(NODES[0], f"{ETCDCTL} member list -w json").stdout)["members"]
     with workspace.nornir() as nr:
         for host in nr.inventory.hosts.values():
-            disk = disk_at(host, nr.config, "/var/lib/etcd/member/wal", 30)
+            disk = read_wal_folder(host, nr.config, "/var/lib/etcd/member/wal", 30)
             assert not disk.log.damage
             assert {member.id for member in disk.members} == {member["ID"] for member in members}
 

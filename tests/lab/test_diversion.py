@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import clusters_in
-from nornir_etcd.apply.data.diversion import TABLE, diverted
+from nornir_etcd.apply.data.diversion import TABLE, divert_clients
 from nornir_etcd.apply.task_host import member_state
 from tests.faults.faults import wait_for
 from tests.lab.workspace import ETCDCTL, Workspace
@@ -67,7 +67,7 @@ def test_clients_are_cut_and_refused_until_the_block_or_the_script_ends(fresh_la
         gateway = lab.run("node-1", f"ss -Htn state established sport = :2379 and dst {member.address}").stdout
         ports = [int(line.rpartition(":")[2]) for line in gateway.splitlines()]
         free = filter(is_free, ports)  # tests beside this one may use that number on the machine; then any will do
-        with diverted(task, member, lambda: own.append(connect(source_port=next(free, 0)))) as problem:
+        with divert_clients(task, member, lambda: own.append(connect(source_port=next(free, 0)))) as problem:
             assert problem == ""
             wait_for(lambda: not is_open(client), "the client is cut")
             assert (is_open(own[0]), is_open(peer)) == (True, True)
@@ -79,18 +79,18 @@ def test_clients_are_cut_and_refused_until_the_block_or_the_script_ends(fresh_la
         assert not has_rules()
         lab.run("node-1", f"{ETCDCTL} get x")
 
-        with diverted(task, member, connect):
+        with divert_clients(task, member, connect):
             script = "$(ps -o ppid= -p $(pgrep -fx 'timeout 600 cat'))"
             wait_for(lambda: not lab.run("node-1", "pgrep -fx 'timeout 600 cat'", check=False).returncode, "it waits")
             lab.run("node-1", f"kill -KILL {script}")
             wait_for(lambda: not has_rules(), "its guard removes the rules")
-        with diverted(task, member, connect):
+        with divert_clients(task, member, connect):
             task.host.close_connections()
             wait_for(lambda: not has_rules(), "the rules end with the session")
 
         lab.run("node-1", "mount --bind /dev/null /usr/sbin/nft")
         try:
-            with diverted(task, member, connect) as problem:
+            with divert_clients(task, member, connect) as problem:
                 assert (problem, is_open(connect())) == ("the host has no nft", True)
         finally:
             lab.run("node-1", "umount /usr/sbin/nft")

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.workspace import lay_out
+from nornir_etcd.workspace import create_workspace
 from tests.lab import pages
 from tests.lab.releases import FORMER, LATER, NO_UPGRADE
 from tests.lab.runs import WAIVED
@@ -35,7 +35,7 @@ def test_a_cluster_is_deployed_renewed_upgraded_and_verified_under_a_writer(
     def passed(runbook: str) -> None:
         request.node.user_properties.append((DONE, runbook))
 
-    lay_out(tmp_path)
+    create_workspace(tmp_path)
     workspace = Workspace(fresh_lab, tmp_path)
     deploy(workspace)
     passed("deploy")

@@ -206,4 +206,4 @@ def test_the_same_files_and_lines_count_as_for_systemd(machines: Lab, case: str,
     real = (root / "run/words").read_bytes().decode().split("\0")
     read = {word.value.partition("=")[0]: word.value for word in unit.environment_variables(shown)}
     assert set(read.values()) == {variable for variable in real if variable.startswith("ETCD_")}
-    assert unit.headings(shown) == [*dict.fromkeys(unit.own_files(shown)), "/usr/bin/env"]
+    assert unit.headings(shown) == [*dict.fromkeys(unit.systemd_files(shown)), "/usr/bin/env"]

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import clusters_in
-from nornir_etcd.apply.temporary_etcd.on_controller import one_day_certificates
-from nornir_etcd.apply.undelete.search.decoder import _ETCD_FLAGS, _Program, _serving
+from nornir_etcd.apply.temporary_etcd.on_controller import write_one_day_certificates
+from nornir_etcd.apply.undelete.search.decoder import _ETCD_FLAGS, _Program, _run_second_process
 from nornir_etcd.lab.clusters import KINDS
 from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.provision import PAUSE_IMAGE
@@ -161,7 +161,9 @@ def test_the_temporary_etcd_of_undelete_has_the_members_user_and_stops_no_reboot
     urls = [f"--{kind}-client-urls=https://127.0.0.1:@PORT@" for kind in ("listen", "advertise")]
     program = _Program("etcd", layout(cluster.member("node-1").settings).find_member, [*_ETCD_FLAGS, *urls])
     try:
-        with _serving(nr.inventory.hosts["node-1"], nr.config, one_day_certificates(tmp_path), program):
+        with _run_second_process(
+            nr.inventory.hosts["node-1"], nr.config, write_one_day_certificates(tmp_path), program
+        ):
             assert workspace.finish(workspace.start("safe-to-stop", "node-1")).code == 0
             assert systemd_lab.run("node-1", "pgrep -c -u etcd -f '^/proc/self/'").stdout == "1\n"
     finally:

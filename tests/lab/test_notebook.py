@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import nbformat
 import pytest
 
-from nornir_etcd.etcd.log_entries import PROBE_GAP
+from nornir_etcd.etcd.log_entries import MAX_PROBE_GAP_SECONDS
 from tests.lab.browser import Browser
 from tests.lab.notebooks import execute_notebook, load_notebook
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
@@ -113,7 +113,7 @@ def test_in_an_incident_it_shows_the_causes_since_when_what_to_do_and_the_log(wo
     assert len(report.split()) < 300
     times = [datetime.fromisoformat(f"{text}+00:00") for text in re.findall(r"since (\S+ \S+) UTC", report)]
     assert begun <= times[1] <= datetime.now(timezone.utc)
-    assert begun - timedelta(seconds=PROBE_GAP) <= times[0] <= datetime.now(timezone.utc)
+    assert begun - timedelta(seconds=MAX_PROBE_GAP_SECONDS) <= times[0] <= datetime.now(timezone.utc)
     assert re.match(rf"log of node-\d, a peer of {dead}: ", log)
     assert port in log
 

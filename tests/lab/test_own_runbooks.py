@@ -13,7 +13,7 @@ from nornir_utils.plugins.tasks.files import write_file
 
 import nornir_etcd
 from nornir_etcd import Outcome, Run, runbook
-from nornir_etcd.checks.members.consensus import ROUND_TRIP_DUE
+from nornir_etcd.checks.members.consensus import ROUND_TRIP_DUE_SECONDS
 from nornir_etcd.tasks import etcd_status, shell
 from tests.contract.releases import newer_patch
 from tests.faults.faults import NODES, wait_for
@@ -234,7 +234,7 @@ def test_the_shipped_scripts_report_what_their_commands_do(systemd_lab: Lab, tmp
         return len(run.cluster["findings"]) == len(NODES)
 
     script(workspace, "upgrade", "--to", newer, "--rehearse-only")  # only the first one pulls the image
-    wait_for(have_measured, "all members have measured their round trips", ROUND_TRIP_DUE)
+    wait_for(have_measured, "all members have measured their round trips", ROUND_TRIP_DUE_SECONDS)
     for name, *words in (
         ("deploy",),
         ("certs",),

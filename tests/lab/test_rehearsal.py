@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import clusters_in
-from nornir_etcd.apply.temporary_etcd.host_scripts import IN_MEMORY
+from nornir_etcd.apply.temporary_etcd.host_scripts import MEMORY_FOLDER_PREFIX
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.report.exit_codes import NOT_CHECKED
@@ -155,7 +155,7 @@ def test_hosts_keep_nothing_if_the_controller_is_killed(workspace: Workspace) ->
     node = workspace.lab.node("node-1")
     before = node.run(LEFT).stdout
     process = workspace.start("backup", "check", "--rehearse")
-    node.run(f"until [ -d {IN_MEMORY}-*/run/data ]; do sleep 0.01; done")
+    node.run(f"until [ -d {MEMORY_FOLDER_PREFIX}-*/run/data ]; do sleep 0.01; done")
     os.kill(process.pid, signal.SIGKILL)
     process.wait(10)
     node.run("while pgrep -f 'rehearsa[l]'; do sleep 0.1; done")

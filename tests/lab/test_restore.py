@@ -14,7 +14,7 @@ from nornir import InitNornir
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.model.backup_manifest import BackupManifest
-from nornir_etcd.plan.data.restoration import BUMP
+from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from tests.contract.backups import database
 from tests.faults.boundaries import Watched
 from tests.faults.faults import wait_for
@@ -140,7 +140,7 @@ def test_all_members_get_the_backup_while_clients_are_stopped_and_revisions_only
     wait_for(lambda: len(apiserver.starts(lab, NODE)) == 2 and apiserver.counter(lab, NODE) >= 5, "it writes again")
     revisions = [int(line.text.rpartition("=")[2]) for line in apiserver.log(lab, NODE) if "revision=" in line.text]
     assert revisions == sorted(set(revisions))
-    assert revisions[-1] > BUMP
+    assert revisions[-1] > REVISION_BUMP
     # A watch that continues where it was must be told that it has missed something.
     watch = lab.run(NODE, f"timeout 10 {ETCDCTL} watch --rev={manifest.revision + 2} after 2>&1", check=False)
     assert "required revision has been compacted" in watch.stdout

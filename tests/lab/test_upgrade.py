@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.backups.archive import fetch
-from nornir_etcd.backups.catalogue import backup_manifest_of, backups
+from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_manifest
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.backup_manifest import DATABASE
@@ -262,10 +262,10 @@ def test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_
 
     folder = tmp_path / "backups/single"
     store = FolderStore(tmp_path / "backups")
-    (backup,) = backups(store, "single")
+    (backup,) = list_complete_backups(store, "single")
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
     assert {stat.S_IMODE(path.stat().st_mode) for path in folder.iterdir()} == {0o600}
-    found = fetch(store, backup_manifest_of(store, backup), None, tmp_path / "unpacked", lambda _: None)
+    found = fetch(store, read_backup_manifest(store, backup), None, tmp_path / "unpacked", lambda _: None)
     with restore(found[DATABASE], programs(later, tmp_path), tmp_path / "restored") as cluster:
         cluster.wait_healthy()
         with client_of(cluster) as client:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.planner import plan
-from nornir_etcd.runbooks.calling import described
+from nornir_etcd.runbooks.calling import describe_call
 from nornir_etcd.runbooks.catalogue import commands
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def command_of(name: str, **arguments: Any) -> Command:
     """Return what the function of this name does with these arguments."""
-    return described(commands()[name], None, **arguments)
+    return describe_call(commands()[name], None, **arguments)
 
 
 APISERVERS = command_of("apiservers")
@@ -40,12 +40,12 @@ UPGRADE = command_of("upgrade")
 
 def desired_by(
     command: Command, cluster: Cluster, definitions: Mapping[str, str], scope: frozenset[str], now: datetime
-) -> Desired:
+) -> DesiredState:
     """Return the expected state with the inputs of a command."""
-    return Desired(cluster, definitions, scope, now).with_inputs(*command.inputs)
+    return DesiredState(cluster, definitions, scope, now).with_inputs(*command.inputs)
 
 
-def plan_of(command: Command, desired: Desired, observation: ClusterObservation, store: StoreContent) -> Plan:
+def plan_of(command: Command, desired: DesiredState, observation: ClusterObservation, store: StoreContent) -> Plan:
     """Return what the planner of a command plans."""
     assert command.plans is not None
     return plan(command.plans, desired, observation, store)

@@ -14,7 +14,7 @@ from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
-from nornir_etcd.report.outputs import FORMS
+from nornir_etcd.report.outputs import RENDERERS
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World
 from tests.unit.checks.seen import check
@@ -72,7 +72,7 @@ def hold(world: World, seen: HostObservation, endpoint: EndpointObservation | No
         expected = desired_by(command, world.cluster, world.expected, world.names, NOW)
         refusals += as_lines(plan_of(command, expected, observation, world.store).refusals)
     report = reported(world, observation, refusals)
-    for form in FORMS.values():
+    for form in RENDERERS.values():
         form(report)
 
 

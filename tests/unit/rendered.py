@@ -23,7 +23,7 @@ def render(member: Member, cluster: Cluster, **arguments: Any) -> str:
 
 
 def expected_text(member: MemberState, cluster: Cluster, **arguments: Any) -> str:
-    return expected.expected_text(_with_host(member), member, cluster, **arguments)
+    return expected.render_definition(_with_host(member), member, cluster, **arguments)
 
 
 def _with_host(member: Member) -> Nornir:

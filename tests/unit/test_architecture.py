@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from functools import reduce
 from importlib import import_module
 from pathlib import Path
@@ -10,7 +11,6 @@ from pathlib import Path
 import pytest
 
 import nornir_etcd
-from collections import Counter
 from tests.unit.source_files import MODULES
 
 PACKAGE = Path(nornir_etcd.__file__).parent

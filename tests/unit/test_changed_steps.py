@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from nornir_etcd.apply.steps import _Running, step_report
+from nornir_etcd.apply.steps import _RunningStep, step_report
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Step
 from nornir_etcd.report.model import StepStatus
@@ -28,6 +28,6 @@ CONTEXT: Any = None
 )
 def test_only_a_step_that_is_done_knows_whether_it_has_changed_something(action: Action, *, changed: bool) -> None:
     step = Step("node-1", action, "a reason")
-    assert _Running(step, CONTEXT, StepStatus.DONE).report().changed is changed
-    assert _Running(step, CONTEXT, StepStatus.FAILED).report().changed is None
+    assert _RunningStep(step, CONTEXT, StepStatus.DONE).report().changed is changed
+    assert _RunningStep(step, CONTEXT, StepStatus.FAILED).report().changed is None
     assert step_report(step).changed is None

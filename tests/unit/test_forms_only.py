@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 import nornir_etcd
-from nornir_etcd.deployment.modes import FORMS
+from nornir_etcd.deployment.modes import DEPLOY_MODES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 PACKAGE = Path(nornir_etcd.__file__).parent
 MAY_ASK = {"deployment", "settings", "adoption"}
 """Besides the forms: what checks the variable, and what finds out its value."""
-CLASSES = {form.__name__ for form in FORMS.values()}
+CLASSES = {form.__name__ for form in DEPLOY_MODES.values()}
 MODES = {"etcd_deploy_mode", "mode", "other_mode"}
 
 
@@ -38,7 +38,7 @@ def questions(source: str) -> Iterator[int]:
             names = names_in(*node.args[1:])
         else:
             continue
-        if names & CLASSES or (names & MODES and names & FORMS.keys()):
+        if names & CLASSES or (names & MODES and names & DEPLOY_MODES.keys()):
             yield node.lineno
 
 

@@ -23,9 +23,9 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.report.console import print_report
 from tests.effort import EVERY, examples
 from tests.unit.builders import deployed
+from tests.unit.deployment.files.pod_samples import FLAGS, KUBEADM, TRUST
 from tests.unit.hostile import BOMBS, PARTS, hold, host, reported, texts
 from tests.unit.program import ROOT
-from tests.unit.texts.pod_samples import FLAGS, KUBEADM, TRUST
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -157,18 +157,18 @@ def test_nothing_of_a_host_steers_a_terminal(capsys: pytest.CaptureFixture[str])
 
 BOMBER = """
 import os, resource, sys, traceback
-from nornir_etcd.observe.containers import LINE, LINES
-from nornir_etcd.deployment.files.pod import SIZE_LIMIT
-from nornir_etcd.etcd.log import damage, unnamed_addresses
+from nornir_etcd.observe.containers import MAX_LINE_CHARACTERS, MAX_LOG_LINES
+from nornir_etcd.deployment.files.pod import MAX_FILE_BYTES
+from nornir_etcd.etcd.log import find_damage, rejected_peer_addresses
 from tests.unit import hostile
 from tests.unit.builders import deployed
 
 def throw(bomb):
     hostile.hold(world, hostile.host(world, {part: (0, bomb, bomb) for part in hostile.PARTS}))
-    bomb = bomb[: SIZE_LIMIT + 1]  # of a file no more is read
+    bomb = bomb[: MAX_FILE_BYTES + 1]  # of a file no more is read
     hostile.hold(world, hostile.host(world, {part: (0, bomb, bomb) for part in hostile.texts(world)}))
-    log = [f"panic: {bomb}"[:LINE]] * LINES
-    damage(log), unnamed_addresses(log)
+    log = [f"panic: {bomb}"[:MAX_LINE_CHARACTERS]] * MAX_LOG_LINES
+    find_damage(log), rejected_peer_addresses(log)
 
 world = deployed(3)
 hostile.hold(world, world.observe().hosts["master-1"])

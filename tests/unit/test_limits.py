@@ -208,7 +208,7 @@ def test_each_excess_is_one_line_with_its_limit(results: dict[str, Done]) -> Non
 
 @pytest.mark.costly
 def test_what_is_just_within_the_limits_is_loaded(tmp_path: Path) -> None:
-    create(tmp_path, {"groups.yaml": chain(groups.MAX_CHAIN), "defaults.yaml": nested(yaml_limits.MAX_DEPTH)})
+    create(tmp_path, {"groups.yaml": chain(groups.MAX_GROUP_DEPTH), "defaults.yaml": nested(yaml_limits.MAX_DEPTH)})
     host = load_workspace(tmp_path).inventory.hosts["node-1"]
-    assert len(host.extended_groups()) == groups.MAX_CHAIN
+    assert len(host.extended_groups()) == groups.MAX_GROUP_DEPTH
     assert json.dumps(host["data"]).count("{") == yaml_limits.MAX_DEPTH - 2

@@ -10,9 +10,9 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from nornir_etcd.report import figures
-from nornir_etcd.settings.problems import shortened
-from nornir_etcd.util.lists import items_in
-from nornir_etcd.util.quantities import DAY, MILLISECOND, bytes_in, number_in, percent_in, seconds_in
+from nornir_etcd.settings.problems import short_repr
+from nornir_etcd.util.lists import split_items
+from nornir_etcd.util.quantities import DAY, MILLISECOND, parse_bytes, parse_number, parse_percent, parse_seconds
 from tests.effort import examples
 
 SPACES = ("", " ", "\N{NO-BREAK SPACE}", "\N{NARROW NO-BREAK SPACE}", "\t")
@@ -47,7 +47,7 @@ NOTHING = (
     ],
 )
 def test_a_size_is_read_as_in_kubernetes(value: object, count: int | None) -> None:
-    assert bytes_in(value) == count
+    assert parse_bytes(value) == count
 
 
 @pytest.mark.parametrize(
@@ -62,16 +62,16 @@ def test_a_size_is_read_as_in_kubernetes(value: object, count: int | None) -> No
     ],
 )
 def test_a_duration_needs_its_unit(value: object, seconds: Fraction | None) -> None:
-    assert seconds_in(value) == seconds
+    assert parse_seconds(value) == seconds
 
 
 def test_only_a_bare_number_gets_the_unit_of_its_place() -> None:
-    assert [seconds_in(value, MILLISECOND) for value in (5000, "5e3", "5s")] == [5, 5, 5]
+    assert [parse_seconds(value, MILLISECOND) for value in (5000, "5e3", "5s")] == [5, 5, 5]
 
 
-@pytest.mark.parametrize("value", NOTHING, ids=shortened)
+@pytest.mark.parametrize("value", NOTHING, ids=short_repr)
 def test_no_reader_guesses(value: object) -> None:
-    assert [number_in(value), bytes_in(value), seconds_in(value, DAY), percent_in(value)] == [None] * 4
+    assert [parse_number(value), parse_bytes(value), parse_seconds(value, DAY), parse_percent(value)] == [None] * 4
 
 
 @pytest.mark.costly
@@ -80,27 +80,27 @@ def test_no_reader_guesses(value: object) -> None:
 @example("1G\u0130")
 @examples(5000)
 def test_anything_is_read_or_not_and_a_unit_is_never_negative(value: object) -> None:
-    assert (bytes_in(value) or 0) >= 0
-    assert (seconds_in(value) or 0) >= 0
-    assert number_in(value) in {None, percent_in(value)}
+    assert (parse_bytes(value) or 0) >= 0
+    assert (parse_seconds(value) or 0) >= 0
+    assert parse_number(value) in {None, parse_percent(value)}
 
 
 @given(st.integers(0, 10**12), st.sampled_from(SPACES))
 def test_any_space_may_stand_before_a_unit(number: int, space: str) -> None:
-    assert bytes_in(f"{number}{space}MiB") == number * 2**20
-    assert seconds_in(f"{number}{space}d") == number * DAY
-    assert percent_in(f"{number}{space}%") == number
+    assert parse_bytes(f"{number}{space}MiB") == number * 2**20
+    assert parse_seconds(f"{number}{space}d") == number * DAY
+    assert parse_percent(f"{number}{space}%") == number
 
 
 @given(st.integers(1, 2**45))
 def test_a_size_from_a_report_can_be_typed(count: int) -> None:
-    assert bytes_in(figures.size(count)) == pytest.approx(count, rel=0.01)
+    assert parse_bytes(figures.size(count)) == pytest.approx(count, rel=0.01)
 
 
 @given(st.lists(st.text("ab1-.:[]*", min_size=1)), st.text(", \n\xa0", min_size=1), st.integers(0, 5))
 def test_a_list_keeps_every_item_however_it_is_separated(items: list[str], separator: str, cut: int) -> None:
-    assert items_in(separator + separator.join(items[:cut]), separator.join(items[cut:]) + separator) == items
+    assert split_items(separator + separator.join(items[:cut]), separator.join(items[cut:]) + separator) == items
 
 
 def test_items_with_a_known_start_may_have_separators_in_them() -> None:
-    assert items_in("/a,b c, /d\n/e,", start="/") == ["/a,b c", "/d", "/e"]
+    assert split_items("/a,b c, /d\n/e,", start="/") == ["/a,b c", "/d", "/e"]

@@ -14,7 +14,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.gate.dangers import DANGERS
 from nornir_etcd.report.advised_commands import COMMAND, with_options
 from nornir_etcd.report.model import ClusterReport, Outcome
-from nornir_etcd.report.parts import combined
+from nornir_etcd.report.parts import merge_reports
 from nornir_etcd.report.refusal import refusal_fields
 
 PACKAGE = Path(nornir_etcd.__file__).parent
@@ -73,7 +73,7 @@ def test_refused_locks_keep_their_fields_in_another_process() -> None:
 def test_combined_parts_keep_lines_and_data_in_the_same_order() -> None:
     other = Refusal("upgrade.apart", "", "versions")
     state = ClusterReport(name="example", outcome=Outcome.CHECKED, members=[])
-    report = combined([refused(LOST), refused(other, LOST)], state, [])
+    report = merge_reports([refused(LOST), refused(other, LOST)], state, [])
     assert report.refusals == [str(LOST), "versions"]
     assert [(part.code, part.host) for part in report.refused] == [("quorum.lost", "node-1"), (other.code, "example")]
 

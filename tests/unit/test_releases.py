@@ -25,7 +25,7 @@ from nornir_etcd.apply.locks.holder import Holder, read_holder
 from nornir_etcd.cli import last_run
 from nornir_etcd.exceptions import BackupError, NornirEtcdError, PkiError, SnapshotError
 from nornir_etcd.report.document import from_json
-from nornir_etcd.workspace import lay_out
+from nornir_etcd.workspace import create_workspace
 from tests import public
 from tests.mentions import Mentions
 from tests.unit.folders import files_of
@@ -168,7 +168,7 @@ def test_its_reports_are_read_shown_and_compared(workspace: Path) -> None:
 def test_all_that_its_commands_have_reported_is_read(workspace: Path) -> None:
     """The reports of --only-changes, too: otherwise every known problem would be mailed again."""
     for path in workspace.glob("*.json"):
-        assert last_run.read(path) is not None, path.name
+        assert last_run.read_last_report(path) is not None, path.name
         shown = run(PROGRAM, "report", "show", path.name, cwd=workspace)
         assert (shown.code, shown.err) == (0, ""), path.name
 
@@ -207,7 +207,7 @@ def test_init_offers_what_is_new_and_keeps_what_a_person_has_changed(workspace: 
             file.write(text)
     (workspace / "notebooks" / "ops.ipynb").unlink()  # removing is a change, too
     (workspace / "runbooks" / "verify.py").chmod(0o755)
-    lay_out(tmp_path / "today")
+    create_workspace(tmp_path / "today")
     before = files_of(workspace)
     today = files_of(tmp_path / "today")
     shipped = today.keys() & RELEASED  # a release may have had files that this version no longer writes

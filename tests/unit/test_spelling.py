@@ -14,15 +14,15 @@ from nornir.plugins.runners import ThreadedRunner
 
 from nornir_etcd import load_workspace, verify
 from nornir_etcd.engine import reading
-from nornir_etcd.engine.isolation import isolated
+from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.exceptions import InventoryError, argument
-from nornir_etcd.spelling import spelled_as_options
+from nornir_etcd.spelling import use_option_names
 from nornir_etcd.util.threads import ThreadPool
-from nornir_etcd.workspace import lay_out
+from nornir_etcd.workspace import create_workspace
 from tests.mentions import Mentions
 from tests.unit.builders import deployed
+from tests.unit.engine.hosts import whole
 from tests.unit.program import run
-from tests.unit.run.hosts import whole
 from tests.unit.source_files import MODULES
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ def spelling(*_: object) -> str:
 
 @pytest.mark.costly
 def test_a_python_call_after_a_command_names_arguments(tmp_path: Path) -> None:
-    lay_out(tmp_path)
+    create_workspace(tmp_path)
     done = run(sys.executable, "-c", COMMAND_THEN_PYTHON, cwd=tmp_path)
     command_hosts, command_config = done.err.splitlines()
     python_hosts, python_config = done.out.splitlines()
@@ -65,10 +65,10 @@ def test_a_python_call_after_a_command_names_arguments(tmp_path: Path) -> None:
 
 
 def test_a_block_adds_to_the_outer_one_and_leaves_nothing_behind_after_an_error(tmp_path: Path) -> None:
-    with spelled_as_options(OPTIONS):
-        with spelled_as_options({"config": "-c"}):
+    with use_option_names(OPTIONS):
+        with use_option_names({"config": "-c"}):
             assert spelling() == "--no-ssh"
-        with pytest.raises(InventoryError, match=r"with -c$"), spelled_as_options({"config": "-c"}):
+        with pytest.raises(InventoryError, match=r"with -c$"), use_option_names({"config": "-c"}):
             load_workspace(tmp_path / "nothing")
         assert argument("config") == "config"
     assert spelling() == "ssh=False"
@@ -78,7 +78,7 @@ def test_calls_at_the_same_time_keep_their_own_spelling() -> None:
     both = threading.Barrier(2, timeout=60)
 
     def call(options: dict[str, str]) -> str:
-        with spelled_as_options(options):
+        with use_option_names(options):
             both.wait()
             name = spelling()
             both.wait()
@@ -90,14 +90,14 @@ def test_calls_at_the_same_time_keep_their_own_spelling() -> None:
 
 def test_a_thread_of_a_pool_has_the_spelling_of_each_caller() -> None:
     with ThreadPool(1) as pool:
-        with spelled_as_options(OPTIONS):
+        with use_option_names(OPTIONS):
             assert pool.submit(spelling).result() == "--no-ssh"
         assert pool.submit(spelling).result() == "ssh=False"
 
 
 def test_tasks_of_a_run_have_its_spelling() -> None:
     caller = whole().with_runner(ThreadedRunner(3))
-    with spelled_as_options(OPTIONS), isolated(caller, caller.inventory.hosts.values()) as nr:
+    with use_option_names(OPTIONS), isolated_nornir(caller, caller.inventory.hosts.values()) as nr:
         results = nr.run(task=spelling)
     assert [(result.name, result.result) for result in results.values()] == [("spelling", "--no-ssh")] * 3
 
@@ -115,7 +115,7 @@ def test_the_thread_of_a_cluster_has_the_spelling_of_the_command(
         return "\n".join(verify(whole(), ssh=False, executor=executor).clusters[0].notes)
 
     with ThreadPoolExecutor(1) if has_own_pool else nullcontext() as executor:
-        with spelled_as_options(OPTIONS):
+        with use_option_names(OPTIONS):
             assert "(--no-ssh)" in notes(executor)
         assert "(ssh=False)" in notes(executor)
 

@@ -43,7 +43,7 @@ def test_ones_own_links_are_followed_and_stay_links(tmp_path: Path) -> None:
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
 def test_a_text_is_the_same_however_it_was_saved(encoding: str, end: str) -> None:
-    assert textfile.decoded(f"Zürich{end}two{end}".encode(encoding), "file") == "Zürich\ntwo\n"
+    assert textfile.decode_text(f"Zürich{end}two{end}".encode(encoding), "file") == "Zürich\ntwo\n"
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_a_text_is_the_same_however_it_was_saved(encoding: str, end: str) -> Non
 )
 def test_another_encoding_is_named_with_its_line(content: bytes, found: str) -> None:
     with pytest.raises(InventoryError, match=found):
-        textfile.decoded(content, "file")
+        textfile.decode_text(content, "file")
 
 
 @pytest.mark.parametrize("kind", ["safe", "rt"])

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.apply.trial_start.alone import alone
+from nornir_etcd.apply.trial_start.alone import trial_invocation
 from nornir_etcd.deployment.files.arguments import variable_name
 from nornir_etcd.deployment.files.invocation import Invocation
 
@@ -24,7 +24,7 @@ FLAGS = {
 
 
 def check_alone(invocation: Invocation) -> None:
-    trial = alone(invocation, "/trial", lambda _: True)
+    trial = trial_invocation(invocation, "/trial", lambda _: True)
     flags = trial.flags()
     assert not [word for word in ("real", "10.0.0.", "fd00", "existing") if word in repr(trial)]
     assert (flags["data-dir"], flags["wal-dir"]) == ("/trial/data", "/trial/wal")
@@ -57,4 +57,4 @@ def test_a_configuration_file() -> None:
     ],
 )
 def test_what_etcd_would_reject_stays(word: str) -> None:
-    assert word in alone(Invocation(("etcd", word)), "/trial", lambda host: host == "10.0.0.1").words
+    assert word in trial_invocation(Invocation(("etcd", word)), "/trial", lambda host: host == "10.0.0.1").words

@@ -10,8 +10,8 @@ import pytest
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.observation import DataDirectory
-from nornir_etcd.model.state import cluster_state, without_replaced
-from nornir_etcd.plan.data.restoration import BUMP
+from nornir_etcd.model.state import cluster_state, discard_replaced_answers
+from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.problems import headline
@@ -76,7 +76,7 @@ def returned(  # noqa: PLR0913 - one keyword for each situation
     seen = world.observe()
     for name, endpoint in seen.endpoints.items():
         if not isinstance(endpoint.status, Unknown):  # a recovery raises the revision
-            seen.endpoints[name] = endpoint._replace(status=endpoint.status._replace(revision=BUMP + 7))
+            seen.endpoints[name] = endpoint._replace(status=endpoint.status._replace(revision=REVISION_BUMP + 7))
     has_quorum = len(back) >= quorum(size)
     for number in back:
         name = f"master-{number}"
@@ -89,7 +89,7 @@ def returned(  # noqa: PLR0913 - one keyword for each situation
             members=MemberList(LOST, number, entries),
             read_seconds=0.004 if has_quorum else Unknown("context deadline exceeded"),
         )
-    world.seen = replace(seen, endpoints=without_replaced(seen.hosts, seen.endpoints))
+    world.seen = replace(seen, endpoints=discard_replaced_answers(seen.hosts, seen.endpoints))
     return world
 
 

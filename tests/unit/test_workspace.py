@@ -16,7 +16,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import apiserver_request, client_request, issue, member_request
 from nornir_etcd.signers.store import CertificateStore
-from nornir_etcd.workspace import lay_out
+from nornir_etcd.workspace import create_workspace
 from tests.mentions import Mentions
 from tests.unit.folders import files_of
 from tests.unit.program import PROGRAM, ROOT, run
@@ -58,7 +58,7 @@ def test_init_lays_out_the_whole_workspace_and_shows_what_is_next(tmp_path: Path
 
 
 def test_git_takes_neither_keys_nor_backups_of_a_workspace(tmp_path: Path) -> None:
-    lay_out(tmp_path)
+    create_workspace(tmp_path)
     laid_out = {name for name in files_of(tmp_path) if not name.endswith(".gitignore")}
     authority = make_authority("ca", now=datetime.now(timezone.utc))
     CertificateStore(tmp_path / "certs" / "example").write_authority(authority)
@@ -73,7 +73,7 @@ def test_git_takes_neither_keys_nor_backups_of_a_workspace(tmp_path: Path) -> No
 
 @pytest.mark.costly
 def test_a_workspace_that_was_laid_out_is_one_that_the_program_takes(tmp_path: Path) -> None:
-    lay_out(tmp_path)
+    create_workspace(tmp_path)
     done = run(PROGRAM, "deploy", "--hosts", "nobody", cwd=tmp_path)
     assert done.code == 2
     assert done.err == Mentions("error: --hosts:", "nobody", "master-1, master-2, master-3", lines=1)
@@ -106,11 +106,11 @@ def test_another_project_with_a_file_of_the_same_name_is_no_workspace(tmp_path: 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_files_that_only_an_editor_or_git_changed_on_windows_count_as_unchanged(tmp_path: Path, encoding: str) -> None:
-    lay_out(tmp_path)
+    create_workspace(tmp_path)
     own = workspace.templates(tmp_path)
     for path in (tmp_path / "config.yaml", tmp_path / "templates" / "etcd.yaml.j2"):
         path.write_text(path.read_text(encoding="utf-8"), encoding=encoding, newline="\r\n")
-    assert workspace.offer(tmp_path) == workspace.Offer({}, {}, [])
+    assert workspace.plan_update(tmp_path) == workspace.WorkspaceUpdate({}, {}, [])
     assert workspace.templates(tmp_path) == own
 
 
@@ -141,7 +141,7 @@ def test_a_layout_that_cannot_be_finished_takes_back_what_it_wrote(
     while len(str(deep)) < 3900:  # config.yaml still fits into the longest path there is (4096), the other does not
         deep /= "d" * 100
     with pytest.raises(InventoryError, match="File name too long"):
-        lay_out(deep)
+        create_workspace(deep)
     assert not (deep / "config.yaml").exists()
 
 
@@ -149,7 +149,7 @@ def test_a_layout_that_cannot_be_finished_takes_back_what_it_wrote(
 def used(tmp_path: Path) -> Path:
     """A workspace with certificates of every kind, and what else people have in one."""
     folder = tmp_path / "used"
-    lay_out(folder)
+    create_workspace(folder)
     now = datetime.now(timezone.utc)
     authority = make_authority("ca", now=now)
     store = CertificateStore(folder / "certs" / "example")
@@ -286,7 +286,7 @@ def test_a_workspace_that_deploys_is_not_written_over_with_one_that_verifies(use
     assert done.code == 2
     assert Mentions("certs/example/ca-key.pem:", "private key", "client's") in done.err.splitlines()
     assert {**files_of(used), "nornir.log": b""} == {**before, "nornir.log": b""}
-    lay_out(tmp_path / "new")
+    create_workspace(tmp_path / "new")
     done = run(PROGRAM, "init", "../his", "--to-verify", cwd=tmp_path / "new")
     assert (done.code, done.err.count("\n")) == (2, 1)
     assert Mentions("client certificate", "missing", "`nornir-etcd certs`") in done.err.splitlines()

@@ -2,7 +2,7 @@
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.apiserver.configure import place_apiserver_files, replace_etcd_servers, write_apiserver_manifest
 from nornir_etcd.apply.kubeadm_config import update_kubeadm_servers
 from nornir_etcd.plan.actions import Action
@@ -15,7 +15,7 @@ from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
     proof="the files are read again and are those of the controller's folder",
     undo="place the former files again; an API server reads its certificate at every connection",
 )
-def _place_apiserver_files(task: Task, work: Work) -> Result:
+def _place_apiserver_files(task: Task, work: StepWork) -> Result:
     """Copy the API server's client certificate to the host."""
     return place_apiserver_files(task, work.cluster, work.observation)
 
@@ -27,7 +27,7 @@ def _place_apiserver_files(task: Task, work: Work) -> Result:
     proof="a new container runs, and reports that it is ready, if it can be asked",
     undo="write the former manifest again, which is kept in the folder above",
 )
-def _replace_apiserver(task: Task, work: Work) -> Result:
+def _replace_apiserver(task: Task, work: StepWork) -> Result:
     """Rewrite the API server's manifest with other certificate files or other etcd endpoints."""
     if work.step.action is Action.REPLACE_APISERVER:
         return write_apiserver_manifest(task, work.cluster)
@@ -42,6 +42,6 @@ def _replace_apiserver(task: Task, work: Work) -> Result:
     proof="the API server has accepted the ConfigMap",
     undo="remove etcd-servers from apiServer.extraArgs in the ConfigMap kubeadm-config",
 )
-def _update_kubeadm_servers(task: Task, work: Work) -> Result:
+def _update_kubeadm_servers(task: Task, work: StepWork) -> Result:
     """Write the members into the ConfigMap kubeadm-config, as the endpoints of API servers."""
     return update_kubeadm_servers(task, work.cluster)

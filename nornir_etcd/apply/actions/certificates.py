@@ -4,7 +4,7 @@ from datetime import datetime, timezone
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.certificates import issue
 from nornir_etcd.apply.certificates.existing import place_renewed, renew_existing
 from nornir_etcd.apply.certificates.place import place_files
@@ -20,7 +20,7 @@ from nornir_etcd.signers.store import store_of
     proof="the CA is read again and matches its key",
     undo="remove the CA from the controller's folder before it is used",
 )
-def _make_first_ca(work: Work) -> None:
+def _make_first_ca(work: StepWork) -> None:
     """Create a cluster's first CA, either for the whole cluster or for etcd alone."""
     make = issue.make_ca if work.step.action is Action.MAKE_CA else issue.make_etcd_ca
     make(work.cluster)
@@ -32,7 +32,7 @@ def _make_first_ca(work: Work) -> None:
     proof="the new CA is read again and matches its key",
     undo="take the new CA out of trust.json, and run `nornir-etcd deploy`",
 )
-def _add_ca(work: Work) -> None:
+def _add_ca(work: StepWork) -> None:
     """Begin a CA rotation: also trust a new CA, which belongs to etcd alone."""
     issue.make_etcd_ca(work.cluster)
 
@@ -43,7 +43,7 @@ def _add_ca(work: Work) -> None:
     proof="the folder names the CA that signs",
     undo="name the former CA as the one that signs in trust.json, and run `nornir-etcd deploy`",
 )
-def _switch_signer(work: Work) -> None:
+def _switch_signer(work: StepWork) -> None:
     """Continue a CA rotation: sign all further certificates with the new CA."""
     store_of(work.cluster).switch_signer(now=datetime.now(tz=timezone.utc))
 
@@ -54,7 +54,7 @@ def _switch_signer(work: Work) -> None:
     proof="the folder names the CAs that are trusted",
     undo="name both CAs as trusted in trust.json, and run `nornir-etcd deploy`",
 )
-def _retire_ca(work: Work) -> None:
+def _retire_ca(work: StepWork) -> None:
     """End a CA rotation: the old CA is no longer trusted. Its files stay."""
     store_of(work.cluster).retire_previous_ca()
 
@@ -65,7 +65,7 @@ def _retire_ca(work: Work) -> None:
     proof="the certificate is read again, matches its key and is signed by the CA",
     undo="none needed: nothing is served until it is placed on a host",
 )
-def _issue_client(work: Work) -> None:
+def _issue_client(work: StepWork) -> None:
     """Issue the controller's client certificate."""
     issue.issue_client(work.cluster)
 
@@ -77,7 +77,7 @@ def _issue_client(work: Work) -> None:
     proof="the certificate is read again, matches its key and is signed by the CA",
     undo="none needed: nothing is served until it is placed on a host",
 )
-def _issue(task: Task, work: Work) -> Result:
+def _issue(task: Task, work: StepWork) -> Result:
     """Issue the certificates of a host's member, or the client certificate of its API server."""
     renewal = work.desired.get(Renewal, default=Renewal())
     if work.step.action is Action.ISSUE_APISERVER:
@@ -94,7 +94,7 @@ def _issue(task: Task, work: Work) -> Result:
     proof="the files are read again and are those of the controller's folder; a member that runs serves them",
     undo="place the former files again; etcd reads leaf files at every handshake",
 )
-def place_member_files(task: Task, work: Work) -> Result:
+def place_member_files(task: Task, work: StepWork) -> Result:
     """Copy certificates to the host, to the paths of the tool that built the cluster.
 
     For a first start, also prepare the data directory.

@@ -2,8 +2,8 @@
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.actions.work import Work, carries_out
-from nornir_etcd.apply.apiserver.end import restarting
+from nornir_etcd.apply.actions.work import StepWork, carries_out
+from nornir_etcd.apply.apiserver.end import prepare_restart
 from nornir_etcd.apply.deployment.await_member import await_learner, await_member, await_restart, pull_image
 from nornir_etcd.apply.deployment.move import move_back, move_member
 from nornir_etcd.apply.deployment.take_out import put_manifest_back
@@ -18,7 +18,7 @@ from nornir_etcd.plan.actions import Action
     proof="the runtime lists the image",
     undo="none needed: an image that is not used does nothing",
 )
-def _pull_image(task: Task, work: Work) -> Result:
+def _pull_image(task: Task, work: StepWork) -> Result:
     """Pull the expected image."""
     return pull_image(task, work.cluster)
 
@@ -29,7 +29,9 @@ def _pull_image(task: Task, work: Work) -> Result:
     proof="a new container runs, and the member answers a linearizable read",
     undo="put the former manifest or unit back; after a first start, remove it: the data stays as it is",
 )
-def start_member(task: Task, work: Work, first_start: FirstStart | None = None, *, take_out: bool = False) -> Result:
+def start_member(
+    task: Task, work: StepWork, first_start: FirstStart | None = None, *, take_out: bool = False
+) -> Result:
     """Write the member's definition if it differs, and wait until the member answers.
 
     If the definition has changed, the answer must come from a newly started etcd. A member that joins a cluster starts
@@ -52,9 +54,9 @@ def start_member(task: Task, work: Work, first_start: FirstStart | None = None, 
     proof="a new container runs, and the member answers a linearizable read",
     undo="write the former manifest or unit again; the diff shows its text",
 )
-def _replace_manifest(task: Task, work: Work) -> Result:
+def _replace_manifest(task: Task, work: StepWork) -> Result:
     """Restart the member with another manifest."""
-    with restarting(task, work.cluster, work.observation) as take_out:
+    with prepare_restart(task, work.cluster, work.observation) as take_out:
         return start_member(task, work, take_out=take_out)
 
 
@@ -64,7 +66,7 @@ def _replace_manifest(task: Task, work: Work) -> Result:
     proof="the member answers a linearizable read; without a quorum, a container of it is there",
     undo="write the former manifest again, which is kept in the folder above",
 )
-def _put_manifest_back(task: Task, work: Work) -> Result:
+def _put_manifest_back(task: Task, work: StepWork) -> Result:
     """Finish an interrupted restart by moving the manifest back into the kubelet's folder."""
     return put_manifest_back(task, work.cluster, work.observation)
 
@@ -75,7 +77,7 @@ def _put_manifest_back(task: Task, work: Work) -> Result:
     proof="the former form is stopped, a run of the new one has started, and the member answers a linearizable read",
     undo="`move-back` does it: the file that started the member is kept in the folder above until it answers",
 )
-def _move_member(task: Task, work: Work) -> Result:
+def _move_member(task: Task, work: StepWork) -> Result:
     """Move the member to another deploy mode. The member keeps its data."""
     return move_member(task, work.cluster, work.observation, work.definition)
 
@@ -86,7 +88,7 @@ def _move_member(task: Task, work: Work) -> Result:
     proof="a run of the former form has started, and the member answers a linearizable read",
     undo="run the same command again",
 )
-def _move_back(task: Task, work: Work) -> Result:
+def _move_back(task: Task, work: StepWork) -> Result:
     """Roll the member back to its previous deploy mode after a failed move."""
     return move_back(task, work.cluster)
 
@@ -97,7 +99,7 @@ def _move_back(task: Task, work: Work) -> Result:
     proof="the member answers a linearizable read",
     undo="none needed: nothing is changed",
 )
-def _await_member(task: Task, work: Work) -> Result:
+def _await_member(task: Task, work: StepWork) -> Result:
     """Wait until the member answers."""
     return await_member(task, work.cluster, work.observation)
 
@@ -108,6 +110,6 @@ def _await_member(task: Task, work: Work) -> Result:
     proof="a new container runs, and the member answers a linearizable read",
     undo="none needed: nothing is changed",
 )
-def _await_restart(task: Task, work: Work) -> Result:
+def _await_restart(task: Task, work: StepWork) -> Result:
     """Wait for a member whose manifest was already changed."""
     return await_restart(task, work.cluster, work.observation)

@@ -2,7 +2,7 @@
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.data import maintenance, offline
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
@@ -15,7 +15,7 @@ from nornir_etcd.plan.data.space import nospace_alarms
     proof="the member has removed the former revisions",
     undo="none: only the backup has the former revisions",
 )
-def _compact(task: Task, work: Work) -> Result:
+def _compact(task: Task, work: StepWork) -> Result:
     """Compact etcd's history up to the step's revision."""
     return maintenance.compact(task, work.cluster.member(task.host.name), work.step.revision)
 
@@ -26,7 +26,7 @@ def _compact(task: Task, work: Work) -> Result:
     proof="the member answers a linearizable read again",
     undo="none needed: the data is the same",
 )
-def _defragment(task: Task, work: Work) -> Result:
+def _defragment(task: Task, work: StepWork) -> Result:
     """Release the free space in a member's database."""
     member = cluster_state(work.cluster, work.observation).member(task.host.name)
     return maintenance.defragment(task, member, work.step.revision, divert=work.step.diverts)
@@ -38,7 +38,7 @@ def _defragment(task: Task, work: Work) -> Result:
     proof="it has started again, and answers a linearizable read",
     undo="none needed: the data is the same, and the host starts the member however the step ends",
 )
-def _defragment_offline(task: Task, work: Work) -> Result:
+def _defragment_offline(task: Task, work: StepWork) -> Result:
     """Release the free space in the database of a member while it is stopped."""
     return offline.defragment_offline(task, cluster_state(work.cluster, work.observation), work.step.revision)
 
@@ -49,7 +49,7 @@ def _defragment_offline(task: Task, work: Work) -> Result:
     proof="the member answers a linearizable read",
     undo="none needed: the member runs as before",
 )
-def _finish_defragmentation(task: Task, work: Work) -> Result:
+def _finish_defragmentation(task: Task, work: StepWork) -> Result:
     """Start a member that an interrupted run has stopped."""
     return offline.finish_defragmentation(task, cluster_state(work.cluster, work.observation))
 
@@ -60,7 +60,7 @@ def _finish_defragmentation(task: Task, work: Work) -> Result:
     proof="etcd has confirmed it",
     undo="none needed: a member whose database is full raises the alarm again",
 )
-def _disarm_nospace(task: Task, work: Work) -> Result:
+def _disarm_nospace(task: Task, work: StepWork) -> Result:
     """Disarm the NOSPACE alarms, so that the cluster accepts writes again."""
     alarms = nospace_alarms(cluster_state(work.cluster, work.observation))
     return maintenance.disarm_nospace(task, work.cluster.member(task.host.name), alarms)

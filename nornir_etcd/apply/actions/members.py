@@ -4,7 +4,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.certificates import place_member_files
 from nornir_etcd.apply.actions.deployment import start_member
-from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.data import restore
 from nornir_etcd.apply.members import change
 from nornir_etcd.apply.members.clear import clear_member
@@ -12,7 +12,7 @@ from nornir_etcd.apply.members.keep_urls import keep_listed_urls
 from nornir_etcd.apply.members.leader import make_leader, move_leader
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import cluster_state, joining_start, live_list
+from nornir_etcd.model.state import cluster_state, joining_start, quorum_member_list
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.members.planner import Removal
 
@@ -23,7 +23,7 @@ from nornir_etcd.plan.members.planner import Removal
     proof="another member leads",
     undo="none needed: any member may lead",
 )
-def _move_leader(task: Task, work: Work) -> Result:
+def _move_leader(task: Task, work: StepWork) -> Result:
     """Move leadership to another member."""
     return move_leader(task, work.cluster, work.observation, member_id=work.step.member_id)
 
@@ -34,7 +34,7 @@ def _move_leader(task: Task, work: Work) -> Result:
     proof="the member list has it as a learner",
     undo="remove the learner; it has no vote",
 )
-def _add_learner(task: Task, work: Work) -> Result:
+def _add_learner(task: Task, work: StepWork) -> Result:
     """Add a learner to the member list."""
     return change.add_learner(task, work.cluster, peer_url=work.peer_urls)
 
@@ -45,13 +45,13 @@ def _add_learner(task: Task, work: Work) -> Result:
     proof="a container runs, and the learner answers and knows the leader",
     undo="remove the learner; it has no vote",
 )
-def _start_learner(task: Task, work: Work) -> Result:
+def _start_learner(task: Task, work: StepWork) -> Result:
     """Start a learner that is already in the member list, and wait until it answers and knows the leader.
 
     The learner's definition lists the members of the observation, so the observation must be up to date.
     """
     member = work.cluster.member(task.host.name)
-    live = live_list(work.observation)
+    live = quorum_member_list(work.observation)
     first_start = joining_start(member, live) if live else None
     if first_start is None:
         urls = sorted(url for info in live.members for url in info.peer_urls) if live else []
@@ -73,7 +73,7 @@ def _start_learner(task: Task, work: Work) -> Result:
     proof="the member list has it as a voter",
     undo="remove the member",
 )
-def _promote_member(task: Task, work: Work) -> Result:
+def _promote_member(task: Task, work: StepWork) -> Result:
     """Make a learner a voter."""
     return change.promote_member(task, work.cluster, member_id=work.step.member_id)
 
@@ -84,7 +84,7 @@ def _promote_member(task: Task, work: Work) -> Result:
     proof="its ID is not in the member list",
     undo="add a member on an empty data directory; the removed ID never comes back",
 )
-def _remove_member(task: Task, work: Work) -> Result:
+def _remove_member(task: Task, work: StepWork) -> Result:
     """Remove a member from the member list."""
     return change.remove_member(task, work.cluster, member_id=work.step.member_id)
 
@@ -95,7 +95,7 @@ def _remove_member(task: Task, work: Work) -> Result:
     proof="no container of etcd runs; its manifest or unit, certificates and data directory are gone",
     undo="the data directory is kept beside it under another name; the rest is written again",
 )
-def _clear_member(task: Task, work: Work) -> Result:
+def _clear_member(task: Task, work: StepWork) -> Result:
     """Remove static Pod and certificates, and rename the data directory."""
     purge = work.desired.get(Removal, default=Removal()).purge
     return clear_member(task, work.cluster, work.observation, certificates=True, purge=purge)
@@ -107,7 +107,7 @@ def _clear_member(task: Task, work: Work) -> Result:
     proof="no container of etcd runs, and the data directory is gone from its place",
     undo="the data directory is kept beside it under another name",
 )
-def _set_data_aside(task: Task, work: Work) -> Result:
+def _set_data_aside(task: Task, work: StepWork) -> Result:
     """Remove the static Pod, and rename the data directory."""
     keep_listed_urls(task, cluster_state(work.cluster, work.observation))
     purge = work.desired.get(Removal, default=Removal()).purge
@@ -120,7 +120,7 @@ def _set_data_aside(task: Task, work: Work) -> Result:
     proof="the member list has the new peer URL",
     undo="update it to the former peer URL",
 )
-def _update_peer_url(task: Task, work: Work) -> Result:
+def _update_peer_url(task: Task, work: StepWork) -> Result:
     """Change the peer URL of a member in the member list."""
     return change.update_peer_url(task, work.cluster, member_id=work.step.member_id, peer_url=work.peer_urls)
 
@@ -131,7 +131,7 @@ def _update_peer_url(task: Task, work: Work) -> Result:
     proof="a new container runs, and the member answers a linearizable read",
     undo="write the former manifest or unit again",
 )
-def _readdress_member(task: Task, work: Work) -> Result:
+def _readdress_member(task: Task, work: StepWork) -> Result:
     """Write the certificates and the definition for the member's new address, and wait until the member answers."""
     task.run(task=place_member_files, work=work)
     return start_member(task, work)
@@ -143,7 +143,7 @@ def _readdress_member(task: Task, work: Work) -> Result:
     proof="etcd no longer reports the alarm",
     undo="none needed: a member that is corrupt raises its own",
 )
-def _disarm_alarm(task: Task, work: Work) -> Result:
+def _disarm_alarm(task: Task, work: StepWork) -> Result:
     """Disarm the alarms of removed members."""
     if work.step.member_id:
         return restore.disarm_alarms_of_former_members(task, work.cluster)
@@ -156,6 +156,6 @@ def _disarm_alarm(task: Task, work: Work) -> Result:
     proof="the member reports that it leads",
     undo="none needed: any member may lead",
 )
-def _make_leader(task: Task, work: Work) -> Result:
+def _make_leader(task: Task, work: StepWork) -> Result:
     """Transfer leadership to the member."""
     return make_leader(task, cluster_state(work.cluster, work.observation), work.hosts)

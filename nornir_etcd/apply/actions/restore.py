@@ -5,7 +5,7 @@ from dataclasses import replace
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.deployment import start_member
-from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.data import recovery, restore
 from nornir_etcd.apply.data.backup import save_backup
 from nornir_etcd.apply.data.restore_data import fetch_backup, restore_cas, restore_snapshot
@@ -24,10 +24,12 @@ from nornir_etcd.plan.data.backup import BackupOptions
     proof="the database is complete by its own SHA-256, and the store has the whole backup",
     undo="none needed: nothing is changed on the hosts",
 )
-def _save_backup(task: Task, work: Work) -> Result:
+def _save_backup(task: Task, work: StepWork) -> Result:
     """Save a backup of the cluster."""
     accept = work.desired.get(BackupOptions, default=BackupOptions()).accept_new_line
-    return save_backup(task, work.cluster, work.observation, hosts=work.hosts, tell=work.report_progress, accept_new_line=accept)
+    return save_backup(
+        task, work.cluster, work.observation, hosts=work.hosts, tell=work.report_progress, accept_new_line=accept
+    )
 
 
 @carries_out(
@@ -36,7 +38,7 @@ def _save_backup(task: Task, work: Work) -> Result:
     proof="all files match their SHA-256, and the database matches its own",
     undo="none needed: the store is not changed, and the copy is removed at the end",
 )
-def _fetch_backup(work: Work) -> None:
+def _fetch_backup(work: StepWork) -> None:
     """Fetch a backup from the store."""
     fetch_backup(work.cluster, work.restoration, work.report_progress)
 
@@ -47,7 +49,7 @@ def _fetch_backup(work: Work) -> None:
     proof="the CAs are read again",
     undo="none needed: nothing was replaced",
 )
-def _restore_cas(work: Work) -> None:
+def _restore_cas(work: StepWork) -> None:
     """Put the CAs of the fetched backup into the controller's folder."""
     restore_cas(work.cluster)
 
@@ -58,7 +60,7 @@ def _restore_cas(work: Work) -> None:
     proof="etcd's tool has restored the snapshot into a new folder",
     undo="none needed: nothing uses the folder yet, and the next restore removes it",
 )
-def _restore_data(task: Task, work: Work) -> Result:
+def _restore_data(task: Task, work: StepWork) -> Result:
     """Restore the snapshot in a new folder, beside the present data."""
     members = initial_cluster(cluster_state(work.cluster, work.observation).members)
     return restore_snapshot(task, work.cluster, work.restoration, work.report_progress, members)
@@ -70,7 +72,7 @@ def _restore_data(task: Task, work: Work) -> Result:
     proof="no container of the API server runs",
     undo="move its manifest back, which is kept in the folder above",
 )
-def _stop_apiserver(task: Task, work: Work) -> Result:
+def _stop_apiserver(task: Task, work: StepWork) -> Result:
     """Stop the host's API server."""
     return restore.stop_apiserver(task, work.cluster)
 
@@ -81,7 +83,7 @@ def _stop_apiserver(task: Task, work: Work) -> Result:
     proof="no container of etcd runs",
     undo="move its manifest or unit back, which is kept in the folder above",
 )
-def _stop_member(task: Task, work: Work) -> Result:
+def _stop_member(task: Task, work: StepWork) -> Result:
     """Stop the host's member."""
     keep_urls(task, MemberState.of(work.cluster.member(task.host.name), work.observation.hosts[task.host.name]))
     return restore.stop_member(task, work.cluster)
@@ -93,7 +95,7 @@ def _stop_member(task: Task, work: Work) -> Result:
     proof="the restored data is in its place, and the former data beside it",
     undo="move the former data back; nothing is deleted",
 )
-def _replace_data(task: Task, work: Work) -> Result:
+def _replace_data(task: Task, work: StepWork) -> Result:
     """Put the restored data in place of the present data."""
     return restore.replace_data(task, work.cluster, work.restoration.token)
 
@@ -104,7 +106,7 @@ def _replace_data(task: Task, work: Work) -> Result:
     proof="a new container runs, and the member answers a linearizable read",
     undo="stop all members and move the former data back",
 )
-def _start_restored_member(task: Task, work: Work) -> Result:
+def _start_restored_member(task: Task, work: StepWork) -> Result:
     """Start a member on its restored data, and wait until it answers.
 
     A member that another tool has set up starts with its previous definition. Alarms of the previous cluster's members
@@ -129,7 +131,7 @@ def _start_restored_member(task: Task, work: Work) -> Result:
     proof="revision and number of keys are those of the backup",
     undo="stop all members and move the former data back",
 )
-def _compare_data(task: Task, work: Work) -> Result:
+def _compare_data(task: Task, work: StepWork) -> Result:
     """Compare the restored member with the backup."""
     return restore.compare_data(task, work.cluster, work.restoration)
 
@@ -140,7 +142,7 @@ def _compare_data(task: Task, work: Work) -> Result:
     proof="a new container runs, and reports that it is ready, if it can be asked",
     undo="none needed: the API server is as before",
 )
-def _start_apiserver(task: Task, work: Work) -> Result:
+def _start_apiserver(task: Task, work: StepWork) -> Result:
     """Start the host's API server again."""
     return restore.start_apiserver(task, work.cluster)
 
@@ -151,7 +153,7 @@ def _start_apiserver(task: Task, work: Work) -> Result:
     proof="the former data has a name that etcd ignores",
     undo="none needed: delete the former data when nobody needs it",
 )
-def _keep_former_data(task: Task, work: Work) -> Result:
+def _keep_former_data(task: Task, work: StepWork) -> Result:
     """Rename the data from before the restore to the name under which it is kept."""
     return restore.keep_former_data(task, work.cluster)
 
@@ -162,7 +164,7 @@ def _keep_former_data(task: Task, work: Work) -> Result:
     proof="a copy has all committed entries of the log, and etcd's tool has restored it into a new folder",
     undo="none needed: the data itself is only read",
 )
-def _rebuild_data(task: Task, work: Work) -> Result:
+def _rebuild_data(task: Task, work: StepWork) -> Result:
     """Restore data from a member's own disk, after the quorum was lost."""
     return recovery.rebuild_data(task, work.cluster, work.observation)
 
@@ -173,7 +175,7 @@ def _rebuild_data(task: Task, work: Work) -> Result:
     proof="each write is in the new cluster, or its key has changed since",
     undo="none needed: a key that has changed since is left as it is",
 )
-def _write_again(task: Task, work: Work) -> Result:
+def _write_again(task: Task, work: StepWork) -> Result:
     """Repeat writes of a lost cluster that were not known to be committed."""
     return recovery.write_lost_writes(task, work.cluster, work.observation)
 
@@ -184,6 +186,6 @@ def _write_again(task: Task, work: Work) -> Result:
     proof="data, manifests and units are those from before the restore",
     undo="run the same command again",
 )
-def _put_back(task: Task, work: Work) -> Result:
+def _put_back(task: Task, work: StepWork) -> Result:
     """Roll back a failed restore: put the previous data, the definitions and the API server back."""
     return restore.put_back(task, work.cluster)

@@ -2,7 +2,7 @@
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.deployment.write import roll_back_member
 from nornir_etcd.apply.kubeadm_config import update_kubeadm_config, update_kubeadm_metrics
 from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, upgrade_member
@@ -17,7 +17,7 @@ from nornir_etcd.plan.actions import Action
     proof="the new release runs on the copy, without a network, and has applied all committed entries",
     undo="none needed: the data itself is only read, and the copy is removed",
 )
-def _rehearse_upgrade(task: Task, work: Work) -> Result:
+def _rehearse_upgrade(task: Task, work: StepWork) -> Result:
     """Start the new release on a copy of the member's data."""
     return rehearse_upgrade(task, work.cluster, work.observation, planned=work.definition)
 
@@ -28,7 +28,7 @@ def _rehearse_upgrade(task: Task, work: Work) -> Result:
     proof="a container of the expected image runs, and the member answers a linearizable read as that release",
     undo="write the former manifest or unit again; the diff shows its text",
 )
-def _upgrade_member(task: Task, work: Work) -> Result:
+def _upgrade_member(task: Task, work: StepWork) -> Result:
     """Restart the member with another release."""
     return upgrade_member(task, work.cluster, work.observation, planned=work.definition)
 
@@ -39,7 +39,7 @@ def _upgrade_member(task: Task, work: Work) -> Result:
     proof="a container of the expected image runs, and the member answers a linearizable read as that release",
     undo="write the former manifest or unit again, which is kept beside it",
 )
-def _finish_upgrade(task: Task, work: Work) -> Result:
+def _finish_upgrade(task: Task, work: StepWork) -> Result:
     """Wait for the new release of a member whose manifest was already changed."""
     return await_version(task, work.cluster, work.observation)
 
@@ -50,7 +50,7 @@ def _finish_upgrade(task: Task, work: Work) -> Result:
     proof="etcd runs with the former manifest or unit, and the member answers a linearizable read",
     undo="run the same command again",
 )
-def _roll_back_member(task: Task, work: Work) -> Result:
+def _roll_back_member(task: Task, work: StepWork) -> Result:
     """Restart the member with its previous manifest."""
     return roll_back_member(task, work.cluster, work.observation)
 
@@ -61,7 +61,7 @@ def _roll_back_member(task: Task, work: Work) -> Result:
     proof="the member reports a storage version that the expected release can read",
     undo="cancel it, as long as no member has gone back: etcdctl downgrade cancel",
 )
-def _enable_downgrade(task: Task, work: Work) -> Result:
+def _enable_downgrade(task: Task, work: StepWork) -> Result:
     """Prepare the cluster for an older minor version."""
     return enable_downgrade(task, work.cluster)
 
@@ -72,7 +72,7 @@ def _enable_downgrade(task: Task, work: Work) -> Result:
     proof="the API server has accepted the ConfigMap",
     undo="set etcd.local.imageTag in the ConfigMap kubeadm-config to its former value, or remove it",
 )
-def _update_kubeadm_config(task: Task, work: Work) -> Result:
+def _update_kubeadm_config(task: Task, work: StepWork) -> Result:
     """Write the new image tag into the ConfigMap kubeadm-config."""
     return update_kubeadm_config(task, work.cluster)
 
@@ -83,6 +83,6 @@ def _update_kubeadm_config(task: Task, work: Work) -> Result:
     proof="the API server has accepted the ConfigMap",
     undo="remove listen-metrics-urls from etcd.local.extraArgs in the ConfigMap kubeadm-config",
 )
-def _update_kubeadm_metrics(task: Task, work: Work) -> Result:
+def _update_kubeadm_metrics(task: Task, work: StepWork) -> Result:
     """Write the address of the metrics into the ConfigMap kubeadm-config."""
     return update_kubeadm_metrics(task, work.cluster)

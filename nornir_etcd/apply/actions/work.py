@@ -11,7 +11,7 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.own_urls import peer_urls_in
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Step
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
@@ -22,11 +22,11 @@ CONDITIONS: dict[Action, dict[str, str]] = {}
 """The precondition, proof and undo of each action, as texts that are keyed by the field names of `StepReport`."""
 
 
-class Work(NamedTuple):
+class StepWork(NamedTuple):
     """The argument of an action's function: one step, and the data that is needed to carry it out."""
 
     step: Step
-    desired: Desired
+    desired: DesiredState
     observation: ClusterObservation  # This is the latest observation before the step.
     hosts: Mapping[str, Host]  # These are the cluster's hosts, or none if the run may not use SSH.
     report_progress: Callable[[int, int], None]  # A step calls this with the transferred bytes and their total.

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.pod import ApiServerPod, read_pod, replace_manifest
-from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state, write_to_host
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state, write_to_host
 from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.etcd.answers import MemberList
@@ -13,11 +13,11 @@ from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
-from nornir_etcd.model.state import live_list
+from nornir_etcd.model.state import quorum_member_list
 from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.apiserver.certificates import apiserver_file_differences, client_files, obstacles
-from nornir_etcd.plan.apiserver.endpoints import FLAG, pointed_at, stale_client
+from nornir_etcd.plan.apiserver.endpoints import FLAG, manifest_with_endpoints, stale_client
 from nornir_etcd.plan.apiserver.owners import endpoint_owners
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import WriteFile
@@ -128,13 +128,13 @@ def replace_etcd_servers(
     member_list = _read_member_list(pod)
     if not is_dry_run:
         _require_voters(cluster, member, member_list)
-    previous_list = live_list(observation) if observation else None
+    previous_list = quorum_member_list(observation) if observation else None
     hosts = {**(observation.hosts if observation else {}), member.name: member.host}
     owners = endpoint_owners(cluster, (member_list, previous_list) if previous_list else (member_list,), hosts)
     try:
         servers = apiserver.parse_apiserver(pod.text).etcd_servers
         stale = stale_client(member, servers, owners, all_members=all_members)
-        expected = pointed_at(pod.text, stale.expected) if stale else pod.text
+        expected = manifest_with_endpoints(pod.text, stale.expected) if stale else pod.text
     except ValueError as error:
         raise _not_editable_error(pod, error, f"--{FLAG}") from error
     if stale and not is_dry_run:
@@ -145,7 +145,7 @@ def replace_etcd_servers(
 def _read_member_list(pod: ApiServerPod) -> MemberList:
     """Return the member list from the host's own member, confirmed by a quorum."""
     endpoint: EndpointObservation = observe_endpoint(pod.task, pod.cluster).result
-    member_list = live_list(ClusterObservation(0.0, {}, {pod.member.name: endpoint}))
+    member_list = quorum_member_list(ClusterObservation(0.0, {}, {pod.member.name: endpoint}))
     if member_list is None:
         answers = (endpoint.blind, endpoint.status, endpoint.read_seconds, endpoint.members)
         reasons = (answer.reason for answer in answers if isinstance(answer, Unknown))
@@ -172,7 +172,7 @@ def _require_connections(pod: ApiServerPod, peers: Sequence[Member]) -> None:
     """
     calls = [shell_call("can_connect", peer.address, str(peer.client_port)) for peer in peers]
     script = "\n".join([load_scripts("apply/apiserver/connect.sh", seconds=pod.member.settings.etcd_timeout), *calls])
-    deadline = PUSH_DEADLINE + len(peers) * pod.member.settings.etcd_timeout
+    deadline = PUSH_DEADLINE_SECONDS + len(peers) * pod.member.settings.etcd_timeout
     completed = run_script(
         pod.task.host, pod.task.nornir.config, script, deadline=deadline, purpose="connect to the members"
     )

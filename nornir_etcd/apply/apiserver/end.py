@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from nornir.core.task import Task
 
 from nornir_etcd.apply.apiserver.pod import ApiServerPod, await_ready, read_pod
-from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
 from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, NornirEtcdError, StepFailed
 from nornir_etcd.model.apiserver import parse_apiserver
@@ -28,7 +28,7 @@ DRAIN_SECONDS = 120
 
 
 @contextmanager
-def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | None) -> Iterator[bool]:
+def prepare_restart(task: Task, cluster: Cluster, observation: ClusterObservation | None) -> Iterator[bool]:
     """Prepare the restart of the host's member, and yield whether to stop its Pod by moving the manifest away.
 
     The caller's block writes the manifest and waits for the member. If the host's API server uses no other member, the
@@ -64,7 +64,9 @@ def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | N
         # would hang again. Moving the API server's manifest away is no quicker: it then takes 30 s to stop.
         with suppress(NornirEtcdError):
             kill = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id)
-            run_script(task.host, task.nornir.config, kill, deadline=PUSH_DEADLINE, purpose="stop the API server")
+            run_script(
+                task.host, task.nornir.config, kill, deadline=PUSH_DEADLINE_SECONDS, purpose="stop the API server"
+            )
     await_ready(pod, parse_apiserver(pod.text), pod.containers, "the restarted member")
 
 
@@ -75,7 +77,7 @@ def _terminate_apiserver(pod: ApiServerPod) -> bool:
     terminate = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id, "SIGTERM")
     script = load_scripts("apply/apiserver/end.sh", terminate=terminate, port=f"{port:04X}", seconds=DRAIN_SECONDS)
     try:
-        deadline = DRAIN_SECONDS + PUSH_DEADLINE
+        deadline = DRAIN_SECONDS + PUSH_DEADLINE_SECONDS
         run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="stop the API server")
     except (CommandFailed, CommandMissing) as error:  # The member's restart still works, but takes longer.
         logger.warning("%s", error)

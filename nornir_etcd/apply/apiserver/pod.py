@@ -9,7 +9,12 @@ from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.deployment.await_member import CRASHES, LOG_DEADLINE, await_container, next_look_after
+from nornir_etcd.apply.deployment.await_member import (
+    LOG_DEADLINE_SECONDS,
+    MAX_CRASHES,
+    await_container,
+    next_check_time,
+)
 from nornir_etcd.apply.task_host import member_state, write_to_host
 from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.deployment.runtimes.container import Container
@@ -20,15 +25,15 @@ from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import MANIFEST_MODE
-from nornir_etcd.observe.apiserver import readiness_on_host
+from nornir_etcd.observe.apiserver import query_readiness_on_host
 from nornir_etcd.ssh.push import WriteFile
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown
 
-READY_PAUSE = 0.5
+READY_POLL_SECONDS = 0.5
 """Pause between two readiness requests to the API server."""
-SETTLED = 30.0
+ASSUME_READY_SECONDS = 30.0
 """Time after which an API server that still runs, but cannot be queried, is assumed to have reached etcd.
 
 Without etcd, it exits after 20 s (dialTimeout in k8s.io/apiserver/pkg/storage/storagebackend/factory/etcd3.go).
@@ -102,7 +107,7 @@ def replace_manifest(
     note = None
     if not dry_run:
         server = apiserver.parse_apiserver(expected)
-        old_containers = pod.containers if diff else _outdated(pod)
+        old_containers = pod.containers if diff else _outdated_containers(pod)
         backup_path = _write_manifest(pod, expected) if diff else ""
         try:
             note = await_ready(pod, server, old_containers, change)
@@ -113,7 +118,7 @@ def replace_manifest(
     return Result(pod.task.host, changed=bool(diff), diff=diff, result=note)
 
 
-def _outdated(pod: ApiServerPod) -> tuple[Container, ...]:
+def _outdated_containers(pod: ApiServerPod) -> tuple[Container, ...]:
     """Return the containers that the kubelet is about to replace because the manifest was written recently.
 
     This lets a run continue after an interruption. If the manifest was written long ago, an older container is not
@@ -162,19 +167,19 @@ def await_ready(pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequenc
     # Use a separate tunnel, so that the connection to etcd is not affected.
     with closing(Tunnel(pod.task.host, pod.task.nornir.config)) as tunnel:
         while True:
-            ready, answer = readiness_on_host(pod.task, tunnel, server)
+            ready, answer = query_readiness_on_host(pod.task, tunnel, server)
             waited = time.monotonic() - start
             if ready or time.monotonic() >= next_check or waited >= seconds:
                 check_began = time.monotonic()
                 containers = _apiserver_containers(member_state(pod.task, pod.cluster))
-                next_check = next_look_after(check_began, time.monotonic())
+                next_check = next_check_time(check_began, time.monotonic())
                 container = next((container for container in containers if container.id not in old_ids), None)
                 running = container is not None and container.running
-                if running and (ready or (ready is None and waited >= SETTLED)):
+                if running and (ready or (ready is None and waited >= ASSUME_READY_SECONDS)):
                     return "" if ready else answer
-                if waited >= seconds or (not running and container is not None and container.attempt >= CRASHES):
+                if waited >= seconds or (not running and container is not None and container.attempt >= MAX_CRASHES):
                     raise _diagnose_failed_start(pod, change, container, answer)
-            time.sleep(READY_PAUSE)
+            time.sleep(READY_POLL_SECONDS)
 
 
 def _apiserver_containers(member: MemberState) -> tuple[Container, ...]:
@@ -202,7 +207,7 @@ def _diagnose_failed_start(pod: ApiServerPod, change: str, container: Container 
         purpose = "read the API server's log"
         host = pod.task.host
         config = pod.task.nornir.config
-        log = run_script(host, config, script, deadline=LOG_DEADLINE, check=False, purpose=purpose)
+        log = run_script(host, config, script, deadline=LOG_DEADLINE_SECONDS, check=False, purpose=purpose)
         line = log.stdout.decode(errors="replace").strip()
         actual = f"its container is {container.state} after {container.attempt} restarts, {answer}"
         actual += f", last line of its log: {line}" if line else ""

@@ -18,7 +18,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.pki.reissue import reissue
 from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.certificates.copies import (
-    Copy,
+    CertificateCopy,
     ExistingCertificate,
     existing_certificates,
     host_not_in_inventory,
@@ -108,7 +108,7 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
     return Result(task.host, changed=bool(lines), diff="".join(f"{line}\n" for line in lines))
 
 
-def _renewed_files(certificate: ExistingCertificate, copy: Copy) -> Iterator[WriteFile]:
+def _renewed_files(certificate: ExistingCertificate, copy: CertificateCopy) -> Iterator[WriteFile]:
     """Yield the renewed key and certificate for a host, with the mode and owner of the files that they replace.
 
     A new host has no such files, so the files of an existing member serve as the model.

@@ -10,13 +10,18 @@ from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.certificate import describe
 from nornir_etcd.pki.leaf import Leaf, LeafRequest
 from nornir_etcd.plan.apiserver import certificates
-from nornir_etcd.plan.certificates.issue import apiserver_due, controller_request, leaf_request, member_due
+from nornir_etcd.plan.certificates.issue import (
+    apiserver_renewal_reason,
+    controller_request,
+    leaf_request,
+    member_renewal_reason,
+)
 from nornir_etcd.plan.desired import AS_DUE, Renewal
 from nornir_etcd.signers.passphrase import ca_passphrase
 from nornir_etcd.signers.sign import find_cfssl, sign
 from nornir_etcd.signers.store import store_of
 
-MAX_NAME = 40
+MAX_NAME_CHARACTERS = 40
 """Maximum characters of the cluster's name in its CA's common name, which is limited to 64 (RFC 5280, appendix A.1)."""
 
 
@@ -50,7 +55,7 @@ def make_etcd_ca(cluster: Cluster) -> None:
         PkiError: a rotation is already in progress, or the folder cannot be written.
     """
     name = f"etcd-{_now():%Y%m%dt%H%M%Sz}"
-    store_of(cluster).add_authority(name, _new_authority(cluster, f"{cluster.name[:MAX_NAME]} {name}"))
+    store_of(cluster).add_authority(name, _new_authority(cluster, f"{cluster.name[:MAX_NAME_CHARACTERS]} {name}"))
 
 
 def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, dry_run: bool | None = None) -> Result:
@@ -70,9 +75,9 @@ def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, 
     """
     store = store_of(cluster)
     member = cluster.member(task.host.name)
-    reason = apiserver_due(member, store.read(), _now(), renewal)
+    reason = apiserver_renewal_reason(member, store.read(), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
-        store.write_apiserver(member.name, _sign(cluster, certificates.request(member)))
+        store.write_apiserver(member.name, _sign(cluster, certificates.client_certificate_request(member)))
     return _issue_result(task, member.name, reason)
 
 
@@ -95,7 +100,7 @@ def issue_certificate(
     """
     store = store_of(cluster)
     member = cluster.member(task.host.name)
-    reason = member_due(member, store.read(), _now(), renewal)
+    reason = member_renewal_reason(member, store.read(), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
         store.write_leaf(member.name, _sign(cluster, leaf_request(member)))
     return _issue_result(task, member.name, reason)

@@ -5,7 +5,7 @@ from datetime import datetime, timezone
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.task_host import member_state, remaining_problem, write_to_host
+from nornir_etcd.apply.task_host import member_state, poll_until_ok, write_to_host
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.exceptions import PkiError, StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
@@ -13,16 +13,16 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import CA, CERTIFICATE, CERTIFICATE_MODE, DIRECTORY_MODE, KEY, KEY_MODE
 from nornir_etcd.observe.member import served_certificates
-from nornir_etcd.pki.acceptance import faults
+from nornir_etcd.pki.acceptance import certificate_faults
 from nornir_etcd.pki.certificate import CertificateInfo, describe
 from nornir_etcd.pki.store_content import StoreContent
-from nornir_etcd.plan.certificates.issue import certificate_differences, leaf_request, without_key
-from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.certificates.issue import ca_file_without_key, certificate_differences, leaf_request
+from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.signers.store import store_of
-from nornir_etcd.ssh.push import Item, MakeDirectory, MakeLink, MakeUser, SwitchDirectory, WriteFile
+from nornir_etcd.ssh.push import MakeDirectory, MakeLink, MakeUser, PushItem, SwitchDirectory, WriteFile
 from nornir_etcd.unknown import Unknown
 
-SERVED_PAUSE = 0.1
+SERVED_POLL_SECONDS = 0.1
 """Seconds between checks of the certificate that the member serves."""
 
 
@@ -62,7 +62,7 @@ def place_files(
         if first_start:
             items += [MakeDirectory(path, DIRECTORY_MODE, paths.user) for path in (paths.data, paths.guard)]
         write_to_host(task, items)
-        if not is_roles(member):  # The Ansible role mounts single files, so its Pod keeps the old content.
+        if not is_deployed_by_role(member):  # The Ansible role mounts single files, so its Pod keeps the old content.
             certificate = content.placeable(content.leaves, member.name)[0]
             await_served(task, member, {member.client_port: certificate, PEER_PORT: certificate})
     return Result(task.host, changed=bool(differences), diff="".join(f"{line}\n" for line in differences))
@@ -81,8 +81,8 @@ def await_served(task: Task, member: Member, expected: Mapping[int, bytes]) -> N
     """
     certificates = {port: describe(pem) for port, pem in expected.items()}
     seconds = member.settings.etcd_timeout
-    if problem := remaining_problem(
-        lambda: _find_wrong_certificates(task, member, certificates), seconds, SERVED_PAUSE
+    if problem := poll_until_ok(
+        lambda: _find_wrong_certificates(task, member, certificates), seconds, SERVED_POLL_SECONDS
     ):
         serials = dict.fromkeys(f"serial {certificate.serial}" for certificate in certificates.values())
         raise StepFailed(
@@ -115,12 +115,12 @@ def _has_expired(certificate: bytes, now: datetime) -> bool:
         return False
 
 
-def _certificate_files(member: MemberState, content: StoreContent) -> list[Item]:
+def _certificate_files(member: MemberState, content: StoreContent) -> list[PushItem]:
     paths = member.paths
     owner = member.key_owner
     certificate, key, trusted = content.placeable(content.leaves, member.name)
     now = datetime.now(tz=timezone.utc)
-    if problems := faults(certificate, key, trusted_pem=trusted, request=leaf_request(member), now=now):
+    if problems := certificate_faults(certificate, key, trusted_pem=trusted, request=leaf_request(member), now=now):
         command = "`nornir-etcd certs renew`" if _has_expired(certificate, now) else "`nornir-etcd certs`"
         raise PkiError(
             f"{content.directory}: peers and clients would refuse the certificate",
@@ -129,10 +129,10 @@ def _certificate_files(member: MemberState, content: StoreContent) -> list[Item]
             remedy=f"nothing was placed; run {command}, which issues another one",
         )
     files = ((CERTIFICATE, certificate, CERTIFICATE_MODE), (KEY, key, KEY_MODE), (CA, trusted, CERTIFICATE_MODE))
-    items: list[Item] = [MakeUser(owner), MakeDirectory(paths.etcd, DIRECTORY_MODE, owner)]
+    items: list[PushItem] = [MakeUser(owner), MakeDirectory(paths.etcd, DIRECTORY_MODE, owner)]
     items.append(SwitchDirectory(paths.etcd, files, owner))
     if member.settings.etcd_ca == "cluster" and member.host.lacks(paths.ca):
         items.append(WriteFile(paths.ca, trusted, CERTIFICATE_MODE))
-    if (bundle := without_key(member, content)) is not None:
+    if (bundle := ca_file_without_key(member, content)) is not None:
         items.append(WriteFile(paths.ca, bundle, CERTIFICATE_MODE))
     return [*items, *(MakeLink(path, target) for path, target in paths.links.items())]

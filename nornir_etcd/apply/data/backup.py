@@ -11,19 +11,32 @@ from typing import NamedTuple
 from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.database import Database, streamed
-from nornir_etcd.apply.data.host_files import PrivateFile, files_of_controller, files_of_hosts
-from nornir_etcd.apply.data.lineage import open_breaks
+from nornir_etcd.apply.data.database import DatabaseStream, stream_database
+from nornir_etcd.apply.data.host_files import PrivateFile, read_controller_files, read_files_of_hosts
+from nornir_etcd.apply.data.lineage import find_lineage_breaks
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.catalogue import Keep, backup_manifest_of, backups, history_of, prune_backups
+from nornir_etcd.backups.catalogue import (
+    RetentionPolicy,
+    list_complete_backups,
+    prune_backups,
+    read_backup_history,
+    read_backup_manifest,
+)
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import BackupError, EtcdError
-from nornir_etcd.model.backup_manifest import DATABASE, BackedUpMember, Backup, BackupManifest, Break, Line
+from nornir_etcd.model.backup_manifest import (
+    DATABASE,
+    BackedUpMember,
+    Backup,
+    BackupManifest,
+    LineageBreak,
+    LineageRecord,
+)
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.model.lineage import History, break_remedy, break_text
+from nornir_etcd.model.lineage import BackupHistory, break_remedy, break_text
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import KEY_MODE
@@ -31,10 +44,10 @@ from nornir_etcd.pki.store_content import CA_KEYS
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.model import BackupReport
 from nornir_etcd.settings import Settings
-from nornir_etcd.ssh.tunnel import opened_tunnel
+from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import Maybe, Unknown
 
-RESERVE = 64 * 1024 * 1024
+RESERVE_BYTES = 64 * 1024 * 1024
 """Space to keep free besides the backup: the database may still grow, and other programs use the disk too."""
 
 
@@ -151,25 +164,29 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     history = _read_history(store, cluster)
     try:
         client = etcd_client(task.host, task.nornir.config, member)
-        breaks = () if isinstance(history, Unknown) else open_breaks(client, history, cluster, member, observation)
+        breaks = (
+            () if isinstance(history, Unknown) else find_lineage_breaks(client, history, cluster, member, observation)
+        )
         created_at = _await_unused_time(store, cluster.name)
         timeout = settings.etcd_snapshot_timeout
         request_timeout = settings.etcd_timeout
-        with streamed(client, timeout=timeout, patience=request_timeout, tell=tell) as database:
+        with stream_database(client, timeout=timeout, patience=request_timeout, tell=tell) as database:
             manifest = _backup_manifest(created_at, cluster, member, state, database)
             # If the history is unreadable, no lineage is recorded. It is then evaluated when the store is read.
             if accept_new_line or not isinstance(history, Unknown):
                 still_open = () if accept_new_line else breaks
-                lineage = Line(breaks=still_open, raft_index=database.status.raft_index, sample=database.sample)
+                lineage = LineageRecord(
+                    breaks=still_open, raft_index=database.status.raft_index, sample=database.sample
+                )
                 manifest = manifest.model_copy(update={"line": lineage})
             sources = [SourceFile(DATABASE, KEY_MODE, database.size, database.chunks)]
             sources += [SourceFile(file.name, file.mode, len(file.content), [file.content]) for file in files]
             manifest = save_archive(store, manifest, sources, settings.etcd_backup_recipients)
     except EtcdError as error:
-        if (tunnel := opened_tunnel(task.host)) and (trouble := tunnel.trouble()):
+        if (tunnel := existing_tunnel(task.host)) and (trouble := tunnel.last_error()):
             raise trouble from error
         raise
-    removed, problems = _prune(store, manifest.backup, Keep.from_settings(settings))
+    removed, problems = _prune(store, manifest.backup, RetentionPolicy.from_settings(settings))
     if isinstance(history, Unknown):
         notes.append(f"{cluster.name}: it is unknown whether this backup continues the ones before: {history.reason}")
     elif breaks:
@@ -178,15 +195,15 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
 
 
-def _read_history(store: Store, cluster: Cluster) -> Maybe[History]:
+def _read_history(store: Store, cluster: Cluster) -> Maybe[BackupHistory]:
     """Read the history of the cluster's backups. It is unknown if, for example, the account may write but not read."""
     try:
-        return history_of(store, cluster.name, (member.peer_url for member in cluster.members))
+        return read_backup_history(store, cluster.name, (member.peer_url for member in cluster.members))
     except BackupError as error:
         return Unknown(str(error))
 
 
-def _break_note(cluster: Cluster, breaks: tuple[Break, ...], *, is_accepted: bool) -> str:
+def _break_note(cluster: Cluster, breaks: tuple[LineageBreak, ...], *, is_accepted: bool) -> str:
     if is_accepted:
         return (
             f"{cluster.name}: the new line of backups is accepted: those up to {breaks[-1].after} now expire as usual"
@@ -207,37 +224,37 @@ def check_store(settings: Settings, cluster: str, database: int) -> None:
         BackupError: the store does not work, or has too little space.
     """
     store = backup_store(settings)
-    saved_backups = backups(store, cluster)
+    saved_backups = list_complete_backups(store, cluster)
     free = store.room(cluster)
     if free is None:
         return
     needed = float(database)
     with suppress(BackupError):  # `backup check` reports a damaged manifest.
-        last_manifest = backup_manifest_of(store, saved_backups[-1]) if saved_backups else None
+        last_manifest = read_backup_manifest(store, saved_backups[-1]) if saved_backups else None
         unpacked = sum(file.size for file in last_manifest.files if file.name == DATABASE) if last_manifest else 0
         # Assume the last backup's ratio. A database compresses to a fifth, but less well if its values are encrypted.
         if last_manifest and last_manifest.archive and unpacked:
             needed *= last_manifest.archive.size / unpacked
-    if free < needed + RESERVE:
-        expected = f"{size(needed + RESERVE)} free for a backup"
+    if free < needed + RESERVE_BYTES:
+        expected = f"{size(needed + RESERVE_BYTES)} free for a backup"
         remedy = "free space there, or set etcd_backup_store"
         raise BackupError(store.place, expected=expected, found=size(free), remedy=remedy)
 
 
 def _await_unused_time(store: Store, cluster: str) -> datetime:
     """Return the current time in whole seconds, which names a backup. Wait if a backup already has that name."""
-    used = {backup.time for backup in backups(store, cluster)}
+    used = {backup.time for backup in list_complete_backups(store, cluster)}
     while (now := datetime.now(tz=timezone.utc).replace(microsecond=0)) in used:
         time.sleep(0.1)
     return now
 
 
-def _prune(store: Store, new: Backup, keep: Keep) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _prune(store: Store, new: Backup, keep: RetentionPolicy) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Remove expired backups. Return the removed paths and notes about failures, which do not fail the new backup."""
     removed: list[str] = []
     problem = f"{new.cluster}: older backups were not removed"
     try:
-        newest = backups(store, new.cluster)[-1]
+        newest = list_complete_backups(store, new.cluster)[-1]
         if newest != new:  # After a clock was set back, the new backup might be among the oldest.
             return (), (f"{problem}, because the store has a newer one ({newest.id}); check the clock",)
         removed += prune_backups(store, new.cluster, keep)
@@ -254,8 +271,8 @@ def _read_private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host])
     if not settings.etcd_backup_recipients:
         reason = "CAs, the hosts' files and encryption keys are only saved in encrypted backups"
         return [], [f"{cluster.name}: the backup has only the database: {reason}; set etcd_backup_recipients"]
-    files, notes = files_of_hosts(hosts, task.nornir.config, cluster)
-    files += files_of_controller(cluster)
+    files, notes = read_files_of_hosts(hosts, task.nornir.config, cluster)
+    files += read_controller_files(cluster)
     has_ca = any(host.tls(port) == "mutual" for host in cluster.members for port in ("client", "peer"))
     if has_ca and not any(PurePosixPath(file.name).name in CA_KEYS for file in files):
         reason = f"neither {settings.generate_certs_dir} nor the hosts have one"
@@ -264,7 +281,7 @@ def _read_private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host])
 
 
 def _backup_manifest(
-    created_at: datetime, cluster: Cluster, member: Member, state: MemberState | None, database: Database
+    created_at: datetime, cluster: Cluster, member: Member, state: MemberState | None, database: DatabaseStream
 ) -> BackupManifest:
     """Return the manifest of a new backup, from what is known before the database is downloaded."""
     hashed = database.hashed

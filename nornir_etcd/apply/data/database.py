@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.lineage import key_sample
+from nornir_etcd.apply.data.lineage import read_key_sample
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
@@ -23,22 +23,22 @@ from nornir_etcd.model.backup_manifest import KeySample
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.figures import size as size_text
 from nornir_etcd.settings.backups import S3
-from nornir_etcd.signers.private_files import SNAPSHOTS, ignore
+from nornir_etcd.signers.private_files import SNAPSHOTS, write_gitignore
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
 
-ATTEMPTS = 5
+MAX_ATTEMPTS = 5
 """Attempts to start a snapshot without a compaction in between.
 
 An API server compacts every five minutes (--etcd-compaction-interval).
 """
-TRAILER = 32
+CHECKSUM_BYTES = 32
 """Size of the SHA-256 checksum that follows the database in a snapshot."""
 
 
-class Database(NamedTuple):
+class DatabaseStream(NamedTuple):
     """An open stream of a member's database, with the facts that a backup records about it.
 
     Attributes:
@@ -63,9 +63,9 @@ class Database(NamedTuple):
 
 
 @contextmanager
-def streamed(
+def stream_database(
     client: MultiEndpointEtcd3Client, *, timeout: float, patience: float, tell: Callable[[int, int], None]
-) -> Iterator[Database]:
+) -> Iterator[DatabaseStream]:
     """Open a stream of a member's database, which has every write that etcd has confirmed so far.
 
     A compaction changes the hash of the remaining keys. If etcd compacts between the hash and the snapshot, this
@@ -86,27 +86,27 @@ def streamed(
     rpc.linearizable_read(client, timeout=patience)
     members = rpc.member_list(client, linearizable=True, timeout=patience).members
     alarms = tuple(sorted({alarm.kind for alarm in rpc.alarms(client, timeout=patience)}))
-    for _ in range(ATTEMPTS):
+    for _ in range(MAX_ATTEMPTS):
         hashed = rpc.hash_kv(client, revision=0, timeout=timeout)
         with closing(rpc.snapshot(client, timeout=timeout)) as stream:
             first = next(stream)  # With the first chunk, etcd has fixed the snapshot's content.
             status = rpc.member_status(client, timeout=patience)
             try:
                 keys = rpc.count_keys(client, revision=hashed.revision, timeout=timeout)
-                sample = key_sample(client, revision=hashed.revision, timeout=timeout)
+                sample = read_key_sample(client, revision=hashed.revision, timeout=timeout)
                 # This read fails if etcd has compacted again: it refuses revisions before its compact revision.
                 rpc.call_etcd(client, "KV/Range", patience, key=b"health", revision=max(1, hashed.compact_revision))
             except EtcdRefused as error:
                 if is_refusal(error, COMPACTED):
                     continue
                 raise
-            size = len(first.blob) + first.remaining_bytes + TRAILER
+            size = len(first.blob) + first.remaining_bytes + CHECKSUM_BYTES
             chunks = _read_chunks(chain([first], stream), size, client.endpoint_in_use.netloc, tell)
-            yield Database(hashed, keys, status, members, alarms, size, chunks, sample)
+            yield DatabaseStream(hashed, keys, status, members, alarms, size, chunks, sample)
             return
     raise BackupError(
         f"the database of etcd at {client.endpoint_in_use.netloc}",
-        found=f"a compaction interrupted each of {ATTEMPTS} attempts to compute its hash",
+        found=f"a compaction interrupted each of {MAX_ATTEMPTS} attempts to compute its hash",
         remedy="compact less often, or run again",
     )
 
@@ -181,7 +181,7 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
     timeout = settings.etcd_snapshot_timeout
     patience = settings.etcd_timeout
     checksum = Checksum()
-    with streamed(client, timeout=timeout, patience=patience, tell=lambda _arrived, _total: None) as database:
+    with stream_database(client, timeout=timeout, patience=patience, tell=lambda _arrived, _total: None) as database:
         revision = database.hashed.revision
         name = f"etcd-{cluster.name}-{datetime.now(tz=timezone.utc):%Y%m%dT%H%M%SZ}-rev{revision}.db"
         path = Path(store.place, name)
@@ -190,7 +190,7 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
                 file.write(chunk)
                 checksum.update(chunk)
             checksum.check(path)
-        ignore(path.parent, f"{SNAPSHOTS}\n".encode())
+        write_gitignore(path.parent, f"{SNAPSHOTS}\n".encode())
     older = _remove_older(store, cluster.name, name, settings.etcd_backup_keep_last)
     removed = tuple(Path(store.place, name) for name in older)
     saved = SavedSnapshot(path, checksum.size, checksum.hexdigest, revision, "SHA-256", removed)

@@ -12,12 +12,12 @@ from urllib.parse import urlsplit
 from nornir.core.task import Task
 
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.settings.addresses import ip
+from nornir_etcd.settings.addresses import parse_ip
 from nornir_etcd.ssh.run import run_script, start_script
 from nornir_etcd.util.shell_scripts import load_scripts
 
 TABLE = "nornir_etcd_diversion"
-DEADLINE = 30.0
+DEADLINE_SECONDS = 30.0
 """Seconds for the host to list connections, and to add or remove the rules."""
 PURPOSE = "divert etcd's clients"
 
@@ -29,11 +29,11 @@ def client_addresses(member: MemberState) -> list[str]:
     """
     urls = (member.flag("listen-client-urls") or member.client_url).split(",")
     hosts = [urlsplit(url).hostname or "" for url in urls if not url.startswith("unix")]
-    addresses = [ip("127.0.0.1" if host == "localhost" else host) for host in hosts]
+    addresses = [parse_ip("127.0.0.1" if host == "localhost" else host) for host in hosts]
     return [] if any(not address or address.is_unspecified for address in addresses) else list(map(str, addresses))
 
 
-def rules(addresses: list[str], port: int, seconds: int) -> str:
+def nftables_rules(addresses: list[str], port: int, seconds: int) -> str:
     """Return an nftables table that refuses new connections to the port. Its effect expires after `seconds`."""
     targets = [f"ip{'6' if ':' in address else ''} daddr {address} " for address in addresses] or [""]
     refusals = (f"{target}tcp dport @port tcp flags & (syn | ack) == syn reject with tcp reset" for target in targets)
@@ -52,7 +52,7 @@ def rules(addresses: list[str], port: int, seconds: int) -> str:
 
 
 @contextmanager
-def diverted(task: Task, member: MemberState, connect: Callable[[], object]) -> Iterator[str]:
+def divert_clients(task: Task, member: MemberState, connect: Callable[[], object]) -> Iterator[str]:
     """Divert the member's clients while the block runs. Yield an empty string, or why the host cannot divert them.
 
     The host ends the diversion by itself if the controller dies: see ssh/finally.sh.
@@ -73,18 +73,22 @@ def diverted(task: Task, member: MemberState, connect: Callable[[], object]) -> 
     sources = " or ".join(f"src [{address}]" if ":" in address else f"src {address}" for address in addresses)
     sockets = f"sport = :{port}" + (f" and ( {sources} )" if sources else "")
     script = load_scripts("ssh/finally.sh", "apply/data/diversion.sh", sockets=sockets)
-    listed = run_script(host, config, f"{script}\nlist", deadline=DEADLINE, purpose=PURPOSE, check=False)
+    listed = run_script(host, config, f"{script}\nlist", deadline=DEADLINE_SECONDS, purpose=PURPOSE, check=False)
     client_list = listed.stdout.decode(errors="replace").strip()
     connect()
     if listed.exit_status:
         yield f"the host has no {client_list or 'working ss'}"
         return
-    variables = load_scripts(rules=rules(addresses, port, seconds), table=TABLE, known=client_list, seconds=seconds)
-    channel, line = start_script(host, config, f"{variables}\n{script}\ndivert", deadline=DEADLINE, purpose=PURPOSE)
+    variables = load_scripts(
+        rules=nftables_rules(addresses, port, seconds), table=TABLE, known=client_list, seconds=seconds
+    )
+    channel, line = start_script(
+        host, config, f"{variables}\n{script}\ndivert", deadline=DEADLINE_SECONDS, purpose=PURPOSE
+    )
     with closing(channel):
         try:
             yield "" if line == b"diverted" else line.decode(errors="replace")
         finally:
             with suppress(OSError):  # The script has already exited, or exits when its session ends.
                 channel.shutdown_write()
-                channel.status_event.wait(DEADLINE)
+                channel.status_event.wait(DEADLINE_SECONDS)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
-from nornir_etcd.deployment.files.pod import on_host
+from nornir_etcd.deployment.files.pod import to_host_path
 from nornir_etcd.exceptions import CommandFailed, RemoteError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.backup_manifest import CONTROLLER
@@ -18,7 +18,7 @@ from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.signers.store import TRUST, store_of
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import naming_timeout
+from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from nornir_etcd.util.threads import ThreadPool
 
@@ -48,7 +48,7 @@ def expected_files(paths: Layout) -> tuple[str, ...]:
     return tuple(dict.fromkeys((paths.definition, paths.apiserver_manifest, *cas, *etcd_cas, *service_accounts)))
 
 
-def files_of_controller(cluster: Cluster) -> list[PrivateFile]:
+def read_controller_files(cluster: Cluster) -> list[PrivateFile]:
     """Read the cluster's CAs from the controller's folder. A key that has a passphrase stays encrypted.
 
     Raises:
@@ -69,7 +69,9 @@ def is_ca_file(name: str) -> bool:
     return name == TRUST or re.sub("^authorities/[^/]+/", "", name) in {CA_CERTIFICATES[0], CA_KEYS[0]}
 
 
-def files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) -> tuple[list[PrivateFile], list[str]]:
+def read_files_of_hosts(
+    hosts: Mapping[str, Host], config: Config, cluster: Cluster
+) -> tuple[list[PrivateFile], list[str]]:
     """Read the files of a cluster's hosts in parallel.
 
     Args:
@@ -122,7 +124,7 @@ def _read_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tu
         return files, [f"{member.name}: the backup may lack the API server's encryption keys: {manifest}: {error}"]
     if not server.encryption_config:
         return files, []
-    path = on_host(server.mounts, server.encryption_config)
+    path = to_host_path(server.mounts, server.encryption_config)
     if path and (encryption := _read_files(host, config, (path,), timeout)):
         return files | encryption, []
     problem = f"{path or server.encryption_config} does not exist"
@@ -133,7 +135,7 @@ def _read_files(host: Host, config: Config, paths: Sequence[str], timeout: float
     """Return mode and content of each file that exists, by path."""
     functions = load_scripts("ssh/failing.sh", "apply/data/host_files.sh", work="backup")
     script = "\n".join((functions, *(shell_call("show", path) for path in paths)))
-    with naming_timeout():
+    with add_timeout_remedy():
         output = run_script(host, config, script, deadline=timeout, purpose="read the host's files").stdout
     parts = re.split(rb"^file ([0-7]+) (.+)\n", output, flags=re.MULTILINE)[1:]
     # Paths become names in the archive. With a path that was not requested, a host could forge another host's file.

@@ -11,23 +11,23 @@ from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
 from nornir_etcd.exceptions import EtcdRefused
-from nornir_etcd.model.backup_manifest import BackupManifest, Break, KeyMark, KeySample
+from nornir_etcd.model.backup_manifest import BackupManifest, KeyMark, KeySample, LineageBreak
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.model.lineage import History, Present, contradicts
+from nornir_etcd.model.lineage import BackupHistory, CurrentData, samples_contradict
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-SAMPLE = 64
+SAMPLE_KEYS = 64
 """Number of keys in a sample."""
 KUBE_SYSTEM = b"/registry/namespaces/kube-system"
 """The key of the namespace kube-system. Its value has a random UID and rarely changes, so it identifies a cluster."""
 
 
-def key_sample(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) -> KeySample:
+def read_key_sample(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) -> KeySample:
     """Read a sample of the keys at a revision. Revision 0 means the newest revision.
 
     Raises:
@@ -35,7 +35,7 @@ def key_sample(client: MultiEndpointEtcd3Client, *, revision: int, timeout: floa
     """
     from nornir_etcd.etcd_client.rpc import ALL_KEYS, call_etcd  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    first = call_etcd(client, "KV/Range", timeout, **ALL_KEYS, revision=revision, limit=SAMPLE, keys_only=True)
+    first = call_etcd(client, "KV/Range", timeout, **ALL_KEYS, revision=revision, limit=SAMPLE_KEYS, keys_only=True)
     namespace = call_etcd(client, "KV/Range", timeout, key=KUBE_SYSTEM, revision=revision)
     return KeySample(
         first=tuple(_key_mark(key, key.key) for key in first.kvs),
@@ -52,13 +52,13 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()[:16]
 
 
-def open_breaks(
+def find_lineage_breaks(
     client: MultiEndpointEtcd3Client,
-    history: History,
+    history: BackupHistory,
     cluster: Cluster,
     member: Member,
     observation: ClusterObservation | None,
-) -> tuple[Break, ...]:
+) -> tuple[LineageBreak, ...]:
     """Return the lineage breaks: the points at which the cluster's data does not descend from its earlier backups.
 
     Args:
@@ -80,7 +80,9 @@ def open_breaks(
     status = rpc.member_status(client, timeout=timeout)
     members = rpc.member_list(client, linearizable=True, timeout=timeout).members
     peer_urls = frozenset(url for info in members for url in info.peer_urls)
-    current = Present(hexadecimal(status.cluster_id), peer_urls, status.revision, status.raft_index, cluster.declared)
+    current = CurrentData(
+        hexadecimal(status.cluster_id), peer_urls, status.revision, status.raft_index, cluster.declared
+    )
     previous = history.previous(current)
     # Clusters that are only known by their endpoints share one folder, so the backup may belong to another cluster.
     if previous is None or not (cluster.declared or previous.identifiers & {current.cluster_id, *peer_urls}):
@@ -101,8 +103,8 @@ def _has_other_data(
 
     timeout = member.settings.etcd_snapshot_timeout
     if previous.line is not None:
-        sample = key_sample(client, revision=0, timeout=timeout)
-        if contradicts(previous.line.sample, previous.revision, sample):
+        sample = read_key_sample(client, revision=0, timeout=timeout)
+        if samples_contradict(previous.line.sample, previous.revision, sample):
             return True
     with suppress(EtcdRefused):  # etcd refuses the read if the revision is compacted.
         if rpc.count_keys(client, revision=previous.revision, timeout=timeout) != previous.keys:

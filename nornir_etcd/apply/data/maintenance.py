@@ -8,20 +8,20 @@ from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.diversion import diverted
-from nornir_etcd.apply.task_host import remaining_problem
+from nornir_etcd.apply.data.diversion import divert_clients
+from nornir_etcd.apply.task_host import poll_until_ok
 from nornir_etcd.etcd_client.route import disconnect, etcd_client
 from nornir_etcd.exceptions import EtcdError, EtcdTimeout, StepFailed
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.report.figures import duration, size
-from nornir_etcd.unknown import Unknown, maybe
+from nornir_etcd.unknown import Unknown, read_or_unknown
 
-PAUSE = 0.1
+POLL_SECONDS = 0.1
 """Pause between two reads that check whether a defragmented member answers again."""
 
 
-class Defragmented(NamedTuple):
+class DefragmentResult(NamedTuple):
     """The result of a defragmentation."""
 
     host: str
@@ -40,7 +40,7 @@ class Defragmented(NamedTuple):
 
 
 @contextmanager
-def explained(member: Member, work: str) -> Iterator[None]:
+def convert_etcd_errors(member: Member, work: str) -> Iterator[None]:
     """Convert an EtcdError in the block to a StepFailed that names the host and the operation (`work`)."""
     try:
         yield
@@ -57,7 +57,7 @@ def compact(task: Task, member: Member, revision: int) -> Result:
     from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     client = etcd_client(task.host, task.nornir.config, member)
-    with explained(member, "compaction"):
+    with convert_etcd_errors(member, "compaction"):
         maintenance_rpc.compact(client, revision=revision, timeout=member.settings.etcd_maintenance_timeout)
     return Result(task.host, changed=True)
 
@@ -84,24 +84,24 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
         rpc.member_status(client(), timeout=request_timeout)
 
     def try_read() -> str:
-        answer = maybe(lambda: rpc.linearizable_read(client(), timeout=request_timeout))
+        answer = read_or_unknown(lambda: rpc.linearizable_read(client(), timeout=request_timeout))
         return answer.reason if isinstance(answer, Unknown) else ""
 
-    with explained(member, "defragmentation"):
+    with convert_etcd_errors(member, "defragmentation"):
         if compacted:
             maintenance_rpc.compact(client(), revision=compacted, timeout=timeout)
         before = rpc.member_status(client(), timeout=request_timeout).db_size
-        with diverted(task, member, connect) if divert else nullcontext("") as not_diverted:
+        with divert_clients(task, member, connect) if divert else nullcontext("") as not_diverted:
             start = time.monotonic()
             maintenance_rpc.defragment(client(), timeout=timeout)
-            problem = remaining_problem(try_read, settings.etcd_health_timeout, PAUSE)
+            problem = poll_until_ok(try_read, settings.etcd_health_timeout, POLL_SECONDS)
             seconds = time.monotonic() - start
         if problem:
             message = "the member does not answer after its defragmentation"
             remedy = "see its log; no other member was defragmented after it"
             raise StepFailed(message, host=member.name, found=problem, remedy=remedy)
         after = rpc.member_status(client(), timeout=request_timeout).db_size
-    return Result(task.host, changed=True, result=Defragmented(member.name, seconds, before, after, not_diverted))
+    return Result(task.host, changed=True, result=DefragmentResult(member.name, seconds, before, after, not_diverted))
 
 
 def disarm_nospace(task: Task, member: Member, member_ids: Collection[int]) -> Result:
@@ -109,7 +109,7 @@ def disarm_nospace(task: Task, member: Member, member_ids: Collection[int]) -> R
     from nornir_etcd.etcd_client import membership_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     client = etcd_client(task.host, task.nornir.config, member)
-    with explained(member, "disarming the alarm NOSPACE"):
+    with convert_etcd_errors(member, "disarming the alarm NOSPACE"):
         for member_id in member_ids:
             membership_rpc.disarm_alarm(
                 client, member_id=member_id, kind="NOSPACE", timeout=member.settings.etcd_timeout

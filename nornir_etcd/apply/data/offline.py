@@ -10,16 +10,16 @@ import time
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.maintenance import Defragmented, explained
+from nornir_etcd.apply.data.maintenance import DefragmentResult, convert_etcd_errors
 from nornir_etcd.apply.deployment.await_member import await_member
-from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
 from nornir_etcd.etcd_client.route import disconnect, etcd_client
 from nornir_etcd.exceptions import CommandFailed, StepFailed
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.offline_tool import find_tool
 from nornir_etcd.plan.data.offline import tool_obstacle
-from nornir_etcd.plan.stop_start import offline_of
+from nornir_etcd.plan.stop_start import stop_start_for
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
@@ -46,7 +46,7 @@ def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Resul
     reading = find_tool(task, state)
     if (obstacle := tool_obstacle(member, reading)) or isinstance(reading, Unknown):
         raise StepFailed("not defragmented", host=member.name, remedy=str(obstacle))
-    offline = offline_of(member)
+    offline = stop_start_for(member)
     staging = member.paths.defragmenting
     name = f"etcd-defrag-{secrets.token_hex(4)}"
     tool = offline.tool(member, reading, name, staging, "defrag", f"--data-dir={staging}")
@@ -59,7 +59,7 @@ def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Resul
         raise
     _await_answer(task, state, restarted=True)
     seconds = time.monotonic() - start
-    result = Defragmented(member.name, seconds, before, _read_database_size(task, member), "", was_stopped=True)
+    result = DefragmentResult(member.name, seconds, before, _read_database_size(task, member), "", was_stopped=True)
     return Result(task.host, changed=True, result=result)
 
 
@@ -75,11 +75,11 @@ def _run_offline_script(task: Task, member: MemberState, call: str) -> None:
     settings = member.settings
     paths = {"database": member.paths.database, "staging": member.paths.defragmenting}
     clean = load_scripts("plan/stop_start/database.sh", "apply/data/offline_finish.sh", **paths)
-    finish = f"{clean}\n{offline_of(member).start(member)}"
+    finish = f"{clean}\n{stop_start_for(member).start(member)}"
     parts = ("ssh/failing.sh", "ssh/finally.sh", "plan/stop_start/database.sh", "apply/data/offline.sh")
     seconds = settings.etcd_maintenance_timeout
     script = f"{load_scripts(*parts, work=WORK, finish=finish, seconds=seconds, **paths)}\n{call}"
-    deadline = settings.etcd_start_timeout + seconds + 3 * PUSH_DEADLINE
+    deadline = settings.etcd_start_timeout + seconds + 3 * PUSH_DEADLINE_SECONDS
     run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="defragment the database")
 
 
@@ -88,13 +88,13 @@ def _await_answer(task: Task, state: ClusterState, *, restarted: bool) -> None:
     disconnect(task.host)  # On the old connection, gRPC would back off before it reconnects.
     task.run(task=await_member, cluster=state.cluster, observation=state.observation, restarted=restarted)
     remove = shell_call("rm", "-rf", state.member(task.host.name).paths.defragmenting)
-    run_script(task.host, task.nornir.config, remove, deadline=PUSH_DEADLINE, purpose="defragment the database")
+    run_script(task.host, task.nornir.config, remove, deadline=PUSH_DEADLINE_SECONDS, purpose="defragment the database")
 
 
 def _read_database_size(task: Task, member: MemberState) -> int:
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    with explained(member, WORK):
+    with convert_etcd_errors(member, WORK):
         client = etcd_client(task.host, task.nornir.config, member)
         return rpc.member_status(client, timeout=member.settings.etcd_timeout).db_size
 
@@ -104,6 +104,6 @@ def _await_compaction(task: Task, state: ClusterState, compacted: int) -> None:
     from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     member = state.member(task.host.name)
-    with explained(member, WORK):
+    with convert_etcd_errors(member, WORK):
         client = etcd_client(task.host, task.nornir.config, member)
         maintenance_rpc.compact(client, revision=compacted, timeout=member.settings.etcd_maintenance_timeout)

@@ -10,8 +10,13 @@ from functools import partial
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.restore_data import RESTORE_DEADLINE, NewData, restore_script, restored_folder
-from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.apply.data.restore_data import (
+    RESTORE_DEADLINE_SECONDS,
+    RestoreArguments,
+    restore_script,
+    restored_folder,
+)
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
 from nornir_etcd.etcd.database import last_applied_entry
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.etcd_client.route import etcd_client
@@ -23,18 +28,18 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import initial_cluster
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.recovery import recovery_token
-from nornir_etcd.plan.data.restoration import BUMP
+from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from nornir_etcd.ssh.result import script_error
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.transfer import read_part
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-WRITE_TIMEOUT = 10.0
+WRITE_TIMEOUT_SECONDS = 10.0
 """Timeout of one request while uncommitted writes are repeated."""
-COPY_DEADLINE = 1800.0
+COPY_DEADLINE_SECONDS = 1800.0
 """Time limit for copying the member's data: enough for 8 GiB at 5 MB/s."""
-NO_SPACE = 6
+EXIT_NO_SPACE = 6
 """The exit code of recovery.sh if the disk has no space for the copy."""
 START_SECONDS = 600
 """Seconds for etcd to read a database of 8 GiB."""
@@ -63,9 +68,9 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     state = MemberState.of(member, observation.hosts[member.name])
     _copy_data(task, state, copy)
     database = _replay_log(task, member, copy, disk.log.written)
-    new = NewData(database, token, initial_cluster([state]), checksum=False)
-    run(restore_script(member, new), deadline=RESTORE_DEADLINE, purpose="restore the snapshot")
-    run(shell_call("rm", "-rf", copy), deadline=PUSH_DEADLINE, purpose="remove the copy of the data")
+    new = RestoreArguments(database, token, initial_cluster([state]), checksum=False)
+    run(restore_script(member, new), deadline=RESTORE_DEADLINE_SECONDS, purpose="restore the snapshot")
+    run(shell_call("rm", "-rf", copy), deadline=PUSH_DEADLINE_SECONDS, purpose="remove the copy of the data")
     return Result(task.host, changed=True, result=restored_folder(member, token))
 
 
@@ -78,9 +83,11 @@ def _copy_data(task: Task, member: MemberState, copy: str) -> None:
     """Copy the data of the host's member, which must be stopped."""
     script = f"{_script_functions(member, copy)}\ncopy_data"
     purpose = "copy the data to replay its WAL"
-    copied = run_script(task.host, task.nornir.config, script, deadline=COPY_DEADLINE, purpose=purpose, check=False)
+    copied = run_script(
+        task.host, task.nornir.config, script, deadline=COPY_DEADLINE_SECONDS, purpose=purpose, check=False
+    )
     if error := script_error(copied, member.name, purpose):
-        if copied.exit_status == NO_SPACE:
+        if copied.exit_status == EXIT_NO_SPACE:
             error.remedy = room_remedy(member, "make room")
         raise error
 
@@ -157,9 +164,9 @@ def write_lost_writes(task: Task, cluster: Cluster, observation: ClusterObservat
     client = etcd_client(task.host, task.nornir.config, member)
     writes = [entry.write for entry in _require_disk(task, observation).log.uncommitted if entry.write]
     # The new cluster's revisions begin after the revision bump, so the middle of that gap separates old and new writes.
-    gap = BUMP // 2 if has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION) else 0
-    since = rpc.member_status(client, timeout=WRITE_TIMEOUT).revision - gap
-    outcomes = write_again.repeat_writes(client, writes, since=since, timeout=WRITE_TIMEOUT)
+    gap = REVISION_BUMP // 2 if has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION) else 0
+    since = rpc.member_status(client, timeout=WRITE_TIMEOUT_SECONDS).revision - gap
+    outcomes = write_again.repeat_writes(client, writes, since=since, timeout=WRITE_TIMEOUT_SECONDS)
     diff = "".join(f"{'- ' if outcome.reason else '+ '}{outcome.write}\n" for outcome in outcomes)
     refused = [outcome for outcome in outcomes if outcome.reason]
     lines = [f"{member.name}: not written again: {outcome.write}: {outcome.reason}" for outcome in refused]

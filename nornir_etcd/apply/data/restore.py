@@ -9,22 +9,22 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.pod import await_ready, read_pod
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
-from nornir_etcd.apply.members.change import RETRY_PAUSE, RPC_TIMEOUT
+from nornir_etcd.apply.members.change import RETRY_PAUSE_SECONDS, RPC_TIMEOUT_SECONDS
 from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.paths import REMOVED, REPLACED, RESTORED, Layout, layout
+from nornir_etcd.model.paths import REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout, layout
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-MOVE_DEADLINE = 300.0
+MOVE_DEADLINE_SECONDS = 300.0
 """Time limit for renaming folders and flushing the host's page cache to disk."""
-COUNT_TIMEOUT = 60.0
+COUNT_TIMEOUT_SECONDS = 60.0
 """Seconds for a member to hash its database and to count its keys: 8 GiB at 150 MB/s."""
 
 
@@ -85,12 +85,12 @@ def disarm_alarms_of_former_members(task: Task, cluster: Cluster) -> Result:
     end = time.monotonic() + member.settings.etcd_health_timeout
     while True:
         try:
-            disarm_alarms_of_removed_members(client, timeout=RPC_TIMEOUT)
+            disarm_alarms_of_removed_members(client, timeout=RPC_TIMEOUT_SECONDS)
             return Result(task.host)
         except EtcdError:  # The leader may change while the members start.
             if time.monotonic() >= end:
                 raise
-        time.sleep(RETRY_PAUSE)
+        time.sleep(RETRY_PAUSE_SECONDS)
 
 
 def keep_former_data(task: Task, cluster: Cluster) -> Result:
@@ -136,10 +136,10 @@ def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Resu
     client = etcd_client(task.host, task.nornir.config, member)
     bump = restoration.bump if has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION) else 0
     if manifest is None:
-        if not count_keys(client, revision=0, timeout=COUNT_TIMEOUT):
+        if not count_keys(client, revision=0, timeout=COUNT_TIMEOUT_SECONDS):
             raise StepFailed("the restored database has no keys", host=member.name, remedy="use another backup")
         return Result(task.host)
-    hashed = hash_kv(client, revision=0, timeout=COUNT_TIMEOUT)
+    hashed = hash_kv(client, revision=0, timeout=COUNT_TIMEOUT_SECONDS)
     last_revision = manifest.last_revision
     # The database may end before the backup's revision, if all that came later was deleted and compacted.
     first_revision = hashed.compact_revision if bump else min(hashed.revision, manifest.revision)
@@ -148,7 +148,7 @@ def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Resu
     if first_revision > last_revision + bump:  # etcd has compacted again, so the first revision is gone
         return Result(task.host)
     try:
-        keys = count_keys(client, revision=first_revision, timeout=COUNT_TIMEOUT)
+        keys = count_keys(client, revision=first_revision, timeout=COUNT_TIMEOUT_SECONDS)
     except EtcdRefused:  # The revision has just been compacted.
         return Result(task.host)
     # The database may also have writes that came while the backup began.
@@ -171,14 +171,19 @@ def _member_and_paths(task: Task, cluster: Cluster) -> tuple[Member, Layout]:
 
 def _run_functions(task: Task, member: Member, *lines: str) -> Result:
     """Run functions of restore.sh. The diff names what was moved."""
-    values = {"member": layout(member.settings).guard, "restored": RESTORED, "replaced": REPLACED, "removed": REMOVED}
+    values = {
+        "member": layout(member.settings).guard,
+        "restored": RESTORED_INFIX,
+        "replaced": REPLACED_INFIX,
+        "removed": REMOVED_INFIX,
+    }
     stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     functions = load_scripts(
         "ssh/failing.sh", "ssh/rename.sh", "apply/data/restore.sh", work="restore", stamp=stamp, **values
     )
     script = "\n".join((functions, *lines))
     completed = run_script(
-        task.host, task.nornir.config, script, deadline=MOVE_DEADLINE, purpose="move files for the restore"
+        task.host, task.nornir.config, script, deadline=MOVE_DEADLINE_SECONDS, purpose="move files for the restore"
     )
     diff = completed.stdout.decode(errors="replace")
     return Result(task.host, changed=bool(diff), diff=diff)

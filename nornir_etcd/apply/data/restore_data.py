@@ -17,22 +17,22 @@ from nornir_etcd.apply.data.host_files import is_ca_file
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.store import backup_store
-from nornir_etcd.deployment.modes import form_of
-from nornir_etcd.etcd.database import read_meta, reader
+from nornir_etcd.deployment.modes import deploy_mode_of
+from nornir_etcd.etcd.database import file_reader, read_meta
 from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.images.blob import local_file
-from nornir_etcd.images.provide import platform_of
+from nornir_etcd.images.provide import read_platform
 from nornir_etcd.model.backup_manifest import CONTROLLER, DATABASE
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.paths import RESTORED, layout
-from nornir_etcd.plan.data.restoration import BUMP, Restoration
-from nornir_etcd.settings.problems import shortened
+from nornir_etcd.model.paths import RESTORED_INFIX, layout
+from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
+from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.transfer import upload, upload_path, use_upload
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-RESTORE_DEADLINE = 1800.0
+RESTORE_DEADLINE_SECONDS = 1800.0
 """Time limit for restoring a snapshot on a host: enough to copy 8 GiB at 5 MB/s."""
 _BIG_ENDIAN = ("linux/s390x", "linux/ppc64", "linux/sparc64")
 """The big-endian platforms. Among them, etcd has releases only for s390x."""
@@ -60,7 +60,7 @@ def fetch_backup(cluster: Cluster, restoration: Restoration, tell: Callable[[int
     discard_backup(cluster)
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     total = restoration.manifest.archive.size if restoration.manifest.archive else 0
-    with private_files.writing(folder.parent):
+    with private_files.lock_for_writing(folder.parent):
         fetch(backup_store(settings), restoration.manifest, identity, folder, lambda done: tell(done, total))
 
 
@@ -85,10 +85,10 @@ def restore_cas(cluster: Cluster) -> None:
             raise BackupError(
                 f"the backup's files for {directory}",
                 expected="only CAs",
-                found=shortened(name),
+                found=short_repr(name),
                 remedy="use another backup, and check who can write to the store",
             )
-    with private_files.writing(*dict.fromkeys((directory, *(path.parent for path in files)))):
+    with private_files.lock_for_writing(*dict.fromkeys((directory, *(path.parent for path in files)))):
         private_files.write_private_files(*files.items())
 
 
@@ -128,13 +128,13 @@ def restore_snapshot(
     token = restoration.token
     # If the file is not a database, etcd's restore tool reports that later.
     with file_errors(path), path.open("rb") as file, suppress(ValueError):
-        is_big_endian = read_meta(reader(file)).layout.is_big_endian
-        check_byte_order(member.name, platform_of(task.host, config), restoration.name, is_big_endian=is_big_endian)
+        is_big_endian = read_meta(file_reader(file)).layout.is_big_endian
+        check_byte_order(member.name, read_platform(task.host, config), restoration.name, is_big_endian=is_big_endian)
     upload(task.host, config, source, room=source.size, purpose=purpose, tell=lambda done: tell(done, source.size))
     members = members or cluster.initial_cluster
-    new = NewData(upload_path(source.sha256), token, members, restoration.bump, restoration.checksum)
+    new = RestoreArguments(upload_path(source.sha256), token, members, restoration.bump, restoration.checksum)
     script = restore_script(member, new)
-    use_upload(task.host, config, source.sha256, script, deadline=RESTORE_DEADLINE, purpose=purpose)
+    use_upload(task.host, config, source.sha256, script, deadline=RESTORE_DEADLINE_SECONDS, purpose=purpose)
     folder = restored_folder(member, token)
     return Result(task.host, changed=True, diff=f"+ {folder}\n", result=folder)
 
@@ -161,7 +161,7 @@ def check_byte_order(host: str, platform: str, name: str, *, is_big_endian: bool
     )
 
 
-class NewData(NamedTuple):
+class RestoreArguments(NamedTuple):
     """The inputs from which `etcdutl snapshot restore` creates a new data directory.
 
     Attributes:
@@ -176,16 +176,16 @@ class NewData(NamedTuple):
     snapshot: str
     token: str
     initial_cluster: str
-    bump: int = BUMP
+    bump: int = REVISION_BUMP
     checksum: bool = True
 
 
 def restored_folder(member: Member, token: str) -> str:
     """Return the path of a member's restored data. It replaces the folder `member` of the data directory."""
-    return f"{layout(member.settings).guard}{RESTORED}{token}"
+    return f"{layout(member.settings).guard}{RESTORED_INFIX}{token}"
 
 
-def restore_script(member: Member, new: NewData) -> str:
+def restore_script(member: Member, new: RestoreArguments) -> str:
     """Return the script that restores a snapshot into a new folder in the host's data directory.
 
     The present data and etcd are not touched. The script runs the tool of the member's image, which must be on the
@@ -206,7 +206,7 @@ def restore_script(member: Member, new: NewData) -> str:
         flags += [f"--bump-revision={new.bump}", "--mark-compacted"]
     image = settings.etcd_image
     folders = (posixpath.dirname(new.snapshot), staging)
-    run = form_of(settings).runtime.run
+    run = deploy_mode_of(settings).runtime.run
     restore = run(image, name, folders, *tool, "restore", new.snapshot, *flags)
     check = "" if new.checksum else run(image, f"{name}-check", folders, *tool, "status", new.snapshot)
     paths = {"made": restored_folder(member, new.token), "staging": staging, "snapshot": new.snapshot}

@@ -26,30 +26,30 @@ from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
-from nornir_etcd.deployment.modes import form_of
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state
+from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.deployment.modes.static_pod import StaticPod
-from nornir_etcd.deployment.runtimes.base import PULL_DEADLINE
+from nornir_etcd.deployment.runtimes.base import PULL_DEADLINE_SECONDS
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.deployment.runtimes.systemd import ETCD
-from nornir_etcd.etcd.log import unnamed_addresses
+from nornir_etcd.etcd.log import rejected_peer_addresses
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, ImageError, NornirEtcdError, StepFailed
-from nornir_etcd.images.provide import provide, public_registry_advice
+from nornir_etcd.images.provide import public_registry_advice, upload_etcd_binaries
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.member_state import STAYS, MemberState
+from nornir_etcd.model.member_state import STABLE_AFTER_SECONDS, MemberState
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
-from nornir_etcd.observe.containers import lines_of, read_container_log
+from nornir_etcd.observe.containers import read_container_log, truncated_lines
 from nornir_etcd.observe.host import observe_host
-from nornir_etcd.observe.scripts.listeners import ask_ports, parse_listeners
-from nornir_etcd.plan.deployment.origin import is_of_a_unit, listening_process
+from nornir_etcd.observe.scripts.listeners import parse_listeners, ports_script
+from nornir_etcd.plan.deployment.origin import belongs_to_other_unit, listening_process
 from nornir_etcd.plan.pod_start import unstarted_pod
 from nornir_etcd.plan.ports import conflicts
-from nornir_etcd.ssh.result import Completed
+from nornir_etcd.ssh.result import CompletedScript
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.tunnel import opened_tunnel
+from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.shell_scripts import load_scripts
 
@@ -65,16 +65,16 @@ ERROR_LINES = 3
 LAST_LINES = 17
 _ERROR_LINE = r'"level":"(?:error|dpanic|panic|fatal)"'
 """The pattern of an error line in etcd's log, which is zap's JSON (--log-format=json is the default)."""
-LOG_DEADLINE = 15.0
+LOG_DEADLINE_SECONDS = 15.0
 NO_KUBELET = "no kubelet runs on the host"
 _REQUIRE_KUBELET = f"{{ daemon_pids kubelet | grep -q . || echo '{NO_KUBELET}' >&2; exit 1; }}"
-HEALTH_PAUSE = 0.1
+HEALTH_POLL_SECONDS = 0.1
 """Pause between two health checks of a starting member. An election takes one to two seconds."""
-CONTAINER_PAUSE = 5.0
+CONTAINER_POLL_SECONDS = 5.0
 """Minimum pause between two checks of the container while its member does not answer."""
-RESTS_PER_LOOK = 4
+CHECK_PAUSE_FACTOR = 4
 """The pause after a container check, as a multiple of the check's duration. On a busy host, checks delay the start."""
-CRASHES = 3
+MAX_CRASHES = 3
 """Restarts after which a container counts as failed: from then on the kubelet only waits longer each time."""
 
 
@@ -96,7 +96,7 @@ def pull_image(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> 
         StepFailed: the runtime reports success but does not list the image.
     """
     settings = cluster.member(task.host.name).settings
-    deploy_mode = form_of(settings)
+    deploy_mode = deploy_mode_of(settings)
     image = settings.etcd_image
     runtime = deploy_mode.runtime
     if task.is_dry_run(dry_run):
@@ -105,8 +105,8 @@ def pull_image(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> 
     config = task.nornir.config
     try:
         if deploy_mode.uses_host_binaries:
-            provide(host, config, image, settings.etcd_programs)
-        pulled = run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE, purpose=f"pull {image}")
+            upload_etcd_binaries(host, config, image, settings.etcd_programs)
+        pulled = run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE_SECONDS, purpose=f"pull {image}")
     except (CommandFailed, ImageError) as error:
         if not deploy_mode.uses_host_binaries:
             error.remedy = "check that the registry has the image and that the host can reach it"
@@ -163,7 +163,7 @@ def await_restart(task: Task, cluster: Cluster, observation: ClusterObservation 
     member = member_state(task, cluster, observation)
     restarted = member.is_overdue
     while not restarted and member.is_restarting:
-        time.sleep(CONTAINER_PAUSE)
+        time.sleep(CONTAINER_POLL_SECONDS)
         member = member_state(task, cluster)
         restarted = not member.is_older_than_definition
     return await_member(task, cluster, observation, restarted=restarted)
@@ -182,11 +182,16 @@ def _require_own_port(task: Task, member: Member, earlier_containers: Sequence[s
         RemoteError: the host could not be read or changed.
     """
     ports = run_script(
-        task.host, task.nornir.config, ask_ports(), deadline=LOG_DEADLINE, check=False, purpose="list the open ports"
+        task.host,
+        task.nornir.config,
+        ports_script(),
+        deadline=LOG_DEADLINE_SECONDS,
+        check=False,
+        purpose="list the open ports",
     )
     for listener in conflicts(parse_listeners(ports.stdout.decode(errors="replace")), member):
         is_earlier = any(container in listener.cgroup for container in earlier_containers)
-        if listener.port == CLIENT_PORT and (is_earlier or is_of_a_unit(listener, member)):
+        if listener.port == CLIENT_PORT and (is_earlier or belongs_to_other_unit(listener, member)):
             raise StepFailed(
                 "another etcd answers in place of the member",
                 host=member.name,
@@ -214,13 +219,15 @@ def await_learner(
         RemoteError: the host could not be read or changed.
     """
     member = cluster.member(task.host.name)
-    for _ in range(CRASHES):
+    for _ in range(MAX_CRASHES):
         _await_answers(task, cluster, observation, restarted=restarted, learner=True)
         # A learner that keeps crashing also answers for a moment each time. As a voter it could cost the quorum.
         if not MemberState.of(member, observe_host(task, cluster).result).has_just_crashed:
             return Result(task.host)
-        time.sleep(STAYS)
-    raise _crash_loop_error("learner", member, f"it had just restarted at each of {CRASHES} checks, {STAYS:g} s apart")
+        time.sleep(STABLE_AFTER_SECONDS)
+    raise _crash_loop_error(
+        "learner", member, f"it had just restarted at each of {MAX_CRASHES} checks, {STABLE_AFTER_SECONDS:g} s apart"
+    )
 
 
 def _await_answers(
@@ -232,12 +239,12 @@ def _await_answers(
     earlier_ids = [] if isinstance(containers, Unknown) else [container.id for container in containers]
     await_container(task, member, earlier_ids)
     client = etcd_client(task.host, task.nornir.config, member)
-    tunnel = opened_tunnel(task.host)
+    tunnel = existing_tunnel(task.host)
     # Crashes from before this wait do not count, because their cause may have been fixed.
     earlier_attempts = 0 if restarted else None
     seconds = member.settings.etcd_health_timeout
     deadline = time.monotonic() + seconds
-    next_check = time.monotonic() + CONTAINER_PAUSE
+    next_check = time.monotonic() + CONTAINER_POLL_SECONDS
     while error := _probe_member(client, min(3.0, max(0.1, deadline - time.monotonic())), learner=learner):
         if time.monotonic() >= deadline:
             _require_pod(task, cluster)
@@ -245,18 +252,18 @@ def _await_answers(
             raise StepFailed(
                 f"the member {symptom} after {seconds} s",
                 host=member.name,
-                found=str((tunnel.trouble() if tunnel else None) or error),
+                found=str((tunnel.last_error() if tunnel else None) or error),
                 remedy="check its log and the state of the other members",
             ) from error
         if (check_began := time.monotonic()) >= next_check:
             container: Container | None = observe_host(task, cluster).result.container
             if container is not None:
                 earlier_attempts = container.attempt if earlier_attempts is None else earlier_attempts
-                if not container.running and container.attempt - earlier_attempts >= CRASHES:
+                if not container.running and container.attempt - earlier_attempts >= MAX_CRASHES:
                     cause = f"{container.state} after {container.attempt} restarts"
                     raise _crash_loop_error(member.deploy_mode.run_noun, member, cause)
-            next_check = next_look_after(check_began, time.monotonic())
-        time.sleep(HEALTH_PAUSE)
+            next_check = next_check_time(check_began, time.monotonic())
+        time.sleep(HEALTH_POLL_SECONDS)
     return earlier_ids
 
 
@@ -267,9 +274,9 @@ def _require_pod(task: Task, cluster: Cluster) -> None:
         raise StepFailed(fault.reason, host=member.name, remedy=fault.remedy)
 
 
-def next_look_after(began: float, ended: float) -> float:
+def next_check_time(began: float, ended: float) -> float:
     """Return the time of the next container check, given when the last check began and ended."""
-    return ended + max(CONTAINER_PAUSE, RESTS_PER_LOOK * (ended - began))
+    return ended + max(CONTAINER_POLL_SECONDS, CHECK_PAUSE_FACTOR * (ended - began))
 
 
 def _probe_member(client: MultiEndpointEtcd3Client, timeout: float, *, learner: bool) -> NornirEtcdError | None:
@@ -303,14 +310,14 @@ def await_container(task: Task, member: Member, earlier: Sequence[str], name: st
     runtime = member.deploy_mode.runtime
     if_none = "exit 1" if not member.deploy_mode.is_run_by_kubelet and name == ETCD else _REQUIRE_KUBELET
     script = f"{load_scripts(*IDENTITY)}\n(\n{runtime.await_container(earlier, seconds, name)}\n) || {if_none}"
-    deadline = seconds + LOG_DEADLINE
+    deadline = seconds + LOG_DEADLINE_SECONDS
     purpose = f"start {name}"
     waited = run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose=purpose)
     if waited.exit_status:
-        raise not_started(member, waited.stderr.decode(errors="replace").strip(), name)
+        raise not_started_error(member, waited.stderr.decode(errors="replace").strip(), name)
 
 
-def await_stop(task: Task, member: Member, name: str = "etcd") -> Completed:
+def await_stop(task: Task, member: Member, name: str = "etcd") -> CompletedScript:
     """Wait until no container with this name runs or can start. Return the result of the script that waited.
 
     The kubelet notices a removed manifest as quickly as a new one, and may then wait for the Pod's grace period.
@@ -318,7 +325,7 @@ def await_stop(task: Task, member: Member, name: str = "etcd") -> Completed:
     """
     seconds = member.settings.etcd_start_timeout
     script = member.deploy_mode.runtime.await_stop(seconds, name)
-    deadline = seconds + LOG_DEADLINE + PUSH_DEADLINE
+    deadline = seconds + LOG_DEADLINE_SECONDS + PUSH_DEADLINE_SECONDS
     return run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose=f"stop {name}")
 
 
@@ -329,7 +336,7 @@ def stop_remedy(member: Member, name: str = "etcd") -> str:
     return "check that the kubelet runs and that no other manifest starts it; then run again"
 
 
-def not_started(member: Member, cause: str, name: str = "etcd") -> StepFailed:
+def not_started_error(member: Member, cause: str, name: str = "etcd") -> StepFailed:
     """Return the error for a container or service that was not started."""
     remedy = member.deploy_mode.start_remedy if name == ETCD else StaticPod.start_remedy
     if cause.endswith(NO_KUBELET):
@@ -349,7 +356,7 @@ def container_log(task: Task, cluster: Cluster) -> Result:
     """Return the lines in the newest etcd container's log that explain a failure.
 
     Returns no lines if the container is older than the manifest or the boot, because the kubelet has not acted since.
-    The result's `unnamed` has the addresses of peers that the member rejected (`unnamed_addresses`).
+    The result's `unnamed` has the addresses of peers that the member rejected (`rejected_peer_addresses`).
 
     Args:
         task: the Nornir task.
@@ -360,8 +367,8 @@ def container_log(task: Task, cluster: Cluster) -> Result:
     """
     host: HostObservation = observe_host(task, cluster, host_details=True).result
     log = read_container_log(task.host, task.nornir.config, cluster.member(task.host.name), host, LOG_LINES)
-    lines = lines_of(log) if log else []
-    return Result(task.host, result=_explaining_lines(lines), unnamed=unnamed_addresses(lines))
+    lines = truncated_lines(log) if log else []
+    return Result(task.host, result=_explaining_lines(lines), unnamed=rejected_peer_addresses(lines))
 
 
 def _explaining_lines(lines: list[str]) -> list[str]:

@@ -15,24 +15,24 @@ from dataclasses import replace
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_member
-from nornir_etcd.apply.deployment.write import completed, path_aside, rewritten_files
-from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
+from nornir_etcd.apply.deployment.write import archived_definition_path, complete_definition, rewritten_files
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state
 from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
-from nornir_etcd.etcd_client.route import ask_again
+from nornir_etcd.etcd_client.route import reset_connection
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import restart_diff
-from nornir_etcd.model.member_state import MemberState, in_other_form
+from nornir_etcd.model.member_state import MemberState, in_other_deploy_mode
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, UNIT_MODE, Layout
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.deployment.diffs import move_diff
-from nornir_etcd.ssh.push import Item, MakeDirectory, RunScript, WriteFile, push_items
+from nornir_etcd.ssh.push import MakeDirectory, PushItem, RunScript, WriteFile, push_items
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-CLIENT_AND_PEER = f"{CLIENT_PORT:04X}|{PEER_PORT:04X}"
+PORTS_PATTERN = f"{CLIENT_PORT:04X}|{PEER_PORT:04X}"
 """A pattern for etcd's client and peer ports, in hexadecimal as in /proc/net/tcp."""
 
 
@@ -59,15 +59,15 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
     member = member_state(task, cluster, observation)
     paths = member.paths
     deploy_mode = require_changeable(member.deploy_mode)
-    previous = in_other_form(member)
-    definition = completed(planned, member, cluster)
+    previous = in_other_deploy_mode(member)
+    definition = complete_definition(planned, member, cluster)
     differs = restart_diff(member.definition, definition, paths.definition) or member.awaits_start
     diff = move_diff(member, definition) if differs else ""
     if task.is_dry_run():
         return Result(task.host, changed=True, diff=diff)
     if diff:
         old_definition = member.host.texts.get(previous.paths.definition)
-        items: list[Item] = [MakeDirectory(folder, DIRECTORY_MODE) for folder in deploy_mode.folders]
+        items: list[PushItem] = [MakeDirectory(folder, DIRECTORY_MODE) for folder in deploy_mode.folders]
         if old_definition is not None:
             items.append(WriteFile(previous.paths.former, old_definition.encode(), MANIFEST_MODE))
             items.append(RunScript(require_changeable(previous.deploy_mode).keep(old_definition)))
@@ -90,18 +90,21 @@ def move_back(task: Task, cluster: Cluster) -> Result:
         StepFailed: there was no move, or the member did not start in its previous mode either.
         RemoteError: the host could not be read or changed.
     """
-    previous = in_other_form(cluster.member(task.host.name))
+    previous = in_other_deploy_mode(cluster.member(task.host.name))
     members = tuple(previous if member.name == previous.name else member for member in cluster.members)
     cluster = replace(cluster, members=members)
     host = observe_host(task, cluster).result
     member = MemberState.of(previous, host)
     paths = member.paths
-    failed_paths = in_other_form(member).paths
+    failed_paths = in_other_deploy_mode(member).paths
     if not host.has(paths.moving):
         cause = f"{paths.moving}, the file that started the member before, does not exist"
         raise StepFailed("there is nothing to move back to", host=member.name, found=cause)
     if not task.is_dry_run():
-        items = [*_condition_drop_in(paths), _move_function("keep", failed_paths.definition, path_aside(failed_paths))]
+        items = [
+            *_condition_drop_in(paths),
+            _move_function("keep", failed_paths.definition, archived_definition_path(failed_paths)),
+        ]
         _switch_deploy_mode(task, member, items, [_move_function("put_back", paths.moving, paths.definition)])
         before = ClusterObservation(0.0, {member.name: host}, {})
         task.run(task=await_member, cluster=cluster, observation=before, restarted=True)
@@ -109,14 +112,14 @@ def move_back(task: Task, cluster: Cluster) -> Result:
     return Result(task.host, changed=True, diff=f"+ {paths.definition}\n")
 
 
-def _condition_drop_in(paths: Layout) -> tuple[Item, ...]:
+def _condition_drop_in(paths: Layout) -> tuple[PushItem, ...]:
     """Return the drop-in with which the service starts only if the static Pod has no manifest."""
     content = f"[Unit]\nConditionPathExists=!{paths.pod}\n"
     folder = MakeDirectory(posixpath.dirname(paths.condition), 0o755)
     return folder, WriteFile(paths.condition, content.encode(), UNIT_MODE)
 
 
-def _switch_deploy_mode(task: Task, member: MemberState, items: Sequence[Item], files: Sequence[Item]) -> None:
+def _switch_deploy_mode(task: Task, member: MemberState, items: Sequence[PushItem], files: Sequence[PushItem]) -> None:
     """Apply `items` on the host, stop etcd in its other deploy mode, and start it in `member`'s mode with `files`."""
     paths = member.paths
     seconds = member.settings.etcd_start_timeout
@@ -124,17 +127,20 @@ def _switch_deploy_mode(task: Task, member: MemberState, items: Sequence[Item], 
     if member.deploy_mode.is_run_by_kubelet:  # A static Pod starts as soon as its manifest exists.
         steps = [_move_function("leave_service", unit), *files]
     else:
-        steps = [*files, _move_function("leave_pod", paths.pod, unit, paths.other.deploy_mode.runtime.await_stop(seconds))]
+        steps = [
+            *files,
+            _move_function("leave_pod", paths.pod, unit, paths.other.deploy_mode.runtime.await_stop(seconds)),
+        ]
     chown_keys = [] if paths.foreign else [shell_call("chown", "-hR", f"{paths.user}:", paths.etcd)]
     start = RunScript("\n".join([*chown_keys, require_changeable(member.deploy_mode).restart("")]))
-    push_items(task.host, task.nornir.config, [*items, *steps, start], deadline=PUSH_DEADLINE + seconds)
-    ask_again(task.host, member.address)
+    push_items(task.host, task.nornir.config, [*items, *steps, start], deadline=PUSH_DEADLINE_SECONDS + seconds)
+    reset_connection(task.host, member.address)
 
 
 def _move_function(name: str, *arguments: str) -> RunScript:
     """Return a script that calls a function of move.sh."""
     functions = load_scripts(
-        "ssh/failing.sh", "ssh/rename.sh", "apply/deployment/move.sh", work="move", ports=CLIENT_AND_PEER
+        "ssh/failing.sh", "ssh/rename.sh", "apply/deployment/move.sh", work="move", ports=PORTS_PATTERN
     )
     return RunScript(f"{functions}\n{shell_call(name, *arguments)}")
 
@@ -152,5 +158,9 @@ def _finish_move(task: Task, member: MemberState) -> None:
     )  # A static Pod's manifest was already removed to stop the Pod.
     finish = _move_function("finish", paths.condition, paths.moving, paths.other.moving, *unit).script
     run_script(
-        task.host, task.nornir.config, f"{stop}\n{finish}", deadline=PUSH_DEADLINE, purpose="finish moving the member"
+        task.host,
+        task.nornir.config,
+        f"{stop}\n{finish}",
+        deadline=PUSH_DEADLINE_SECONDS,
+        purpose="finish moving the member",
     )

@@ -7,15 +7,15 @@ from nornir.core import Nornir
 from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import FirstStart
-from nornir_etcd.model.new_texts import adapted_to_host, text_without_template
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.new_definitions import adapt_to_host, definition_without_template
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.pki.store_content import StoreContent
 
 
-def definitions_of(  # noqa: PLR0913 - the cluster, and all that its definitions depend on
+def render_definitions(  # noqa: PLR0913 - the cluster, and all that its definitions depend on
     nr: Nornir,
     cluster: Cluster,
     templates: Mapping[str, str],
@@ -46,7 +46,7 @@ def definitions_of(  # noqa: PLR0913 - the cluster, and all that its definitions
         ca = member.host.texts.get(member.paths.trusted_ca, "") if trusting_hosts else ""
         trusted = content.trusted or ca.encode() or None
         try:
-            definition = expected_text(nr, member, cluster, templates=templates, trusted=trusted, members=members)
+            definition = render_definition(nr, member, cluster, templates=templates, trusted=trusted, members=members)
         except Uneditable as error:
             definition = member.definition or ""
             uneditable[member.name] = error.fault
@@ -54,7 +54,7 @@ def definitions_of(  # noqa: PLR0913 - the cluster, and all that its definitions
     return definitions, uneditable
 
 
-def expected_text(  # noqa: PLR0913 - the member, and all that its definition depends on
+def render_definition(  # noqa: PLR0913 - the member, and all that its definition depends on
     nr: Nornir,
     member: MemberState,
     cluster: Cluster,
@@ -81,7 +81,7 @@ def expected_text(  # noqa: PLR0913 - the member, and all that its definition de
         InventoryError: the template is invalid, or lacks a safeguard.
         Uneditable: another tool wrote the definition, and it cannot be edited.
     """
-    definition = text_without_template(member, members, first_start)
+    definition = definition_without_template(member, members, first_start)
     if definition is not None:
         return definition
     from nornir_etcd.apply.deployment.template import render  # noqa: PLC0415 - Jinja2 is slow to import
@@ -89,4 +89,4 @@ def expected_text(  # noqa: PLR0913 - the member, and all that its definition de
     template = templates[require_changeable(member.deploy_mode).template]
     start = member.kept_first_start or first_start
     rendered = render(nr, member, cluster, template=template, trusted=trusted, first_start=start)
-    return adapted_to_host(rendered, member)
+    return adapt_to_host(rendered, member)

@@ -11,28 +11,30 @@ from nornir.core import Nornir
 from nornir.core.task import Task
 
 from nornir_etcd.apply.deployment.write import rewritten_files
-from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
 from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.new_texts import started_text
+from nornir_etcd.model.new_definitions import with_first_start
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.ssh.obstacles import remedy_for
+from nornir_etcd.ssh.obstacles import write_failure_remedy
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-TOO_LATE = (Action.START_LEARNER, Action.READDRESS_MEMBER, Action.START_RESTORED_MEMBER)
+LATE_WRITING_ACTIONS = (Action.START_LEARNER, Action.READDRESS_MEMBER, Action.START_RESTORED_MEMBER)
 """The actions that write a member's files only after earlier steps of the plan have already changed the cluster."""
 CERTIFICATE_BYTES = 4096
 
 
-def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, definitions: Mapping[str, str]) -> list[Refusal]:
+def check_files_writable(
+    nr: Nornir, state: ClusterState, planned: Plan, definitions: Mapping[str, str]
+) -> list[Refusal]:
     """Check the hosts, and return a refusal for each file that the plan would fail to write.
 
     Args:
@@ -61,7 +63,9 @@ def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, definitions: 
         for line in lines:
             path, _, cause = line.partition(": ")
             refusals.append(
-                Refusal("file.unwritable", host, f"{path} cannot be written: {cause}", remedy=remedy_for(cause))
+                Refusal(
+                    "file.unwritable", host, f"{path} cannot be written: {cause}", remedy=write_failure_remedy(cause)
+                )
             )
     return refusals
 
@@ -72,7 +76,7 @@ def _writes_late(step: Step, state: ClusterState, definitions: Mapping[str, str]
     An upgrade only counts if it installs binaries. Otherwise it writes all its files or none.
     """
     if step.action is not Action.UPGRADE_MEMBER:
-        return step.action in TOO_LATE
+        return step.action in LATE_WRITING_ACTIONS
     member = state.member(step.host)
     return bool(require_changeable(member.deploy_mode).can_install(definitions[step.host]))
 
@@ -82,14 +86,14 @@ def _check_commands(member: MemberState, action: Action, text: str) -> Iterator[
     paths = member.paths
     # The real --initial-cluster is not known yet. A placeholder shows which file it will be written to.
     if action is Action.START_LEARNER and not member.has_data:
-        text = started_text(text, member, FirstStart(f"{member.etcd_name}={member.peer_url}", joining=True))
+        text = with_first_start(text, member, FirstStart(f"{member.etcd_name}={member.peer_url}", joining=True))
     files = rewritten_files(member, text)
     # The member starts with its previous definition, so only the manifest or unit itself is written.
     if action is Action.START_RESTORED_MEMBER and paths.foreign:
         files = files[-1:]
     else:
         yield f"(\n:\n{require_changeable(member.deploy_mode).can_install(text)}\n)"
-    yield from (file.question for file in files)
+    yield from (file.check_command for file in files)
     yield shell_call("can_write", paths.former, str(len(text)))
     # The member gets new certificates after its address has changed.
     if action is Action.READDRESS_MEMBER and paths.foreign:
@@ -99,6 +103,6 @@ def _check_commands(member: MemberState, action: Action, text: str) -> Iterator[
 
 def _ask(task: Task, scripts: Mapping[str, str]) -> Maybe[list[str]]:
     script = f"{load_scripts('ssh/obstacles.sh')}\n{scripts[task.host.name]}"
-    run = partial(run_script, task.host, task.nornir.config, script, deadline=PUSH_DEADLINE)
-    completed = maybe(lambda: run(purpose="check that etcd's files can be written"))
+    run = partial(run_script, task.host, task.nornir.config, script, deadline=PUSH_DEADLINE_SECONDS)
+    completed = read_or_unknown(lambda: run(purpose="check that etcd's files can be written"))
     return completed if isinstance(completed, Unknown) else completed.stdout.decode(errors="replace").splitlines()

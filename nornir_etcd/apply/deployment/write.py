@@ -4,31 +4,31 @@ import time
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.deployment.await_member import await_member, not_started
-from nornir_etcd.apply.deployment.render import expected_text
-from nornir_etcd.apply.deployment.take_out import next_manifest, restart_taken_out
-from nornir_etcd.apply.task_host import member_state, remaining_problem, write_to_host
+from nornir_etcd.apply.deployment.await_member import await_member, not_started_error
+from nornir_etcd.apply.deployment.render import render_definition
+from nornir_etcd.apply.deployment.take_out import next_manifest_path, restart_taken_out
+from nornir_etcd.apply.task_host import member_state, poll_until_ok, write_to_host
 from nornir_etcd.deployment.modes import ChangeableMode
 from nornir_etcd.earlier_names import accepts_earlier_keywords
-from nornir_etcd.etcd_client.route import ask_again
+from nornir_etcd.etcd_client.route import reset_connection
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model import definition as definitions
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.new_texts import started_text
+from nornir_etcd.model.new_definitions import with_first_start
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, Layout
 from nornir_etcd.model.state import is_healthy
-from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.signers.store import store_of
-from nornir_etcd.ssh.push import Item, MakeDirectory, RewriteFile, WriteFile
+from nornir_etcd.ssh.push import MakeDirectory, PushItem, RewriteFile, WriteFile
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.workspace import templates, workspace_folder
 
-RESTART_DEADLINE = 60.0
+RESTART_DEADLINE_SECONDS = 60.0
 """Time limit for installing etcd's binaries and asking systemd for a restart. The restart itself is not awaited."""
-IMAGE_PAUSE = 1.0
+IMAGE_POLL_SECONDS = 1.0
 """Pause between checks of a container that the kubelet is about to replace, which takes 7 to 17 s (kubelet 1.36)."""
 
 
@@ -75,7 +75,7 @@ def write_manifest(  # noqa: PLR0913 - the arguments of earlier releases, and `p
     if planned is None:
         text = _render_without_plan(task, member, cluster, observation, first_start)
     else:
-        text = completed(planned, member, cluster, first_start)
+        text = complete_definition(planned, member, cluster, first_start)
     diff = definitions.restart_diff(member.definition, text, paths.definition)
     changed = bool(diff) or member.awaits_start
     if changed and not task.is_dry_run(dry_run):
@@ -87,14 +87,14 @@ def write_manifest(  # noqa: PLR0913 - the arguments of earlier releases, and `p
             if take_out:
                 restart_taken_out(task, member)
         _restart(task, member, text)
-        ask_again(task.host, member.address)
+        reset_connection(task.host, member.address)
     return Result(task.host, changed=changed, diff=diff)
 
 
-def _next_manifest_item(member: MemberState, text: str) -> Item:
+def _next_manifest_item(member: MemberState, text: str) -> PushItem:
     """Return the new manifest for `restart_taken_out`, with the mode and owner that `rewritten_files` would give it."""
     current_file = member.host.files[member.paths.definition]
-    path = next_manifest(member.paths)
+    path = next_manifest_path(member.paths)
     if member.paths.foreign:
         return WriteFile(path, text.encode(), current_file.mode, owner=current_file.owner)
     return WriteFile(path, text.encode(), MANIFEST_MODE)
@@ -127,10 +127,10 @@ def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
 def _restart(task: Task, member: MemberState, text: str) -> None:
     """Restart a service with its new files. This does nothing for a static Pod, which the kubelet restarts."""
     if isinstance(member.deploy_mode, ChangeableMode) and (script := member.deploy_mode.restart(text)):
-        run_script(task.host, task.nornir.config, script, deadline=RESTART_DEADLINE, purpose="start etcd")
+        run_script(task.host, task.nornir.config, script, deadline=RESTART_DEADLINE_SECONDS, purpose="start etcd")
 
 
-def completed(
+def complete_definition(
     planned: str, member: MemberState, cluster: Cluster, first_start: definitions.FirstStart | None = None
 ) -> str:
     """Return a planned definition with the values that planning could not know.
@@ -139,7 +139,7 @@ def completed(
     """
     if (placeholder := definitions.fingerprint(None)) in planned:
         planned = planned.replace(placeholder, definitions.fingerprint(store_of(cluster).read().trusted))
-    return started_text(planned, member, first_start) if first_start and not member.has_data else planned
+    return with_first_start(planned, member, first_start) if first_start and not member.has_data else planned
 
 
 def _render_without_plan(
@@ -151,7 +151,7 @@ def _render_without_plan(
 ) -> str:
     """Render the definition that a plan would contain, for a task that is called without a plan."""
     members = [MemberState.of(peer, observation.hosts[peer.name]) for peer in cluster.members] if observation else []
-    return expected_text(
+    return render_definition(
         task.nornir,
         member,
         cluster,
@@ -162,7 +162,7 @@ def _render_without_plan(
     )
 
 
-def _definition_copies(member: MemberState, observation: ClusterObservation | None) -> list[Item]:
+def _definition_copies(member: MemberState, observation: ClusterObservation | None) -> list[PushItem]:
     """Return the files that save copies of the current and the previous definition before a new one is written.
 
     If the member has not started with the current manifest, a rollback still uses the one before it.
@@ -175,23 +175,23 @@ def _definition_copies(member: MemberState, observation: ClusterObservation | No
     has_run_current = (observation is None or is_healthy(observation.endpoints[member.name])) and not member.is_overdue
     for_rollback, unused = (current, previous) if has_run_current or not previous else (previous, current)
     # The copy is written even if it is unchanged, because its modification time shows which manifest replaced it.
-    items: list[Item] = [WriteFile(paths.former, for_rollback.encode(), MANIFEST_MODE)]
+    items: list[PushItem] = [WriteFile(paths.former, for_rollback.encode(), MANIFEST_MODE)]
     if unused and unused != for_rollback:
-        items.insert(0, WriteFile(path_aside(paths), unused.encode(), MANIFEST_MODE))
+        items.insert(0, WriteFile(archived_definition_path(paths), unused.encode(), MANIFEST_MODE))
     return items
 
 
-def path_aside(paths: Layout) -> str:
+def archived_definition_path(paths: Layout) -> str:
     """Return a timestamped path at which to archive a definition that is not needed for a rollback."""
     return f"{paths.former}-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"
 
 
-def _role_takeover_items(member: MemberState) -> list[Item]:
+def _role_takeover_items(member: MemberState) -> list[PushItem]:
     """Return the items for taking over a member from the Ansible role: save its manifest, and make its data private."""
-    if member.definition is None or not is_roles(member):
+    if member.definition is None or not is_deployed_by_role(member):
         return []
     paths = member.paths
-    items: list[Item] = [WriteFile(paths.roles_manifest, member.definition.encode(), MANIFEST_MODE)]
+    items: list[PushItem] = [WriteFile(paths.roles_manifest, member.definition.encode(), MANIFEST_MODE)]
     data = member.host.files.get(paths.data)
     if data is not None and data.kind == "directory":  # A missing data directory is never created here.
         items.append(MakeDirectory(paths.data, DIRECTORY_MODE))
@@ -228,14 +228,14 @@ def roll_back_member(
         )
     diff = definitions.restart_diff(member.definition, previous, paths.definition)
     if diff and not task.is_dry_run(dry_run):
-        failed = WriteFile(path_aside(paths), (member.definition or "").encode(), MANIFEST_MODE)
+        failed = WriteFile(archived_definition_path(paths), (member.definition or "").encode(), MANIFEST_MODE)
         write_to_host(task, [failed, *rewritten_files(member, previous)])
         _restart(task, member, previous)
-        ask_again(task.host, definitions.advertised_address(previous, member.address) or member.address)
+        reset_connection(task.host, definitions.advertised_address(previous, member.address) or member.address)
         image = definitions.image_of(previous)
         seconds = member.settings.etcd_start_timeout
-        if actual := remaining_problem(lambda: _find_wrong_container(task, cluster, image), seconds, IMAGE_PAUSE):
-            raise not_started(member, f"it should run {image}, but {actual}")
+        if actual := poll_until_ok(lambda: _find_wrong_container(task, cluster, image), seconds, IMAGE_POLL_SECONDS):
+            raise not_started_error(member, f"it should run {image}, but {actual}")
         task.run(task=await_member, cluster=cluster)
     return Result(task.host, changed=bool(diff), diff=diff)
 

@@ -29,10 +29,10 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir.core import Nornir
 from nornir.core.inventory import Host
 
-from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, NoWrites, read_lock, take_etcd_lock
-from nornir_etcd.apply.locks.holder import Holder, read_holder, this_run
+from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, WritesRefused, read_lock, take_etcd_lock
+from nornir_etcd.apply.locks.holder import Holder, holder_for_this_run, read_holder
 from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
-from nornir_etcd.etcd_client.route import separate_client
+from nornir_etcd.etcd_client.route import open_separate_client
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
@@ -42,20 +42,20 @@ from nornir_etcd.util.threads import ThreadPool
 if TYPE_CHECKING:
     from nornir_etcd.apply.locks.etcd import Open
 
-ATTEMPTS = 4
+MAX_ATTEMPTS = 4
 """Maximum attempts to lock all hosts if another run has locked some of them."""
-PAUSE = (0.05, 0.3)
+RETRY_PAUSE_SECONDS = (0.05, 0.3)
 """The range of the random pause between two attempts, which is multiplied by the number of attempts so far.
 
 The randomness keeps two runs from blocking each other again.
 """
-FREE_SECONDS = 5.0
+RELEASE_SECONDS = 5.0
 """Time to wait for the hosts to release their locks. A lock that is not released by then expires by itself."""
 
 
-SIGNAL_PAUSE = 10.0
+KEEP_ALIVE_SECONDS = 10.0
 """Seconds between two keep-alive signals to a host."""
-HOST_SECONDS = 60
+HOST_LOCK_SECONDS = 60
 """Seconds that a host keeps its lock without a keep-alive signal."""
 LEASE_SECONDS = 60
 """Seconds that etcd keeps its lock without a keep-alive signal: longer than a member's restart."""
@@ -127,7 +127,7 @@ def cluster_locks(  # noqa: PLR0913 - which locks, and for whom
     hosts_to_lock = [host for name, host in nr.inventory.hosts.items() if hosts is None or name in hosts]
     # All runs use the same order, so that their retries compete for the same first host and one run wins.
     hosts_to_lock.sort(key=lambda host: (host.hostname or host.name, host.port or 0))
-    holder = this_run(runbook, tuple(cluster.member(host.name).address for host in hosts_to_lock))
+    holder = holder_for_this_run(runbook, tuple(cluster.member(host.name).address for host in hosts_to_lock))
     host_locks = _lock_hosts(nr, hosts_to_lock, holder)
     etcd_lock: EtcdLock | None = None
     notes: tuple[str, ...] = ()
@@ -140,7 +140,7 @@ def cluster_locks(  # noqa: PLR0913 - which locks, and for whom
         if etcd:
             try:
                 etcd_lock = _lock_etcd(nr, cluster, holder, beside_hold=beside_hold)
-            except NoWrites as error:
+            except WritesRefused as error:
                 notes = (_no_etcd_lock_note(cluster, error),)
         yield ClusterLocks(
             host_locks, etcd_lock, lambda name: _lock_hosts(nr, [nr.inventory.hosts[name]], holder), notes
@@ -150,7 +150,7 @@ def cluster_locks(  # noqa: PLR0913 - which locks, and for whom
             etcd_lock.free()
         stop.set()
         _release_locks(host_locks.values())
-        keep_alive_thread.join(FREE_SECONDS)
+        keep_alive_thread.join(RELEASE_SECONDS)
 
 
 def _lock_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> dict[str, HostLock]:
@@ -166,16 +166,16 @@ def _lock_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> dict[str, 
 
     def take(host: Host) -> NornirEtcdError | None:
         try:
-            lock = take_host_lock(host, nr.config, holder.text(), seconds=HOST_SECONDS)
+            lock = take_host_lock(host, nr.config, holder.text(), seconds=HOST_LOCK_SECONDS)
         except NornirEtcdError as error:
             return error
         if isinstance(lock, str):
-            return _lock_held_error("the host is locked", read_holder(lock), HOST_SECONDS, host.name)
+            return _lock_held_error("the host is locked", read_holder(lock), HOST_LOCK_SECONDS, host.name)
         taken[host.name] = lock
         return None
 
     try:
-        for attempt in range(ATTEMPTS):
+        for attempt in range(MAX_ATTEMPTS):
             refusals = _take_in_parallel(take, hosts[:1] if attempt else hosts)
             if attempt and not refusals:
                 refusals = _take_in_parallel(take, hosts[1:])
@@ -185,9 +185,9 @@ def _lock_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> dict[str, 
             can_retry = are_held and bool(taken or attempt)
             _release_locks(taken.values())
             taken.clear()
-            if not can_retry or attempt == ATTEMPTS - 1:
+            if not can_retry or attempt == MAX_ATTEMPTS - 1:
                 break
-            time.sleep(random.uniform(*PAUSE) * (attempt + 1))  # noqa: S311 - no secret
+            time.sleep(random.uniform(*RETRY_PAUSE_SECONDS) * (attempt + 1))  # noqa: S311 - no secret
     except BaseException:  # Ctrl-C must release the locks too.
         _release_locks(taken.values())
         raise
@@ -202,7 +202,7 @@ def _take_in_parallel(take: Callable[[Host], NornirEtcdError | None], hosts: Seq
 def member_connections(nr: Nornir, cluster: Cluster, names: Collection[str] | None = None) -> dict[str, Open]:
     """Return, by member name, a function that opens a connection to the member. `names` selects some members."""
     return {
-        member.name: partial(separate_client, nr.inventory.hosts[member.name], nr.config, member)
+        member.name: partial(open_separate_client, nr.inventory.hosts[member.name], nr.config, member)
         for member in cluster.members
         if member.name in (nr.inventory.hosts if names is None else names)
     }
@@ -242,7 +242,7 @@ def _lock_etcd(nr: Nornir, cluster: Cluster, holder: Holder, *, beside_hold: boo
     timeout = lock_timeout(cluster)
     try:
         lock = take_etcd_lock(members, holder, cluster=cluster.name, seconds=LEASE_SECONDS, timeout=timeout)
-    except NoWrites:
+    except WritesRefused:
         raise
     except NornirEtcdError as error:
         raise LocksRefused(
@@ -263,7 +263,7 @@ def _lock_held_error(problem: str, holder: Holder | str, seconds: int, subject: 
     return LocksRefused(Refusal("lock.held", subject, f"{problem}: held by {holder}", remedy=remedy))
 
 
-def _no_etcd_lock_note(cluster: Cluster, error: NoWrites) -> str:
+def _no_etcd_lock_note(cluster: Cluster, error: WritesRefused) -> str:
     """Return the note for a run that has only locked the hosts."""
     remedy = "fix the cause of the alarm and disarm it"
     if "PERMISSION" in error.found or "user name" in error.found:
@@ -273,7 +273,7 @@ def _no_etcd_lock_note(cluster: Cluster, error: NoWrites) -> str:
 
 
 def _send_keep_alives(locks: Mapping[str, HostLock], stop: threading.Event) -> None:
-    while not stop.wait(SIGNAL_PAUSE):
+    while not stop.wait(KEEP_ALIVE_SECONDS):
         for lock in list(locks.values()):
             lock.sign()
 
@@ -282,6 +282,6 @@ def _release_locks(locks: Collection[HostLock]) -> None:
     """Release locks in parallel, and wait until they are free."""
     for lock in locks:
         lock.free()
-    deadline = time.monotonic() + FREE_SECONDS
+    deadline = time.monotonic() + RELEASE_SECONDS
     for lock in locks:
         lock.close(max(0.0, deadline - time.monotonic()))

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
-from nornir_etcd.apply.locks.holder import Hold, Holder, now, read_holder
+from nornir_etcd.apply.locks.holder import Holder, LockValidity, now, read_holder
 from nornir_etcd.exceptions import EtcdRefused, NornirEtcdError
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ Either authentication is on and the client certificate's user may not write the 
 _NO_LEASE = "requested lease not found"  # from etcd's api/v3rpc/rpctypes/error.go
 
 
-class NoWrites(NornirEtcdError):
+class WritesRefused(NornirEtcdError):
     """The lock cannot be stored, because etcd refuses writes: a permission is missing, or there is an alarm."""
 
 
@@ -57,7 +57,9 @@ class EtcdLock:
         timeout: seconds for a call.
     """
 
-    def __init__(self, members: Mapping[str, Open], lease: int, revision: int, hold: Hold, timeout: float) -> None:
+    def __init__(
+        self, members: Mapping[str, Open], lease: int, revision: int, hold: LockValidity, timeout: float
+    ) -> None:
         self._members = dict(members)
         self._lease = lease
         self._revision = revision
@@ -147,7 +149,9 @@ def take_etcd_lock(
     key = write_lock(members, holder, seconds=seconds, timeout=timeout)
     if isinstance(key, (Holder, str)):
         return key
-    return EtcdLock(members, key.lease, key.mod_revision, Hold(f"{cluster}: the lock in etcd", seconds, sent), timeout)
+    return EtcdLock(
+        members, key.lease, key.mod_revision, LockValidity(f"{cluster}: the lock in etcd", seconds, sent), timeout
+    )
 
 
 def write_lock(
@@ -162,7 +166,7 @@ def write_lock(
         except NornirEtcdError as error:
             failure = error
             if isinstance(error, EtcdRefused) and any(text in error.found for text in _WRITE_REFUSALS):
-                failure = NoWrites("the lock in etcd", found=error.found)
+                failure = WritesRefused("the lock in etcd", found=error.found)
                 break
             continue
         if isinstance(key, (Holder, str)):

@@ -47,8 +47,8 @@ class Holder(NamedTuple):
 
     def __str__(self) -> str:
         if self.until is not None:
-            return f"{self.who} for {self.member} until {since_when(self.until, datetime.now(timezone.utc))}"
-        return f"{self.who} (pid {self.pid}, {self.runbook}) since {since_when(self.since, datetime.now(timezone.utc))}"
+            return f"{self.who} for {self.member} until {format_lock_time(self.until, datetime.now(timezone.utc))}"
+        return f"{self.who} (pid {self.pid}, {self.runbook}) since {format_lock_time(self.since, datetime.now(timezone.utc))}"
 
     def text(self) -> str:
         """Return the note that is stored in the lock: this holder as one line of JSON."""
@@ -58,12 +58,12 @@ class Holder(NamedTuple):
         return json.dumps(fields, default=lambda time: time.isoformat(timespec="seconds"))
 
 
-def since_when(since: datetime, now: datetime) -> str:
+def format_lock_time(since: datetime, now: datetime) -> str:
     """Format a time for a message, with its date unless it is today. Both arguments are in UTC."""
     return since.strftime("%H:%M:%S UTC" if since.date() == now.date() else "%Y-%m-%d %H:%M:%S UTC")
 
 
-def this_run(runbook: str, hosts: tuple[str, ...]) -> Holder:
+def holder_for_this_run(runbook: str, hosts: tuple[str, ...]) -> Holder:
     """Return the `Holder` that identifies this run in its locks.
 
     Args:
@@ -123,7 +123,7 @@ def now() -> float:
     return time.clock_gettime(_CLOCK)
 
 
-class Hold:
+class LockValidity:
     """Tracks whether a lock is still valid. A lock expires some seconds after its last keep-alive signal.
 
     The time counts from when a signal was sent, not from its answer, so the lock lasts at least that long. Any thread
@@ -159,3 +159,7 @@ class Hold:
         last = datetime.now(tz=timezone.utc) - timedelta(seconds=age)
         why = self.ended or f"the lock has not been renewed for {age:.0f} s"
         return f"{self.lock} is lost, last confirmed at {last:%H:%M:%S} UTC: {why}"
+
+
+# Programs that were written for an earlier release import this name.
+Hold = LockValidity

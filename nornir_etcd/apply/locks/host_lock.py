@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
-from nornir_etcd.apply.locks.holder import Hold, now
+from nornir_etcd.apply.locks.holder import LockValidity, now
 from nornir_etcd.exceptions import CommandFailed
-from nornir_etcd.ssh.result import missing_command
+from nornir_etcd.ssh.result import missing_command_error
 from nornir_etcd.ssh.run import start_script
 from nornir_etcd.util.shell_scripts import load_scripts
 
@@ -30,7 +30,7 @@ Only root can write there, so no other user can create a link or a file. A reboo
 processes that hold a lock.
 """
 
-DEADLINE = 20.0
+DEADLINE_SECONDS = 20.0
 """Seconds for a host to answer whether its lock is taken."""
 
 _SIGNAL = b"\n"
@@ -44,7 +44,7 @@ class HostLock:
         hold: the record of when the lock expires.
     """
 
-    def __init__(self, channel: paramiko.Channel, hold: Hold) -> None:
+    def __init__(self, channel: paramiko.Channel, hold: LockValidity) -> None:
         self._channel = channel
         self._hold = hold
         self._sent: deque[float] = deque()  # send times of the signals that the host has not echoed yet
@@ -106,15 +106,15 @@ def take_host_lock(host: Host, config: Config, note: str, *, seconds: int, folde
     """
     sent = now()
     script = load_scripts("apply/locks/host_lock.sh", folder=folder, seconds=seconds, note=note)
-    channel, line = start_script(host, config, script, deadline=DEADLINE, purpose="lock the host")
+    channel, line = start_script(host, config, script, deadline=DEADLINE_SECONDS, purpose="lock the host")
     state, _, details = line.decode(errors="replace").partition(" ")
     if state == "taken":
-        return HostLock(channel, Hold(f"{host.name}: the lock of the host", seconds, sent))
+        return HostLock(channel, LockValidity(f"{host.name}: the lock of the host", seconds, sent))
     channel.close()
     if state == "held":
         return details
     if state == "missing":
-        raise missing_command(details, host.name, "lock the host")
+        raise missing_command_error(details, host.name, "lock the host")
     raise CommandFailed(
         f"failed to lock the host: {folder} must be a folder for root only (mode 0700) on a file system with locks",
         host=host.name,

@@ -20,12 +20,12 @@ from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
 
-RPC_TIMEOUT = 10.0
+RPC_TIMEOUT_SECONDS = 10.0
 """Timeout of a membership request.
 
 etcd itself gives up after 5 s plus two election timeouts (Config.ReqTimeout), which is 7 s by default.
 """
-RETRY_PAUSE = 0.5
+RETRY_PAUSE_SECONDS = 0.5
 """Seconds before the next attempt, as between kubeadm's attempts to promote (cmd/kubeadm/app/util/etcd/etcd.go)."""
 
 
@@ -199,7 +199,7 @@ def disarm_corrupt_alarm(task: Task, cluster: Cluster, *, member_id: int, dry_ru
 
     def find(member_list: MemberList) -> int | None:
         client = etcd_client(task.host, task.nornir.config, cluster.member(task.host.name))
-        armed = {(alarm.member_id, alarm.kind) for alarm in alarms(client, timeout=RPC_TIMEOUT)}
+        armed = {(alarm.member_id, alarm.kind) for alarm in alarms(client, timeout=RPC_TIMEOUT_SECONDS)}
         if (member_id, "CORRUPT") not in armed:
             return member_id
         if info := _find_entry(member_list, member_id):
@@ -248,7 +248,7 @@ class _MembershipChange(NamedTuple):
             EtcdError: etcd refuses the change, or cannot be reached.
         """
         from nornir_etcd.etcd_client import errors  # noqa: PLC0415 - gRPC is slow to import
-        from nornir_etcd.etcd_client.membership_rpc import live_members  # noqa: PLC0415 - as above
+        from nornir_etcd.etcd_client.membership_rpc import read_current_members  # noqa: PLC0415 - as above
 
         # These errors mean that somebody else, or an earlier attempt, has already made the change.
         already_made = (errors.PEER_URL_EXISTS, errors.MEMBER_NOT_FOUND, errors.NOT_A_LEARNER)
@@ -260,7 +260,7 @@ class _MembershipChange(NamedTuple):
         deadline = time.monotonic() + seconds
         while True:
             try:
-                member_id = self.find(live_members(client, timeout=_call_timeout(deadline)))
+                member_id = self.find(read_current_members(client, timeout=_call_timeout(deadline)))
                 is_doubtful = False
                 if member_id is not None or task.is_dry_run(dry_run):
                     changed = sent or member_id is None
@@ -275,7 +275,7 @@ class _MembershipChange(NamedTuple):
                     member_id = self.write(client, timeout=_call_timeout(deadline))
                     return Result(task.host, changed=True, diff=self.diff, result=member_id)
                 except EtcdError as error:
-                    is_doubtful = errors.is_doubtful(error)
+                    is_doubtful = errors.may_have_taken_effect(error)
                     failure = error
                     if (
                         not is_doubtful
@@ -283,19 +283,19 @@ class _MembershipChange(NamedTuple):
                         and not errors.is_refusal(error, *already_made)
                     ):
                         raise
-            if time.monotonic() + RETRY_PAUSE >= deadline:
+            if time.monotonic() + RETRY_PAUSE_SECONDS >= deadline:
                 problem = f"could not {self.purpose} within {seconds} s"
                 remedy = failure.remedy
                 if is_doubtful:
                     problem = f"tried to {self.purpose} for {seconds} s, and it is unknown whether the change was made"
                     remedy += "; then run the same command again"
                 raise StepFailed(problem, host=member.name, found=failure.found, remedy=remedy) from failure
-            time.sleep(RETRY_PAUSE)
+            time.sleep(RETRY_PAUSE_SECONDS)
 
 
 def _call_timeout(deadline: float) -> float:
     """Return the timeout in seconds for a request that begins now, given the deadline of the whole change."""
-    return min(RPC_TIMEOUT, max(deadline - time.monotonic(), 1.0))
+    return min(RPC_TIMEOUT_SECONDS, max(deadline - time.monotonic(), 1.0))
 
 
 def _find_entry(member_list: MemberList, member_id: int) -> MemberInfo | None:

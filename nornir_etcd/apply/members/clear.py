@@ -12,28 +12,28 @@ from typing import NamedTuple
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
-from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state, write_to_host
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state, write_to_host
 from nornir_etcd.deployment.modes import ChangeableMode
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.paths import CA, CERTIFICATE, KEY, MANIFEST_MODE, PURGED, REMOVED, Layout
-from nornir_etcd.plan.deployment.other_tools import former_files
+from nornir_etcd.model.paths import CA, CERTIFICATE, KEY, MANIFEST_MODE, PURGED_INFIX, REMOVED_INFIX, Layout
+from nornir_etcd.plan.deployment.other_tools import unneeded_pki_files
 from nornir_etcd.ssh.push import RunScript, WriteFile
 from nornir_etcd.ssh.result import last_lines, script_error
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-PURGE_DEADLINE = 120.0
+PURGE_DEADLINE_SECONDS = 120.0
 """Time limit for deleting a member's data, which is a few GB in a few files."""
 _EXIT_TIMEOUT = 1
-NAMES = (CERTIFICATE, KEY, CA)
+CERTIFICATE_FILE_NAMES = (CERTIFICATE, KEY, CA)
 """The names of the certificate, key and CA files in etcd's certificate folder."""
 
 
-class Clearance(NamedTuple):
+class ClearOptions(NamedTuple):
     """The files and data to remove from the host of a member that has left the cluster.
 
     Args:
@@ -96,12 +96,12 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     is_dry_run = task.is_dry_run(dry_run)
     paths = member.paths
     deploy_mode = member.deploy_mode
-    clearance = Clearance(
+    clearance = ClearOptions(
         certificates=_removable_files(member) if certificates and not paths.foreign else (),
         purge=purge,
         identified=member.has_data,
         stamp=time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()),
-        kept=former_files(member) if certificates and paths.foreign else (),
+        kept=unneeded_pki_files(member) if certificates and paths.foreign else (),
     )
     if not is_dry_run:
         if paths.foreign and member.definition is not None:
@@ -109,12 +109,14 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
                 task, [WriteFile(paths.former, member.definition.encode(), MANIFEST_MODE), _copy_manifest_script(paths)]
             )
         if isinstance(deploy_mode, ChangeableMode) and (stop := deploy_mode.stop()):
-            _run_removal(task, stop, PUSH_DEADLINE)
-    diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE)
+            _run_removal(task, stop, PUSH_DEADLINE_SECONDS)
+    diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE_SECONDS)
     if not is_dry_run:
         _require_stop(task, member)
     stopped = member.deploy_mode.runtime.await_stop(0)
-    diff += _run_removal(task, clear_script(paths, clearance, stopped=stopped, dry_run=is_dry_run), PURGE_DEADLINE)
+    diff += _run_removal(
+        task, clear_script(paths, clearance, stopped=stopped, dry_run=is_dry_run), PURGE_DEADLINE_SECONDS
+    )
     return Result(task.host, changed=bool(diff), diff=diff)
 
 
@@ -134,7 +136,7 @@ def _removable_files(member: MemberState) -> tuple[str, ...]:
     apiserver = member.host.apiserver
     paths = member.paths
     if apiserver is None:
-        return NAMES
+        return CERTIFICATE_FILE_NAMES
     manifest = apiserver if isinstance(apiserver, Unknown) else apiserver.manifest
     if manifest is None or isinstance(manifest, Unknown):
         raise StepFailed(
@@ -144,7 +146,7 @@ def _removable_files(member: MemberState) -> tuple[str, ...]:
             remedy="set etcd_apiserver_manifest, or keep the certificates",
         )
     used = [path for path in manifest.files.values() if path in paths.links or path.startswith(f"{paths.etcd}/")]
-    return tuple(name for name in NAMES if name not in map(posixpath.basename, used))
+    return tuple(name for name in CERTIFICATE_FILE_NAMES if name not in map(posixpath.basename, used))
 
 
 def _run_removal(task: Task, script: str, deadline: float) -> str:
@@ -189,7 +191,7 @@ def stop_script(paths: Layout, *, dry_run: bool) -> str:
     return "\n".join([_script_functions(dry_run=dry_run), *(shell_call("remove", path) for path in removed)])
 
 
-def clear_script(paths: Layout, clearance: Clearance, *, stopped: str, dry_run: bool) -> str:
+def clear_script(paths: Layout, clearance: ClearOptions, *, stopped: str, dry_run: bool) -> str:
     """Return the script that removes certificate files and renames or deletes the data of a stopped member.
 
     It does nothing if there is a manifest or if `stopped` fails. It prints each removed path after `- `, and the new
@@ -210,13 +212,15 @@ def clear_script(paths: Layout, clearance: Clearance, *, stopped: str, dry_run: 
     links = {path: target for path, target in paths.links.items() if posixpath.basename(target) in certificates}
     lines += [shell_call("remove_link", path, target) for path, target in links.items()]
     lines += [shell_call("remove_file", paths.etcd, name) for name in certificates]
-    if set(certificates) == set(NAMES):
+    if set(certificates) == set(CERTIFICATE_FILE_NAMES):
         lines.append(shell_call("remove_folder", paths.etcd))
     if clearance.kept:
-        lines.append(shell_call("keep_files", f"{paths.etcd}{REMOVED}{stamp}", *clearance.kept))
+        lines.append(shell_call("keep_files", f"{paths.etcd}{REMOVED_INFIX}{stamp}", *clearance.kept))
     if clearance.purge:  # Also delete what an interrupted purge has left.
-        lines.append(shell_call("remove_purged", f"{paths.guard}{PURGED}"))
-    return "\n".join((*lines, shell_call("clear_data", paths.data, f"{PURGED if deletes else REMOVED}{stamp}")))
+        lines.append(shell_call("remove_purged", f"{paths.guard}{PURGED_INFIX}"))
+    return "\n".join(
+        (*lines, shell_call("clear_data", paths.data, f"{PURGED_INFIX if deletes else REMOVED_INFIX}{stamp}"))
+    )
 
 
 def _script_functions(*, dry_run: bool, purge: bool = False) -> str:

@@ -7,10 +7,10 @@ member's previous definition. A later step, or the run after an interruption, re
 
 from nornir.core.task import Task
 
-from nornir_etcd.apply.deployment.write import path_aside
+from nornir_etcd.apply.deployment.write import archived_definition_path
 from nornir_etcd.apply.task_host import write_to_host
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.new_texts import joining
+from nornir_etcd.model.new_definitions import joining_definition
 from nornir_etcd.model.own_urls import has_only_listed_urls, peer_urls_in
 from nornir_etcd.model.paths import MANIFEST_MODE
 from nornir_etcd.model.state import ClusterState
@@ -27,12 +27,12 @@ def keep_urls(task: Task, member: MemberState) -> None:
 def keep_listed_urls(task: Task, state: ClusterState) -> None:
     """Save a definition with a wiped member's URLs on its host, before the member list loses their only record."""
     member = state.member(task.host.name)
-    if has_only_listed_urls(member) and (text := joining(member, state.members, None)):
+    if has_only_listed_urls(member) and (text := joining_definition(member, state.members, None)):
         _save_previous_definition(task, member, text)
 
 
 def _save_previous_definition(task: Task, member: MemberState, text: str) -> None:
     if task.is_dry_run():
         return
-    texts = {path_aside(member.paths): member.previous_definition, member.paths.former: text}
+    texts = {archived_definition_path(member.paths): member.previous_definition, member.paths.former: text}
     write_to_host(task, [WriteFile(path, kept.encode(), MANIFEST_MODE) for path, kept in texts.items() if kept])

@@ -5,18 +5,18 @@ from collections.abc import Mapping
 from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.task_host import remaining_problem
+from nornir_etcd.apply.task_host import poll_until_ok
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy, live_list
+from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy, quorum_member_list
 from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.plan.gate.links import successors
 from nornir_etcd.plan.gate.question import Question
 
-MOVE_TIMEOUT = 10.0
+MOVE_TIMEOUT_SECONDS = 10.0
 """Timeout of a leadership transfer. With default settings, etcd itself gives up after 7 s (Config.ReqTimeout)."""
 
 
@@ -53,7 +53,9 @@ def move_leader(
     client = etcd_client(task.host, task.nornir.config, cluster.member(task.host.name))
     for candidate_id in _leader_candidates(task, cluster, observation, member_id):
         try:
-            return Result(task.host, changed=rpc.transfer_leadership(client, to=candidate_id, timeout=MOVE_TIMEOUT))
+            return Result(
+                task.host, changed=rpc.transfer_leadership(client, to=candidate_id, timeout=MOVE_TIMEOUT_SECONDS)
+            )
         except EtcdError as error:  # noqa: PERF203 - the candidate may have stopped since
             failure = error
     if failure is not None:
@@ -80,10 +82,10 @@ def make_leader(task: Task, state: ClusterState, hosts: Mapping[str, Host]) -> R
         if (leader := state.by_id.get(status.leader)) is None:
             return "no member of the inventory is the leader"
         client = etcd_client(hosts[leader.name], config, leader)
-        rpc.transfer_leadership(client, to=status.member_id, timeout=MOVE_TIMEOUT)
+        rpc.transfer_leadership(client, to=status.member_id, timeout=MOVE_TIMEOUT_SECONDS)
         return f"{leader.name} is the leader"
 
-    if problem := remaining_problem(try_transfer, 2 * MOVE_TIMEOUT, rpc.ELECTION_PAUSE):
+    if problem := poll_until_ok(try_transfer, 2 * MOVE_TIMEOUT_SECONDS, rpc.ELECTION_PAUSE_SECONDS):
         remedy = "see its log, and `nornir-etcd verify`"
         raise StepFailed("the member did not become the leader", host=member.name, found=problem, remedy=remedy)
     return Result(task.host, changed=True)
@@ -97,7 +99,7 @@ def _leader_candidates(task: Task, cluster: Cluster, observation: ClusterObserva
     name = task.host.name
     observation = observation or ClusterObservation(0.0, {}, {name: observe_endpoint(task, cluster).result})
     status = known_status(observation.endpoints[name])
-    member_list = live_list(observation)
+    member_list = quorum_member_list(observation)
     leader = leader or (status.member_id if status else 0)
     if not leader or member_list is None:
         return []

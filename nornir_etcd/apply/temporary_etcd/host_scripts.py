@@ -9,18 +9,18 @@ import secrets
 import shlex
 from typing import NamedTuple
 
-from nornir_etcd.apply.temporary_etcd.on_controller import MEMBER_FLAGS, WAL_SIZE, client_tls_flags
+from nornir_etcd.apply.temporary_etcd.on_controller import MEMBER_FLAGS, WAL_BYTES, client_tls_flags
 from nornir_etcd.deployment.runtimes import Runtime
 from nornir_etcd.deployment.runtimes.identity import LAUNCH
-from nornir_etcd.deployment.runtimes.systemd import PROGRAMS
+from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
 from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.plan.stop_start.base import tools_of
-from nornir_etcd.ssh.transfer import FOLDER
+from nornir_etcd.ssh.transfer import UPLOAD_FOLDER
 from nornir_etcd.util.shell_scripts import load_scripts
 
-IN_MEMORY = "/dev/shm/nornir-etcd-rehearsal"  # noqa: S108 - a new folder with a random suffix
+MEMORY_FOLDER_PREFIX = "/dev/shm/nornir-etcd-rehearsal"  # noqa: S108 - a new folder with a random suffix
 """The path prefix of the folder for a test restore on a member's host.
 
 The folder is in memory, because copies on the disk would delay the member's writes. With 400 MiB on three lab hosts
@@ -45,14 +45,19 @@ class RestoreJob(NamedTuple):
     @property
     def space(self) -> int:
         """The bytes needed for the snapshot, the restored database, and the WAL."""
-        return 2 * self.size + WAL_SIZE
+        return 2 * self.size + WAL_BYTES
 
 
-def with_members_programs(job: RestoreJob, paths: Layout) -> str:
+def script_with_member_binaries(job: RestoreJob, paths: Layout) -> str:
     """Return the shell functions for a test restore in memory, with the binaries and user of the host's member."""
-    folder = f"{IN_MEMORY}-{secrets.token_hex(8)}"
+    folder = f"{MEMORY_FOLDER_PREFIX}-{secrets.token_hex(8)}"
     series = f"{job.release.major}.{job.release.minor}"
-    values = {"find": paths.find_member, "tools": " ".join(tools_of(job.release)), "line": series, "releases": PROGRAMS}
+    values = {
+        "find": paths.find_member,
+        "tools": " ".join(tools_of(job.release)),
+        "line": series,
+        "releases": RELEASES_FOLDER,
+    }
     # If the process has exited by itself, its PID may now belong to another process.
     kill = f'pid=$(cat {folder}/pid) && [ "/proc/$pid/cwd" -ef {folder}/run ] && kill -KILL "$pid"'
     clean = load_scripts("apply/temporary_etcd/clean.sh", copy=folder, kill=kill)
@@ -67,17 +72,17 @@ def with_members_programs(job: RestoreJob, paths: Layout) -> str:
     return "\n".join(parts)
 
 
-def with_image(job: RestoreJob, runtime: Runtime, image: str) -> str:
+def script_with_image(job: RestoreJob, runtime: Runtime, image: str) -> str:
     """Return the shell functions for a test restore on the host's disk, with an image that the host already has."""
     token = secrets.token_hex(4)
     name = f"rehearsal-{token}"
-    folder = f"{FOLDER}/rehearsal-{token}"
+    folder = f"{UPLOAD_FOLDER}/rehearsal-{token}"
     tool = runtime.run(image, f"{name}-tool", [folder], tools_of(job.release)[0], *_tool_arguments(folder))
     etcd = runtime.run(image, name, [folder], "etcd", *_etcd_flags(job, folder))
     clean = load_scripts(
         "apply/temporary_etcd/clean.sh", copy=folder, kill=f"{runtime.kill(name)} || {runtime.kill(f'{name}-tool')}"
     )
-    clean += f" && {{ rmdir {FOLDER} 2>/dev/null || :; }}"
+    clean += f" && {{ rmdir {UPLOAD_FOLDER} 2>/dev/null || :; }}"
     parts = (
         load_scripts("apply/temporary_etcd/image_programs.sh", folder=folder),
         f"run_tool() {{ {tool}; }}",

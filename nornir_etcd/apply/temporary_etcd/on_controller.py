@@ -22,9 +22,9 @@ from nornir_etcd.pki.leaf import issue, member_request
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-    from nornir_etcd.apply.temporary_etcd.scratch import Workplace
+    from nornir_etcd.apply.temporary_etcd.scratch import ScratchDirectory
 
-WAL_SIZE = 256 * 1024 * 1024
+WAL_BYTES = 256 * 1024 * 1024
 """Bytes that a new etcd writes besides its database: two WAL files of 64 MB, and some reserve."""
 # All releases from 3.4 on use HOST:PORT of a unix:// URL as the name of a socket in the working directory.
 _CLIENT_SOCKET = "localhost:1"
@@ -41,7 +41,7 @@ _CALL_TIMEOUT_SECONDS = 5.0
 """Timeout of one attempt to reach the temporary etcd, which does not answer until it has read its database."""
 
 
-class Programs(NamedTuple):
+class EtcdBinaries(NamedTuple):
     """The commands that run etcd's binaries on the controller. Callers append their arguments.
 
     Attributes:
@@ -61,17 +61,19 @@ class RestoredEtcd(NamedTuple):
 
 
 @contextmanager
-def restored_etcd(
-    scratch: Workplace, snapshot: Path, programs: Programs, *, quota: int, timeout: float
+def restore_on_controller(
+    scratch: ScratchDirectory, snapshot: Path, programs: EtcdBinaries, *, quota: int, timeout: float
 ) -> Iterator[RestoredEtcd]:
     """Restore a snapshot, delete its file, start a temporary etcd on the data, and yield a connection to it."""
-    restore_in_workplace(scratch, programs, str(snapshot), timeout=timeout)
+    restore_in_scratch_directory(scratch, programs, str(snapshot), timeout=timeout)
     snapshot.unlink()  # etcd now has its own copy
-    with started_etcd(scratch, programs, quota=quota, timeout=timeout) as client:
+    with start_temporary_etcd(scratch, programs, quota=quota, timeout=timeout) as client:
         yield RestoredEtcd(client)
 
 
-def restore_in_workplace(scratch: Workplace, programs: Programs, snapshot: str, *, timeout: float) -> None:
+def restore_in_scratch_directory(
+    scratch: ScratchDirectory, programs: EtcdBinaries, snapshot: str, *, timeout: float
+) -> None:
     """Restore a snapshot to the folder `data` in the scratch directory, as `nornir-etcd restore` does on a host.
 
     Args:
@@ -86,12 +88,12 @@ def restore_in_workplace(scratch: Workplace, programs: Programs, snapshot: str, 
     """
     command = [*programs.restore, "snapshot", "restore", snapshot, *MEMBER_FLAGS, "--data-dir=data"]
     if scratch.run(command, "restore.log", timeout=timeout):
-        raise logged_error(NOT_RESTORED, scratch.lines("restore.log"))
+        raise error_from_log(NOT_RESTORED, scratch.lines("restore.log"))
 
 
 @contextmanager
-def started_etcd(
-    scratch: Workplace, programs: Programs, *, quota: int, timeout: float
+def start_temporary_etcd(
+    scratch: ScratchDirectory, programs: EtcdBinaries, *, quota: int, timeout: float
 ) -> Iterator[MultiEndpointEtcd3Client]:
     """Start an etcd on the restored data. Yield a connection to it as soon as it answers, and kill it at the end.
 
@@ -105,7 +107,7 @@ def started_etcd(
         BackupDamaged: etcd rejects the data.
         BackupError: etcd does not start for another reason, or not in time.
     """
-    files = one_day_certificates(scratch.folder)
+    files = write_one_day_certificates(scratch.folder)
     flags = [
         *MEMBER_FLAGS,
         "--data-dir=data",
@@ -116,10 +118,10 @@ def started_etcd(
     process = scratch.start([*programs.etcd, *flags, *client_tls_flags(scratch.folder)], "etcd.log")
 
     def exit_error() -> BackupError | None:
-        return None if process.poll() is None else logged_error(NOT_STARTED, scratch.lines("etcd.log"))
+        return None if process.poll() is None else error_from_log(NOT_STARTED, scratch.lines("etcd.log"))
 
     try:
-        with connected(
+        with connect_when_ready(
             files, f"unix:{scratch.folder}/{_CLIENT_SOCKET}", timeout=timeout, exit_error=exit_error
         ) as client:
             yield client
@@ -128,7 +130,7 @@ def started_etcd(
 
 
 @contextmanager
-def connected(
+def connect_when_ready(
     files: dict[str, str], target: str, *, timeout: float, exit_error: Callable[[], BackupError | None] = lambda: None
 ) -> Iterator[MultiEndpointEtcd3Client]:
     """Yield a connection to a temporary etcd as soon as it answers.
@@ -162,7 +164,7 @@ def connected(
         yield plugin.connection
 
 
-def one_day_certificates(folder: Path, address: str = "localhost") -> dict[str, str]:
+def write_one_day_certificates(folder: Path, address: str = "localhost") -> dict[str, str]:
     """Write a CA, certificate and key for a temporary etcd, valid for one day. Return their paths.
 
     The certificate is for the user root, who may read everything if the backup has authentication enabled.
@@ -182,7 +184,7 @@ def client_tls_flags(folder: Path | str) -> list[str]:
     return [*(f"--{flag}={folder}/{name}.pem" for flag, name in files.items()), "--client-cert-auth"]
 
 
-def logged_error(problem: str, log: list[str], host: str = "") -> BackupError:
+def error_from_log(problem: str, log: list[str], host: str = "") -> BackupError:
     """Return the error for an etcd binary that has failed, with the reason from its log.
 
     The reason is its error, the message of a panic, or else its last line. If that points to damaged data, the error is

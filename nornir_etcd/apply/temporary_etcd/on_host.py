@@ -18,16 +18,16 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
 from nornir_etcd.apply.temporary_etcd import on_controller
-from nornir_etcd.apply.temporary_etcd.host_scripts import RestoreJob, with_image, with_members_programs
-from nornir_etcd.deployment.modes import FORMS
+from nornir_etcd.apply.temporary_etcd.host_scripts import RestoreJob, script_with_image, script_with_member_binaries
+from nornir_etcd.deployment.modes import DEPLOY_MODES
 from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.deployment.runtimes import Runtime, runtime
-from nornir_etcd.deployment.runtimes.base import PULL_DEADLINE
+from nornir_etcd.deployment.runtimes.base import PULL_DEADLINE_SECONDS
 from nornir_etcd.deployment.runtimes.systemd import Systemd
 from nornir_etcd.etcd.log import quoted_message
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import BackupDamaged, BackupError, BackupNotTested, NornirEtcdError
-from nornir_etcd.images.provide import provide
+from nornir_etcd.images.provide import upload_etcd_binaries
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
@@ -35,11 +35,11 @@ from nornir_etcd.plan.stop_start.base import tools_of
 from nornir_etcd.settings import Settings
 from nornir_etcd.ssh.relay import RelayingTunnel
 from nornir_etcd.ssh.run import run_script, start_script
-from nornir_etcd.ssh.timeout import naming_timeout
+from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.util.shell_scripts import shell_call
 
 if TYPE_CHECKING:
-    from nornir_etcd.apply.temporary_etcd.scratch import Workplace
+    from nornir_etcd.apply.temporary_etcd.scratch import ScratchDirectory
 
 _PURPOSE = "test-restore the backup"
 _DIAL_SECONDS = 30.0
@@ -49,8 +49,8 @@ _PROBLEMS = {"restore": on_controller.NOT_RESTORED, "start": on_controller.NOT_S
 
 
 @contextmanager
-def etcd_beside_member(
-    nr: Nornir, cluster: Cluster, job: RestoreJob, scratch: Workplace, snapshot: Path
+def restore_beside_member(
+    nr: Nornir, cluster: Cluster, job: RestoreJob, scratch: ScratchDirectory, snapshot: Path
 ) -> Iterator[on_controller.RestoredEtcd]:
     """Restore a snapshot on the first suitable member host, and yield the temporary etcd. The leader is tried last.
 
@@ -73,7 +73,7 @@ def etcd_beside_member(
                 if member.host.error is not None:
                     raise BackupError(member.host.error.reason)
                 host = nr.inventory.hosts[member.name]
-                functions = with_members_programs(job, member.paths)
+                functions = script_with_member_binaries(job, member.paths)
                 restored = running.enter_context(
                     _upload_and_restore(host, nr.config, functions, job, scratch, snapshot)
                 )
@@ -91,8 +91,8 @@ def etcd_beside_member(
 
 
 @contextmanager
-def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
-    host: Host, config: Config, settings: Settings, job: RestoreJob, scratch: Workplace, snapshot: Path
+def restore_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
+    host: Host, config: Config, settings: Settings, job: RestoreJob, scratch: ScratchDirectory, snapshot: Path
 ) -> Iterator[on_controller.RestoredEtcd]:
     """Restore a snapshot on etcd_rehearsal_host, with the image in the cluster's settings.
 
@@ -108,7 +108,7 @@ def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
     _provide_image(host, config, runtime, settings)
     try:
         with _upload_and_restore(
-            host, config, with_image(job, runtime, settings.etcd_image), job, scratch, snapshot
+            host, config, script_with_image(job, runtime, settings.etcd_image), job, scratch, snapshot
         ) as restored:
             yield restored
     except BackupNotTested as error:
@@ -118,10 +118,10 @@ def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
 
 @contextmanager
 def _upload_and_restore(  # noqa: PLR0913, PLR0917 - as above
-    host: Host, config: Config, functions: str, job: RestoreJob, scratch: Workplace, snapshot: Path
+    host: Host, config: Config, functions: str, job: RestoreJob, scratch: ScratchDirectory, snapshot: Path
 ) -> Iterator[on_controller.RestoredEtcd]:
     """Send a snapshot to a script of `host_scripts`, and connect to its etcd. Remove everything at the end."""
-    files = on_controller.one_day_certificates(scratch.folder)
+    files = on_controller.write_one_day_certificates(scratch.folder)
     certificates = [Path(files[name]).read_text() for name in ("cacert", "cert", "key")]
     script = f"{functions}\n{shell_call('serve', *certificates)}"
     with snapshot.open("rb") as file:
@@ -133,7 +133,9 @@ def _upload_and_restore(  # noqa: PLR0913, PLR0917 - as above
         with closing(RelayingTunnel(host, config)) as tunnel:
             with suppress(ConnectionRefusedError):  # Dial the port once, because gRPC would hide why it is unreachable.
                 tunnel.dial("127.0.0.1", port, _DIAL_SECONDS).close()
-            with on_controller.connected(files, tunnel.listen("127.0.0.1", port), timeout=job.seconds) as client:
+            with on_controller.connect_when_ready(
+                files, tunnel.listen("127.0.0.1", port), timeout=job.seconds
+            ) as client:
                 yield on_controller.RestoredEtcd(client, host.name)
     finally:
         with suppress(OSError, EOFError):  # If the session has ended, so has the script.
@@ -148,13 +150,13 @@ def _parse_port(line: bytes, host: str) -> int:
     if kind == "port" and re.fullmatch(r"[0-9]{1,5}", details):
         return int(details)
     if kind in _PROBLEMS:
-        raise on_controller.logged_error(_PROBLEMS[kind], [details], host)
+        raise on_controller.error_from_log(_PROBLEMS[kind], [details], host)
     raise BackupNotTested(quoted_message(details), host=host)
 
 
 def _host_runtime(host: Host, default: str) -> Runtime:
     """Return the runtime that runs etcd on a host, from the host's variables. The host need not belong to a cluster."""
-    if FORMS.get(host.get("etcd_deploy_mode"), StaticPod).uses_host_binaries:
+    if DEPLOY_MODES.get(host.get("etcd_deploy_mode"), StaticPod).uses_host_binaries:
         return Systemd("etcd.service", runtime(default))
     name = str(host.get("container_runtime", default))
     return runtime(name if name in {"containerd", "docker"} else default)
@@ -163,11 +165,11 @@ def _host_runtime(host: Host, default: str) -> Runtime:
 def _provide_image(host: Host, config: Config, runtime: Runtime, settings: Settings) -> None:
     image = settings.etcd_image
     timeout = settings.etcd_host_timeout
-    with naming_timeout():
+    with add_timeout_remedy():
         listed = run_script(host, config, runtime.list_images(), deadline=timeout, purpose=_PURPOSE).stdout
     if image in runtime.parse_digests(listed.decode(errors="replace")):
         return
     if isinstance(runtime, Systemd):
-        provide(host, config, image, settings.etcd_programs)
+        upload_etcd_binaries(host, config, image, settings.etcd_programs)
     else:
-        run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE, purpose=_PURPOSE)
+        run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE_SECONDS, purpose=_PURPOSE)

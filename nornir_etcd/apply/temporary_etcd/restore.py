@@ -20,18 +20,18 @@ from typing import TYPE_CHECKING
 from nornir.core import Nornir
 
 from nornir_etcd.apply.temporary_etcd.host_scripts import RestoreJob
-from nornir_etcd.apply.temporary_etcd.on_controller import WAL_SIZE, Programs, RestoredEtcd, restored_etcd
-from nornir_etcd.apply.temporary_etcd.on_host import etcd_beside_member, etcd_on_host
-from nornir_etcd.apply.temporary_etcd.scratch import MAKE_ROOM, Workplace
+from nornir_etcd.apply.temporary_etcd.on_controller import WAL_BYTES, EtcdBinaries, RestoredEtcd, restore_on_controller
+from nornir_etcd.apply.temporary_etcd.on_host import restore_beside_member, restore_on_host
+from nornir_etcd.apply.temporary_etcd.scratch import NO_SPACE_REMEDY, ScratchDirectory
 from nornir_etcd.backups import archive
-from nornir_etcd.backups.catalogue import save_proof
+from nornir_etcd.backups.catalogue import save_test_restore_result
 from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.etcd.versions import Version, parse_version
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, InventoryError, NornirEtcdError
-from nornir_etcd.model.backup_manifest import DATABASE, FULL, BackupManifest, Proof
+from nornir_etcd.model.backup_manifest import DATABASE, FULL_QUOTA_REMEDY, BackupManifest, RestoreTestResult
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.stop_start.base import tools_of
 from nornir_etcd.report.figures import plural
@@ -40,7 +40,7 @@ from nornir_etcd.report.usage.encryption import secrets_text
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-    Restore = Callable[[Workplace, Path], AbstractContextManager[RestoredEtcd]]
+    Restore = Callable[[ScratchDirectory, Path], AbstractContextManager[RestoredEtcd]]
     """A function that restores a snapshot file from the scratch directory, and connects to the temporary etcd."""
 
 USE_ANOTHER_BACKUP = "use another backup, and find out why this one differs"
@@ -48,9 +48,9 @@ _VERSION_SECONDS = 20.0
 _VERSION_LINE = r"(?m)^(?:etcd|etcdutl|etcdctl) [Vv]ersion: (\S+)"
 
 
-def rehearse(
+def run_test_restore(
     nr: Nornir, cluster: Cluster, manifest: BackupManifest, tell: Callable[[int], None] = lambda _: None
-) -> Proof:
+) -> RestoreTestResult:
     """Restore a backup into a temporary etcd, compare the data with its manifest, and store the result.
 
     It is restored on the host that etcd_rehearsal_host names; else on the controller, if PATH has etcd of the same
@@ -76,23 +76,25 @@ def rehearse(
     job = RestoreJob(parse_version(manifest.etcd_version), _database_size(manifest), manifest.quota, timeout)
     binaries = None if name else _find_installed_binaries(job.release)
     if binaries:
-        restore: Restore = partial(restored_etcd, programs=binaries, quota=manifest.quota, timeout=timeout)
+        restore: Restore = partial(restore_on_controller, programs=binaries, quota=manifest.quota, timeout=timeout)
     elif not name:
         members = {member.name for member in cluster.members}
-        restore = partial(etcd_beside_member, nr.filter(filter_func=lambda host: host.name in members), cluster, job)
+        restore = partial(restore_beside_member, nr.filter(filter_func=lambda host: host.name in members), cluster, job)
     elif name in nr.inventory.hosts:
-        restore = partial(etcd_on_host, nr.inventory.hosts[name], nr.config, settings, job)
+        restore = partial(restore_on_host, nr.inventory.hosts[name], nr.config, settings, job)
     else:
         raise InventoryError(f"etcd_rehearsal_host: expected a host of the inventory, found {name!r}")
     try:
-        result = prove(store, manifest, restore, identity=identity, timeout=timeout, on_host=not binaries, tell=tell)
+        result = restore_and_compare(
+            store, manifest, restore, identity=identity, timeout=timeout, on_host=not binaries, tell=tell
+        )
     finally:
         nr.close_connections(on_failed=True)
-    save_proof(store, manifest.backup, result)
+    save_test_restore_result(store, manifest.backup, result)
     return result
 
 
-def _find_installed_binaries(version: Version) -> Programs | None:
+def _find_installed_binaries(version: Version) -> EtcdBinaries | None:
     """Find etcd and its restore tool in PATH. Return None unless both belong to the release series of `version`.
 
     The controller only runs etcd binaries that the user has installed there.
@@ -101,7 +103,9 @@ def _find_installed_binaries(version: Version) -> Programs | None:
     if etcd is None or not _has_release_series([etcd, "--version"], version):
         return None
     tools = filter(None, map(shutil.which, tools_of(version)))
-    return next((Programs((etcd,), (tool,)) for tool in tools if _has_release_series([tool, "version"], version)), None)
+    return next(
+        (EtcdBinaries((etcd,), (tool,)) for tool in tools if _has_release_series([tool, "version"], version)), None
+    )
 
 
 def _has_release_series(command: list[str], version: Version) -> bool:
@@ -116,7 +120,7 @@ def _has_release_series(command: list[str], version: Version) -> bool:
     return False
 
 
-def proof_line(manifest: BackupManifest, result: Proof) -> str:
+def describe_test_restore(manifest: BackupManifest, result: RestoreTestResult) -> str:
     """Return the one-line message for a successful test restore."""
     data = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
     line = f"proven: a test restore took {result.seconds:.1f} s and has {data}, with the same hash as when it was saved"
@@ -125,7 +129,7 @@ def proof_line(manifest: BackupManifest, result: Proof) -> str:
     return "; ".join(filter(None, (line, secrets_text(result.encryption))))
 
 
-def prove(  # noqa: PLR0913 - backup, programs and progress
+def restore_and_compare(  # noqa: PLR0913 - backup, programs and progress
     store: Store,
     manifest: BackupManifest,
     restore: Restore,
@@ -134,7 +138,7 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
     timeout: float,
     on_host: bool = False,
     tell: Callable[[int], None] = lambda _: None,
-) -> Proof:
+) -> RestoreTestResult:
     """Restore a backup into a temporary etcd, compare revision, keys and hash with its manifest, and count its values.
 
     Nothing is left behind, and no running etcd is disturbed.
@@ -154,9 +158,9 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
     """
     start = time.monotonic()
     unpacked = sum(file.size for file in manifest.files)
-    database = 0 if on_host else WAL_SIZE + _database_size(manifest)
+    database = 0 if on_host else WAL_BYTES + _database_size(manifest)
     try:
-        with Workplace(unpacked + database) as scratch:
+        with ScratchDirectory(unpacked + database) as scratch:
             files = archive.fetch(store, manifest, identity, scratch.folder / "backup", tell)
             fetched = time.monotonic()
             encryption = _try_count_encryption(files[DATABASE])  # Count first, because the restore deletes the file.
@@ -169,10 +173,10 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
         problem = ": ".join(filter(None, (subject, error.host, error.thing)))
         kind = type(error) if isinstance(error, BackupError) else BackupError
         is_full = not error.host and "no space left on device" in error.found.lower()
-        remedy = error.remedy or (MAKE_ROOM if is_full else "")
+        remedy = error.remedy or (NO_SPACE_REMEDY if is_full else "")
         raise kind(problem, expected=error.expected, found=error.found, remedy=remedy) from error
     seconds = round(time.monotonic() - start, 1)
-    return Proof(at=datetime.now(tz=timezone.utc), seconds=seconds, host=host, encryption=encryption)
+    return RestoreTestResult(at=datetime.now(tz=timezone.utc), seconds=seconds, host=host, encryption=encryption)
 
 
 def _database_size(manifest: BackupManifest) -> int:
@@ -236,7 +240,7 @@ def _check_accepts_writes(client: MultiEndpointEtcd3Client, timeout: float) -> N
     try:
         rpc.call_etcd(client, "KV/Txn", timeout, success=[{"request_put": {"key": b"rehearsal"}}])
     except EtcdRefused as error:
-        raise BackupError("the restored etcd refuses writes", found=error.found, remedy=FULL) from error
+        raise BackupError("the restored etcd refuses writes", found=error.found, remedy=FULL_QUOTA_REMEDY) from error
 
 
 def _describe_data(keys: int, hash_kv: int, compacted: int) -> str:

@@ -18,12 +18,12 @@ from nornir_etcd.exceptions import BackupError
 from nornir_etcd.report.figures import size
 from nornir_etcd.util.shell_scripts import load_scripts
 
-MAKE_ROOM = "free space there, or set TMPDIR to a folder on another disk"
+NO_SPACE_REMEDY = "free space there, or set TMPDIR to a folder on another disk"
 _MAX_PATH_BYTES = 90
 """Maximum length of the directory's path. The path of a Unix socket in it is limited to 107 bytes (unix(7))."""
 
 
-class Workplace:
+class ScratchDirectory:
     """A folder that only this user can access. It is created in TMPDIR, and removed at the end of the block.
 
     Args:
@@ -36,7 +36,7 @@ class Workplace:
     def __init__(self, room: int) -> None:
         self._room = room
 
-    def __enter__(self) -> Workplace:  # noqa: PYI034 - typing.Self comes with Python 3.11
+    def __enter__(self) -> ScratchDirectory:  # noqa: PYI034 - typing.Self comes with Python 3.11
         self.folder = Path(tempfile.mkdtemp(prefix="nornir-etcd-"))
         script = load_scripts("apply/temporary_etcd/scratch.sh", folder=self.folder)
         self._guard = subprocess.Popen(  # noqa: S603 - our own script
@@ -61,7 +61,7 @@ class Workplace:
         free = shutil.disk_usage(self.folder).free
         if free < self._room:
             expected = f"{size(self._room)} free to restore the backup"
-            raise BackupError(f"{self.folder.parent}", expected=expected, found=size(free), remedy=MAKE_ROOM)
+            raise BackupError(f"{self.folder.parent}", expected=expected, found=size(free), remedy=NO_SPACE_REMEDY)
         if len(os.fsencode(self.folder)) > _MAX_PATH_BYTES:
             expected = f"a path of at most {_MAX_PATH_BYTES} characters, for sockets"
             problem = "folder for temporary files"

@@ -11,18 +11,18 @@ from nornir_etcd.deployment.files.arguments import flag_name, variable_name
 from nornir_etcd.deployment.files.config_edit import edited_config
 from nornir_etcd.deployment.files.invocation import Invocation
 from nornir_etcd.plan.start.differences import LISTEN_FLAGS
-from nornir_etcd.settings.addresses import ip
+from nornir_etcd.settings.addresses import parse_ip
 
-Changes = dict[str, str | None]
+FlagChanges = dict[str, str | None]
 """New flag values by flag name. The value None removes the flag."""
 
-STREAMS = ("default", "stderr", "stdout")
+STREAM_OUTPUTS = ("default", "stderr", "stdout")
 """The values of --log-outputs that write to no file and no journal."""
-LONGEST_ELECTION_MS = 50000  # maxElectionMs in server/embed/config.go
+MAX_ELECTION_MS = 50000  # maxElectionMs in server/embed/config.go
 _URL = r"(https?://)(\[[^\]]+\]|[^:/\[]+)(:.*)"
 
 
-def alone(invocation: Invocation, scratch: str, is_local: Callable[[str], bool]) -> Invocation:
+def trial_invocation(invocation: Invocation, scratch: str, is_local: Callable[[str], bool]) -> Invocation:
     """Return a copy of etcd's invocation for a trial start: a single-member cluster on loopback, with empty data.
 
     Args:
@@ -48,7 +48,7 @@ def alone(invocation: Invocation, scratch: str, is_local: Callable[[str], bool])
     return _with_flags(edited, {"config-file": f"{scratch}/config"})
 
 
-def _network_changes(flags: Mapping[str, str], is_local: Callable[[str], bool]) -> Changes:
+def _network_changes(flags: Mapping[str, str], is_local: Callable[[str], bool]) -> FlagChanges:
     """Return the flag changes for a single-member cluster. Each host address maps to its own loopback address."""
     loopback: dict[str, str] = {}
 
@@ -58,7 +58,7 @@ def _network_changes(flags: Mapping[str, str], is_local: Callable[[str], bool]) 
             return f"{url.partition(':')[0].replace('unix', 'http')}://{loopback.setdefault(url, unused_address)}:2379"
         match = re.fullmatch(_URL, url.strip())
         host = match[2].strip("[]") if match else ""
-        address = ip(host)
+        address = parse_ip(host)
         if flag not in LISTEN_FLAGS:
             moves = True
         # etcd binds to no host name but localhost, except for metrics (checkBindURLs in embed/config.go).
@@ -72,7 +72,7 @@ def _network_changes(flags: Mapping[str, str], is_local: Callable[[str], bool]) 
     given = {**dict.fromkeys(("listen-peer-urls", advertised), "http://localhost:2380"), **flags}
     names = [flag for flag in (*LISTEN_FLAGS, advertised) if flag in given]
     urls = {flag: [loopback_url(url, flag) for url in given[flag].split(",")] for flag in names}
-    changes: Changes = {flag: ",".join(values) for flag, values in urls.items()}
+    changes: FlagChanges = {flag: ",".join(values) for flag, values in urls.items()}
     changes["initial-cluster"] = ",".join(f"{flags.get('name', 'default')}={url}" for url in urls[advertised])
     if flags.get("initial-cluster-state") == "existing":
         changes["initial-cluster-state"] = "new"
@@ -81,9 +81,9 @@ def _network_changes(flags: Mapping[str, str], is_local: Callable[[str], bool]) 
     return changes
 
 
-def _logging_changes(flags: Mapping[str, str]) -> Changes:
+def _logging_changes(flags: Mapping[str, str]) -> FlagChanges:
     """Return the flag changes that make a trial log its start, and keep it out of the member's log files."""
-    changes: Changes = {}
+    changes: FlagChanges = {}
     if flags.get("log-level", "").lower() in {"warn", "warning", "error", "dpanic", "panic", "fatal"}:
         changes["log-level"] = "info"
     if flags.get("log-format") == "console":
@@ -92,23 +92,25 @@ def _logging_changes(flags: Mapping[str, str]) -> Changes:
         changes["log-package-levels"] = "embed=INFO"
     for flag in ("log-outputs", "log-output"):
         outputs = (flags.get(flag) or "default").split(",")
-        if not set(outputs) <= set(STREAMS):
-            changes[flag] = ",".join(dict.fromkeys(output if output in STREAMS else "stderr" for output in outputs))
+        if not set(outputs) <= set(STREAM_OUTPUTS):
+            changes[flag] = ",".join(
+                dict.fromkeys(output if output in STREAM_OUTPUTS else "stderr" for output in outputs)
+            )
             changes["enable-log-rotation"] = None
     return changes
 
 
-def _election_changes(flags: Mapping[str, str]) -> Changes:
+def _election_changes(flags: Mapping[str, str]) -> FlagChanges:
     """Return the flag changes that shorten elections: even a single member waits for up to one election timeout."""
     times = (flags.get("heartbeat-interval", "100"), flags.get("election-timeout", "1000"))
     if not all(re.fullmatch("[1-9][0-9]{0,5}", time) for time in times):
         return {}
     heartbeat_ms, election_ms = map(int, times)
-    is_valid = 5 * heartbeat_ms <= election_ms <= LONGEST_ELECTION_MS
+    is_valid = 5 * heartbeat_ms <= election_ms <= MAX_ELECTION_MS
     return {"heartbeat-interval": "10", "election-timeout": "50"} if is_valid else {}
 
 
-def _with_flags(invocation: Invocation, changes: Changes) -> Invocation:
+def _with_flags(invocation: Invocation, changes: FlagChanges) -> Invocation:
     """Return a copy of the invocation with the changes in its arguments and variables. New flags become arguments."""
     program, *arguments = invocation.words
     words = []

@@ -1,7 +1,7 @@
 """Builds the part of a trial start's script that runs a static Pod's container without the kubelet."""
 
 from nornir_etcd.deployment.files.invocation import Invocation
-from nornir_etcd.deployment.files.pod import container, pod, user_of
+from nornir_etcd.deployment.files.pod import find_container, parse_pod, user_of
 from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.deployment.runtimes.base import TrialContainer
 from nornir_etcd.model.definition import image_of
@@ -20,8 +20,8 @@ def pod_script(start: NextStart, trial: Invocation, name: str, folder: str) -> s
     """
     if any("\n" in variable for variable in trial.variables):
         raise ValueError("a variable of the Pod has a line break")
-    manifest = pod(start.definition)
-    user = user_of(manifest["spec"], container(manifest, "etcd"))
+    manifest = parse_pod(start.definition)
+    user = user_of(manifest["spec"], find_container(manifest, "etcd"))
     host_runtime = runtime(start.member.settings.container_runtime)
     trial_container = TrialContainer(
         image=_full_image_name(start),

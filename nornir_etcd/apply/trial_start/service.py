@@ -4,14 +4,14 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-from nornir_etcd.apply.trial_start.alone import STREAMS
+from nornir_etcd.apply.trial_start.alone import STREAM_OUTPUTS
 from nornir_etcd.deployment.files import unit
 from nornir_etcd.deployment.files.invocation import Invocation
-from nornir_etcd.deployment.runtimes.systemd import PROGRAMS
+from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.observe.scripts.start import REQUIRED_UNITS
 from nornir_etcd.plan.start.next_start import NextStart
-from nornir_etcd.plan.start.service import CONFINING, MEMORY_LIMITS, PRECONDITIONS, REQUIREMENTS, settings
+from nornir_etcd.plan.start.service import MEMORY_LIMITS, PRECONDITIONS, REQUIREMENTS, SANDBOX_SETTINGS, settings
 from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
@@ -36,7 +36,7 @@ def service_script(start: NextStart, trial: Invocation, name: str, folder: str) 
     """
     member = start.member
     # This call raises ValueError if one of the settings cannot be read.
-    unit.settings(start.definition, f"{CONFINING}|{PRECONDITIONS}")
+    unit.settings(start.definition, f"{SANDBOX_SETTINGS}|{PRECONDITIONS}")
     for setting in settings(start, _UNSUPPORTED_SETTINGS):
         if setting.words[0] not in {"no", "false"}:
             raise ValueError(f"the unit has {setting.name}=")
@@ -60,7 +60,7 @@ def service_script(start: NextStart, trial: Invocation, name: str, folder: str) 
         "apply/trial_start/service.sh",
         work="trial",
         unit=member.deploy_mode.unit,
-        releases=PROGRAMS,
+        releases=RELEASES_FOLDER,
         folder=folder,
         name=name,
         settings="\n".join(_settings(start)),
@@ -85,7 +85,7 @@ def memory_limit(start: NextStart) -> int:
 
 
 def _settings(start: NextStart) -> Iterator[str]:
-    yield from map(str, settings(start, CONFINING))
+    yield from map(str, settings(start, SANDBOX_SETTINGS))
     if isinstance(start.parsed_invocation, ValueError):  # A wrapper script may change the user and the directory.
         user, _, group = start.last.rows.first("ids").partition(":")
         yield from (f"User={user}", f"Group={group}", f"WorkingDirectory={start.last.invocation.directory}")
@@ -116,5 +116,5 @@ def _probes(start: NextStart) -> Iterator[str]:
     if config := start.flags.get("config-file"):
         yield shell_call("readable", config)
     for output in start.flags.get("log-outputs", "").split(","):
-        if output not in {"", "systemd/journal", *STREAMS} and not settings(start, "LogsDirectory"):
+        if output not in {"", "systemd/journal", *STREAM_OUTPUTS} and not settings(start, "LogsDirectory"):
             yield shell_call("creatable", posixpath.join(".", output))

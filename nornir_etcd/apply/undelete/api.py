@@ -10,13 +10,13 @@ from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException
 
 from nornir_etcd.exceptions import StepFailed, one_line
-from nornir_etcd.model.objects import Body, Catalogue, discovered
+from nornir_etcd.model.objects import Body, Catalogue, discovered_resources
 from nornir_etcd.plan.undelete.managers import MANAGER
 from nornir_etcd.ssh.tunnel import Tunnel
 
 THREADS = 8
 """The number of concurrent requests. An API server allows administrators far more."""
-TIMEOUT = 70.0
+TIMEOUT_SECONDS = 70.0
 """The time to wait for a response. An API server gives up after 60 seconds (--request-timeout)."""
 START_SECONDS = 30.0
 """Seconds to wait for an API server that is starting."""
@@ -28,12 +28,12 @@ _MAX_ATTEMPTS = 4
 _BUSY = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE)
 _JSON = "application/json"
 _DISCOVERY = ",".join(f"{_JSON};g=apidiscovery.k8s.io;v={name};as=APIGroupDiscoveryList" for name in ("v2", "v2beta1"))
-METADATA = f"{_JSON};g=meta.k8s.io;v=v1;as=PartialObjectMetadataList"
+ACCEPT_METADATA = f"{_JSON};g=meta.k8s.io;v=v1;as=PartialObjectMetadataList"
 """The Accept header that lists only the metadata of objects."""
 
 
 @dataclass(frozen=True)
-class Answer:
+class ApiResponse:
     """An API server's response: the HTTP status, and the JSON body with an object or a Status."""
 
     status: int
@@ -51,7 +51,7 @@ class Answer:
 
 
 @dataclass(frozen=True)
-class Server:
+class ApiServerAccess:
     """The address and credentials with which a host reaches an API server.
 
     Attributes:
@@ -69,10 +69,10 @@ class Server:
     token: str = field(default="", repr=False)
 
 
-class Api:
+class KubernetesClient:
     """A thread-safe client for the Kubernetes API. It reuses its connections, which end with the SSH tunnel."""
 
-    def __init__(self, server: Server, tunnel: Tunnel) -> None:
+    def __init__(self, server: ApiServerAccess, tunnel: Tunnel) -> None:
         self.host = server.host
         self._server = server
         self._tunnel = tunnel
@@ -85,7 +85,7 @@ class Api:
             while self._idle:
                 self._idle.pop().close()
 
-    def get(self, path: str, accept: str = _JSON) -> Answer:
+    def get(self, path: str, accept: str = _JSON) -> ApiResponse:
         """Send a GET request, and return the response even if its status is an error."""
         return self._send("GET", path, None, {"Accept": accept})
 
@@ -100,15 +100,15 @@ class Api:
             return answer.body if answer.is_ok else None
         raise StepFailed(f"the API server did not return {path}", host=self.host, found=answer.message)
 
-    def create(self, path: str, body: Body) -> Answer:
+    def create(self, path: str, body: Body) -> ApiResponse:
         """Create an object in a collection."""
         return self._send("POST", f"{path}?fieldManager={MANAGER}", body, {"Content-Type": _JSON})
 
-    def update(self, path: str, body: Body) -> Answer:
+    def update(self, path: str, body: Body) -> ApiResponse:
         """Replace an object, unless it has changed since the resourceVersion of the body."""
         return self._send("PUT", f"{path}?fieldManager={MANAGER}", body, {"Content-Type": _JSON})
 
-    def patch(self, path: str, changes: Body, manager: str = MANAGER) -> Answer:
+    def patch(self, path: str, changes: Body, manager: str = MANAGER) -> ApiResponse:
         """Send a merge patch. If `changes` has a resourceVersion, the object must not have changed since."""
         headers = {"Content-Type": "application/merge-patch+json"}
         return self._send("PATCH", f"{path}?fieldManager={manager}", changes, headers)
@@ -124,9 +124,9 @@ class Api:
             raise StepFailed(
                 "the API server is older than Kubernetes 1.27", host=self.host, remedy="use `nornir-etcd restore`"
             )
-        return Catalogue(tuple(resource for groups in lists for resource in discovered(groups)))
+        return Catalogue(tuple(resource for groups in lists for resource in discovered_resources(groups)))
 
-    def _send(self, method: str, path: str, body: Body | None, headers: dict[str, str]) -> Answer:
+    def _send(self, method: str, path: str, body: Body | None, headers: dict[str, str]) -> ApiResponse:
         """Send a request, and retry if the connection fails or the server is busy. All requests are safe to repeat.
 
         Raises:
@@ -153,7 +153,7 @@ class Api:
         problem = f"the API server at {self._server.address}:{self._server.port} {words}"
         return StepFailed(problem, host=self.host, found=found, remedy="check it, and run the same command again")
 
-    def _exchange(self, method: str, path: str, payload: bytes | None, headers: dict[str, str]) -> Answer:
+    def _exchange(self, method: str, path: str, payload: bytes | None, headers: dict[str, str]) -> ApiResponse:
         with self._lock:
             connection = self._idle.pop() if self._idle else None
         connection = connection or (self._connect() if path == READY_PATH else self._connect_when_live())
@@ -164,7 +164,7 @@ class Api:
 
     def _request(
         self, connection: HTTPConnection, method: str, path: str, payload: bytes | None, headers: dict[str, str]
-    ) -> Answer:
+    ) -> ApiResponse:
         """Send one request. If the server closes the connection after its response, `connection.sock` becomes None."""
         headers = {"Accept": _JSON, "User-Agent": "nornir-etcd", **headers}
         if self._server.token:
@@ -180,7 +180,7 @@ class Api:
             body = json.loads(content)
         except ValueError:
             body = {}
-        return Answer(response.status, body if isinstance(body, dict) else {})
+        return ApiResponse(response.status, body if isinstance(body, dict) else {})
 
     def _connect_when_live(self) -> HTTPConnection:
         """Connect once the server has finished starting. Until then, it forbids everything or lacks resources.
@@ -205,7 +205,7 @@ class Api:
         server = self._server
         connection = HTTPConnection(server.address, server.port)
         connection.auto_open = False  # A reconnect would come from this machine, and without TLS.
-        with self._tunnel.dial(server.address, server.port, TIMEOUT) as plain:
+        with self._tunnel.dial(server.address, server.port, TIMEOUT_SECONDS) as plain:
             connection.sock = server.context.wrap_socket(plain, server_hostname=server.address)
         return connection
 

@@ -11,7 +11,7 @@ from nornir_etcd.apply.undelete.undeletion import Undeletion
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.objects import metadata
 from nornir_etcd.plan.undelete.item import file_name
-from nornir_etcd.signers.private_files import ignore, make_private_folder, write_private_files
+from nornir_etcd.signers.private_files import make_private_folder, write_gitignore, write_private_files
 from nornir_etcd.util import yaml_writer
 
 
@@ -27,7 +27,7 @@ def write_objects(work: Undeletion, folder: Path) -> None:
         if not folder.is_dir():
             make_private_folder(folder.parent)
             folder.mkdir(mode=0o700)
-            ignore(folder)
+            write_gitignore(folder)
     except OSError as error:
         raise StepFailed(f"{folder} cannot be created", found=error.strerror or str(error)) from error
     files = {}

@@ -9,18 +9,18 @@ from urllib.parse import quote
 
 from nornir_etcd.apply.undelete.completion import complete, continue_rollout, is_observed
 from nornir_etcd.apply.undelete.creation import create
-from nornir_etcd.apply.undelete.search.reader import each
+from nornir_etcd.apply.undelete.search.reader import map_in_threads
 from nornir_etcd.apply.undelete.undeletion import Undeletion
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId
 from nornir_etcd.plan.undelete.admission import required_webhooks, would_block
 from nornir_etcd.plan.undelete.commands import undelete_command
-from nornir_etcd.plan.undelete.item import BINDINGS, REVISIONS, WEBHOOKS, Item, stage_of
-from nornir_etcd.plan.undelete.planner import failure
+from nornir_etcd.plan.undelete.item import BINDINGS, REVISIONS, WEBHOOKS, UndeleteItem, stage_of
+from nornir_etcd.plan.undelete.planner import failure_message
 
-ROUNDS = 3
+MAX_ATTEMPTS = 3
 """The attempts to create an object. Its ServiceAccount may not exist yet, or its CRD may not be served yet."""
-ROUND_PAUSE = 1.0
+PAUSE_SECONDS = 1.0
 _CACHE_SECONDS = 10.0
 _AGAIN = "when that is solved, run the same command again"
 
@@ -28,14 +28,14 @@ _AGAIN = "when that is solved, run the same command again"
 class _CreationProgress:
     """A progress counter for the bytes of the objects that were sent. A retried object counts once."""
 
-    def __init__(self, items: Iterable[Item], report_progress: Callable[[int, int], None]) -> None:
+    def __init__(self, items: Iterable[UndeleteItem], report_progress: Callable[[int, int], None]) -> None:
         self._unsent = {item.id: len(json.dumps(item.body)) for item in items if item.body}
         self._total = sum(self._unsent.values())
         self._done = 0
         self._report_progress = report_progress
         self._lock = threading.Lock()
 
-    def count_sent(self, item: Item) -> None:
+    def count_sent(self, item: UndeleteItem) -> None:
         """Add an object's size to the progress and report it, unless the object was counted before."""
         with self._lock:
             if item.id in self._unsent:
@@ -70,22 +70,22 @@ class _Creation:
     def __init__(self, work: Undeletion, progress: _CreationProgress) -> None:
         self._work = work
         self._progress = progress
-        self._incomplete: dict[ObjectId, tuple[Item, Body]] = {}
+        self._incomplete: dict[ObjectId, tuple[UndeleteItem, Body]] = {}
 
-    def run(self, items: Sequence[Item]) -> None:
+    def run(self, items: Sequence[UndeleteItem]) -> None:
         """Create the items stage by stage, retry refused ones, and then restore their owners and field managers."""
         work = self._work
         items = [item for item in items if self._check_admission_item(item)]
-        for attempt in range(ROUNDS):
-            time.sleep(ROUND_PAUSE if attempt and items else 0)
+        for attempt in range(MAX_ATTEMPTS):
+            time.sleep(PAUSE_SECONDS if attempt and items else 0)
             for _, group in groupby(items, lambda item: item.stage):
                 stage = list(group)
                 self._await_caches(stage)
-                each(self._create, stage)
+                map_in_threads(self._create, stage)
             items = [item for item in items if work.items[item.id].state == "refused" and item.id not in work.uids]
-        each(self._complete, list(self._incomplete))
+        map_in_threads(self._complete, list(self._incomplete))
 
-    def _create(self, planned: Item) -> None:
+    def _create(self, planned: UndeleteItem) -> None:
         work = self._work
         work.check()
         item, body = create(work, planned)
@@ -106,7 +106,7 @@ class _Creation:
             work.items[name] = complete(work, item, body)
             del self._incomplete[name]
 
-    def _await_caches(self, owners: Sequence[Item]) -> None:
+    def _await_caches(self, owners: Sequence[UndeleteItem]) -> None:
         """Wait until controllers have seen the revisions and Pods to adopt. Otherwise they would create new ones.
 
         A ReplicaSet's status shows that. Pods and ControllerRevisions have no such sign, so they get a fixed pause.
@@ -115,11 +115,11 @@ class _Creation:
         names = [name for owner in owners for name in owner.needs if name in work.uids]
         end = time.monotonic() + _CACHE_SECONDS
         if any(name.resource in {*REVISIONS, "pods"} for name in names):
-            time.sleep(ROUND_PAUSE)
+            time.sleep(PAUSE_SECONDS)
         urls = [name.url("apps/v1") for name in names if name.resource == "replicasets"]
-        each(lambda url: work.wait(url, is_observed, end - time.monotonic()), urls)
+        map_in_threads(lambda url: work.wait(url, is_observed, end - time.monotonic()), urls)
 
-    def _check_admission_item(self, item: Item) -> bool:
+    def _check_admission_item(self, item: UndeleteItem) -> bool:
         """Return whether an item may be created now, after the checks for webhook configurations and policy bindings.
 
         Such an item is marked as refused if it would block an object that a later run has to create. If a webhook would
@@ -145,4 +145,4 @@ class _Creation:
 def check_complete(work: Undeletion, host: str = "") -> None:
     """Raise StepFailed if an object that was asked for is still missing."""
     if failed := work.with_state("refused", "unreadable"):
-        raise StepFailed(failure(failed), host=host, remedy=_AGAIN)
+        raise StepFailed(failure_message(failed), host=host, remedy=_AGAIN)

@@ -4,9 +4,9 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from nornir_etcd.apply.undelete.api import Api
+from nornir_etcd.apply.undelete.api import KubernetesClient
 from nornir_etcd.model.objects import Body, ObjectId
-from nornir_etcd.plan.undelete.item import Item
+from nornir_etcd.plan.undelete.item import UndeleteItem
 from nornir_etcd.plan.undelete.managers import restored_managers
 
 CONTROLLER_SECONDS = 30.0
@@ -24,20 +24,20 @@ class Undeletion:
         check: a function that raises an error if the run is interrupted.
     """
 
-    api: Api
-    items: dict[ObjectId, Item] = field(repr=False)
+    api: KubernetesClient
+    items: dict[ObjectId, UndeleteItem] = field(repr=False)
     uids: dict[ObjectId, str] = field(repr=False)
     check: Callable[[], None]
 
-    def with_state(self, *states: str) -> list[Item]:
+    def with_state(self, *states: str) -> list[UndeleteItem]:
         """Return the items that have one of these states."""
         return [item for item in self.items.values() if item.state in states]
 
-    def references(self, item: Item) -> list[Body]:
+    def references(self, item: UndeleteItem) -> list[Body]:
         """Return the ownerReferences of an item, with the present UIDs."""
         return [{**reference, "uid": self.uids[owner]} for owner, reference in item.owners.items()]
 
-    def managers(self, item: Item, present: Body) -> list[Body]:
+    def managers(self, item: UndeleteItem, present: Body) -> list[Body]:
         """Return the managedFields of an item, with the present UIDs."""
         uids = {str(reference.get("uid")): self.uids[owner] for owner, reference in item.owners.items()}
         return restored_managers(item.managers, present, uids)

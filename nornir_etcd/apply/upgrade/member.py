@@ -4,13 +4,13 @@ from functools import partial
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.apiserver.end import restarting
-from nornir_etcd.apply.deployment.await_member import HEALTH_PAUSE, await_member, await_restart
+from nornir_etcd.apply.apiserver.end import prepare_restart
+from nornir_etcd.apply.deployment.await_member import HEALTH_POLL_SECONDS, await_member, await_restart
 from nornir_etcd.apply.deployment.write import write_manifest
-from nornir_etcd.apply.task_host import member_state, remaining_problem
+from nornir_etcd.apply.task_host import member_state, poll_until_ok
 from nornir_etcd.etcd.http_ports import HTTP_URLS, WHITELIST, NoHttp
 from nornir_etcd.etcd.versions import parse_version, ready_path, version_or_none
-from nornir_etcd.etcd_client.http_route import note_flags
+from nornir_etcd.etcd_client.http_route import remember_flags
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
@@ -18,11 +18,11 @@ from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.member import observe_endpoint
-from nornir_etcd.unknown import Unknown, maybe
+from nornir_etcd.unknown import Unknown, read_or_unknown
 
-RPC_TIMEOUT = 10.0
+RPC_TIMEOUT_SECONDS = 10.0
 """Timeout of a request that validates or enables a downgrade, which goes through the raft log of all members."""
-STORAGE_PAUSE = 1.0
+STORAGE_POLL_SECONDS = 1.0
 """Pause between checks of a member's storage version during a downgrade. etcd converts the storage within seconds."""
 
 
@@ -56,7 +56,7 @@ def upgrade_member(
     if task.is_dry_run(dry_run):
         written = write(dry_run=True)
     else:
-        with restarting(task, cluster, observation) as take_out:
+        with prepare_restart(task, cluster, observation) as take_out:
             written = write(take_out=take_out, dry_run=False)
             task.run(task=await_member, cluster=cluster, observation=observation, restarted=True)
         _require_version(task, cluster)
@@ -92,7 +92,7 @@ def await_version(
 def _require_version(task: Task, cluster: Cluster) -> None:
     member = cluster.member(task.host.name)
     seconds = member.settings.etcd_health_timeout
-    if problem := remaining_problem(lambda: _find_upgrade_problem(task, cluster), seconds, HEALTH_PAUSE):
+    if problem := poll_until_ok(lambda: _find_upgrade_problem(task, cluster), seconds, HEALTH_POLL_SECONDS):
         raise StepFailed(
             f"the member is not ready with {member.settings.etcd_image} after {seconds} s",
             host=member.name,
@@ -111,7 +111,7 @@ def _find_upgrade_problem(task: Task, cluster: Cluster) -> str:
         return "etcd is not running"
     if not isinstance(images, Unknown) and expected in images and images[expected] != container.image_id:
         return f"it runs {container.image or container.image_id}"
-    note_flags(task.host, member)
+    remember_flags(task.host, member)
     endpoint = observe_endpoint(task, cluster, deep=True).result
     status = known_status(endpoint)
     version = parse_version(member.settings.etcd_version)
@@ -159,18 +159,18 @@ def enable_downgrade(task: Task, cluster: Cluster, *, dry_run: bool | None = Non
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"downgrade to {minor} enabled\n")
     client = etcd_client(task.host, task.nornir.config, member)
-    if not rpc.member_status(client, timeout=RPC_TIMEOUT).downgrade:
+    if not rpc.member_status(client, timeout=RPC_TIMEOUT_SECONDS).downgrade:
         for action in ("validate", "enable"):
-            rpc.downgrade(client, action=action, version=minor, timeout=RPC_TIMEOUT)
+            rpc.downgrade(client, action=action, version=minor, timeout=RPC_TIMEOUT_SECONDS)
 
     def check_storage_version() -> str:
-        status = maybe(lambda: rpc.member_status(client, timeout=RPC_TIMEOUT))
+        status = read_or_unknown(lambda: rpc.member_status(client, timeout=RPC_TIMEOUT_SECONDS))
         if isinstance(status, Unknown):
             return status.reason
         storage = version_or_none(status.storage_version)
         return "" if storage and storage.series <= expected.series else status.storage_version or "none"
 
-    if actual := remaining_problem(check_storage_version, seconds, STORAGE_PAUSE):
+    if actual := poll_until_ok(check_storage_version, seconds, STORAGE_POLL_SECONDS):
         raise StepFailed(
             "the member has not converted its storage for the downgrade",
             host=member.name,

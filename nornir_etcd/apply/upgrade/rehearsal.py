@@ -18,48 +18,48 @@ from typing import Any
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.deployment.modes import form_of
+from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.log import exit_reason, quoted_message
 from nornir_etcd.etcd.urls import METRICS_PORT
 from nornir_etcd.etcd.versions import parse_version, version_or_none
-from nornir_etcd.etcd_client.connection import LOOKAHEAD
+from nornir_etcd.etcd_client.connection import LOOKAHEAD_BYTES
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import StepFailed, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.paths import REHEARSAL
+from nornir_etcd.model.paths import REHEARSAL_PREFIX
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.upgrade.rehearsal import flags_for_copy
-from nornir_etcd.ssh.result import Completed, last_lines
-from nornir_etcd.ssh.run import Reply, run_script
+from nornir_etcd.ssh.result import CompletedScript, last_lines
+from nornir_etcd.ssh.run import DeferredInput, run_script
 from nornir_etcd.util.shell_scripts import load_scripts
 
-HEAD = 128 * 1024
+META_PAGES_BYTES = 128 * 1024
 """Size of the two meta pages at the start of a bbolt database, at the largest page size."""
-SMALL = 2 * LOOKAHEAD
+SMALL_SNAPSHOT_BYTES = 2 * LOOKAHEAD_BYTES
 """The size up to which a snapshot is sent to the host as a whole.
 
 gRPC may buffer all of such a snapshot. That ends the stream, which then no longer protects the pages during a copy.
 """
-SLOWEST = 2 * 1024 * 1024
+MIN_BYTES_PER_SECOND = 2 * 1024 * 1024
 """The slowest copy speed that the time limit of a rehearsal allows for."""
-ATTEMPTS = 2
+MAX_ATTEMPTS = 2
 """Maximum attempts of a rehearsal, each on a new copy.
 
 A copy may miss a file that etcd has just created or removed. A release that cannot use the data fails on every copy.
 """
 # These are the exit codes of rehearsal.sh, whose header explains them.
-EXITED = 3
-STUCK = 4
-BAD_COPY = 5
-NO_SPACE = 6
+EXIT_ETCD_EXITED = 3
+EXIT_STUCK = 4
+EXIT_BAD_COPY = 5
+EXIT_NO_SPACE = 6
 PROMPT = "the log is copied"
 """The line that rehearsal.sh prints to ask the controller for the snapshot."""
-UNCLEAR = "its current release could not be tried for comparison, so the cause may be the new release or the data"
+UNCLEAR_CAUSE = "its current release could not be tried for comparison, so the cause may be the new release or the data"
 _RUNTIME_ERRORS = r"^(?:ctr: |docker: |Error: no etcd |Failed to start transient )|^\w+: .*: (?:command )?not found$"
 """The pattern of errors from the runtime or the shell, which show that etcd was never started."""
 
@@ -79,9 +79,9 @@ def rehearse_upgrade(task: Task, cluster: Cluster, observation: ClusterObservati
         RemoteError: the host could not be read.
     """
     member = cluster_state(cluster, observation).member(task.host.name)
-    for _ in range(ATTEMPTS):
+    for _ in range(MAX_ATTEMPTS):
         tried = _try_on_copy(task, member, member.settings.etcd_image, planned)
-        if tried.exit_status not in {EXITED, BAD_COPY}:
+        if tried.exit_status not in {EXIT_ETCD_EXITED, EXIT_BAD_COPY}:
             break
     if not tried.exit_status:
         return Result(task.host)
@@ -95,7 +95,7 @@ def rehearse_upgrade(task: Task, cluster: Cluster, observation: ClusterObservati
     )
 
 
-def _diagnose_failure(task: Task, member: MemberState, tried: Completed) -> str:
+def _diagnose_failure(task: Task, member: MemberState, tried: CompletedScript) -> str:
     """Try the member's current release on a copy too, and return the remedy for a failed rehearsal.
 
     The new release is only at fault if the current release does start.
@@ -106,27 +106,27 @@ def _diagnose_failure(task: Task, member: MemberState, tried: Completed) -> str:
     if is_other_image and version_or_none(image.rpartition(":")[2]):
         tried = _try_on_copy(task, member, image, definition)
     elif is_other_image:
-        return UNCLEAR
+        return UNCLEAR_CAUSE
     if not tried.exit_status:
         return "look this up in etcd's issues, and choose another release"
     if not _has_etcd_failed(tried):
-        return UNCLEAR
+        return UNCLEAR_CAUSE
     cause = "its current release does not start on a copy either, so the cause is its data or its host"
-    if tried.exit_status == STUCK:
+    if tried.exit_status == EXIT_STUCK:
         return f"{cause}: on a slow host, raise etcd_start_timeout"
     return f"{cause}: try again, and if it fails again, save a backup and do not restart the member until you know why"
 
 
-def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -> Completed:
+def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -> CompletedScript:
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
     settings = member.settings
     database = member.status.db_size if member.status else 0
-    deadline = settings.etcd_snapshot_timeout + database / SLOWEST + settings.etcd_start_timeout
+    deadline = settings.etcd_snapshot_timeout + database / MIN_BYTES_PER_SECOND + settings.etcd_start_timeout
     client = etcd_client(task.host, task.nornir.config, member)
     script = _rehearsal_script(member, image, definition, database)
     with closing(rpc.snapshot(client, timeout=deadline)) as chunks:  # The snapshot only begins at the first read.
-        reply = Reply(f"{PROMPT}\n".encode(), partial(_snapshot_reply, chunks))
+        reply = DeferredInput(f"{PROMPT}\n".encode(), partial(_snapshot_reply, chunks))
         tried = run_script(
             task.host,
             task.nornir.config,
@@ -136,7 +136,7 @@ def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -
             check=False,
             purpose="rehearse the upgrade",
         )
-        if tried.exit_status in {EXITED, STUCK}:
+        if tried.exit_status in {EXIT_ETCD_EXITED, EXIT_STUCK}:
             _require_open_stream(chunks)
     return tried
 
@@ -154,7 +154,7 @@ def _require_open_stream(chunks: Iterator[Any]) -> None:
     length = 0
     for chunk in chunks:
         length += len(chunk.blob)
-        if length > SMALL:
+        if length > SMALL_SNAPSHOT_BYTES:
             return
 
 
@@ -166,7 +166,7 @@ def _read_snapshot_head(chunks: Iterator[Any]) -> tuple[bytes, int]:
         blobs.append(chunk.blob)
         length += len(chunk.blob)
         size = length + chunk.remaining_bytes
-        if length >= (HEAD if size > SMALL else size):
+        if length >= (META_PAGES_BYTES if size > SMALL_SNAPSHOT_BYTES else size):
             return b"".join(blobs), size
     return b"".join(blobs), length
 
@@ -175,9 +175,9 @@ def _rehearsal_script(member: MemberState, image: str, definition: str, size: in
     settings = member.settings
     paths = member.paths
     token = secrets.token_hex(4)
-    runtime = form_of(settings).runtime
+    runtime = deploy_mode_of(settings).runtime
     name = f"rehearsal-{token}"
-    copy = f"{paths.data}/{REHEARSAL}{token}"
+    copy = f"{paths.data}/{REHEARSAL_PREFIX}{token}"
     flags = flags_for_copy(definition, parse_version(image.rpartition(":")[2]), copy)
     return load_scripts(
         "ssh/failing.sh",
@@ -187,7 +187,7 @@ def _rehearsal_script(member: MemberState, image: str, definition: str, size: in
         work="rehearsal",
         member=paths.guard,
         wal=member.flag("wal-dir") or f"{paths.guard}/wal",
-        copies=f"{paths.data}/{REHEARSAL}",
+        copies=f"{paths.data}/{REHEARSAL_PREFIX}",
         copy=copy,
         prompt=PROMPT,
         size=size,
@@ -199,35 +199,35 @@ def _rehearsal_script(member: MemberState, image: str, definition: str, size: in
     )
 
 
-def _log_lines(tried: Completed) -> list[str]:
+def _log_lines(tried: CompletedScript) -> list[str]:
     lines = tried.stdout.decode(errors="replace").splitlines()
     return [line for line in lines if line.strip(".") and line != PROMPT]
 
 
-def _runtime_error(tried: Completed) -> str:
+def _runtime_error(tried: CompletedScript) -> str:
     return next((quoted_message(line) for line in _log_lines(tried) if re.search(_RUNTIME_ERRORS, line)), "")
 
 
-def _has_etcd_failed(tried: Completed) -> bool:
+def _has_etcd_failed(tried: CompletedScript) -> bool:
     """Return whether etcd itself failed: it was started on the copy, but exited or did not apply the WAL in time."""
-    return tried.exit_status in {EXITED, STUCK} and not _runtime_error(tried)
+    return tried.exit_status in {EXIT_ETCD_EXITED, EXIT_STUCK} and not _runtime_error(tried)
 
 
-def _failure_cause(tried: Completed) -> str:
+def _failure_cause(tried: CompletedScript) -> str:
     """Return why a rehearsal has failed, in etcd's own words if it has exited."""
     if error := _runtime_error(tried):
         return error
-    if tried.exit_status != EXITED:
+    if tried.exit_status != EXIT_ETCD_EXITED:
         return last_lines(tried.stderr).removeprefix("rehearsal: ") or "the script was killed"
     log = _log_lines(tried)
     return exit_reason(log) or (quoted_message(log[-1]) if log else "it exited without output")
 
 
-def _not_rehearsed_error(member: MemberState, tried: Completed) -> StepFailed:
+def _not_rehearsed_error(member: MemberState, tried: CompletedScript) -> StepFailed:
     """Return the error for a rehearsal that could not be carried out, and so shows nothing about the release."""
-    advice = {BAD_COPY: "try again", NO_SPACE: "make room"}.get(tried.exit_status, "correct that")
+    advice = {EXIT_BAD_COPY: "try again", EXIT_NO_SPACE: "make room"}.get(tried.exit_status, "correct that")
     remedy = f"{advice}, or pass {argument('skip_rehearsal', '=True')} to upgrade without a rehearsal"
-    if tried.exit_status == NO_SPACE:
+    if tried.exit_status == EXIT_NO_SPACE:
         remedy = room_remedy(member, remedy)
     problem = f"etcd {member.settings.etcd_version} was not rehearsed: {_failure_cause(tried)}"
     return StepFailed(problem, host=member.name, remedy=remedy)

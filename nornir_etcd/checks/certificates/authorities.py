@@ -8,7 +8,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, NOTHING, Check, Checks, ClusterState, Finding, MemberState, declared, managed
 from nornir_etcd.etcd.transport import Port
 from nornir_etcd.pki.certificate import CertificateInfo, describe, fingerprints, split_certificates, trust_anchors
-from nornir_etcd.plan.certificates.ca_rotation import ROTATE
+from nornir_etcd.plan.certificates.ca_rotation import MANUAL_ROTATION_URL
 from nornir_etcd.plan.deployment.ansible_role import present_layout
 from nornir_etcd.report.authority import PHASES
 from nornir_etcd.unknown import Maybe, Unknown
@@ -20,7 +20,7 @@ OWN_CA = "https://kubernetes.io/docs/setup/best-practices/certificates/ (etcd-ca
 check = Checks()
 
 
-def with_ca(facts: ClusterFacts, name: str) -> bool:
+def has_known_ca(facts: ClusterFacts, name: str) -> bool:
     """Only members with a port whose CA is known."""
     member = facts.state.member(name)
     ports = pem.checked_ports(member)
@@ -29,7 +29,7 @@ def with_ca(facts: ClusterFacts, name: str) -> bool:
 
 def _any_with_ca(facts: ClusterFacts, _cluster: str) -> bool:
     """Only clusters in which the CA of a port is known."""
-    return any(with_ca(facts, member.name) for member in facts.state.members)
+    return any(has_known_ca(facts, member.name) for member in facts.state.members)
 
 
 def _trusts_a_ca(facts: ClusterFacts, cluster: str) -> bool:
@@ -50,7 +50,7 @@ def _server_ca(state: ClusterState, member: MemberState, port: Port) -> bytes | 
     return None if ca is None or leaf_fingerprints & fingerprints(ca) else ca
 
 
-def trusted(check: Check, member: MemberState, port: Port) -> dict[str, bytes]:
+def trusted_cas(check: Check, member: MemberState, port: Port) -> dict[str, bytes]:
     """Return the CAs that must have signed a port's certificate, by path or name.
 
     A CA file that could not be read is added to `check.doubts`. The controller only connects to the client port, so its
@@ -94,20 +94,20 @@ def _check_expiring(check: Check) -> Finding:
     cas: list[tuple[CertificateInfo, str]] = []
     for member in check.state.members:
         for port in pem.checked_ports(member):
-            for place, ca in trusted(check, member, port).items():
+            for place, ca in trusted_cas(check, member, port).items():
                 full_place = place if place == CONTROLLER else f"{place} on {member.name}"
-                in_use = check.maybe(pem.parsed_pem(ca, partial(_signing_cas, check, member, port), full_place))
+                in_use = check.maybe(pem.parse_pem(ca, partial(_signing_cas, check, member, port), full_place))
                 cas += [(info, full_place) for info in in_use or ()]
     if not cas:
         return check.unknown(next(iter(check.doubts), "no CA is known"))
     first, place = min(cas, key=lambda ca: ca[0].not_after)
     critical = max(member.settings.etcd_ca_critical_days for member in check.state.members)
     warning = max(member.settings.etcd_ca_warning_days for member in check.state.members)
-    remedy = f"replace it while it is valid: trust both CAs, issue new certificates, then drop the old CA ({ROTATE})"
+    remedy = f"replace it while it is valid: trust both CAs, issue new certificates, then drop the old CA ({MANUAL_ROTATION_URL})"
     if check.state.cluster.managed:
         remedy = f"{_rotation_command(check.state)} while it is valid"
     check = check.showing(subject=first.subject, place=place)
-    return pem.judge_lifetime(check, first, f"the CA '{first.subject}'", (critical, warning), remedy)
+    return pem.evaluate_lifetime(check, first, f"the CA '{first.subject}'", (critical, warning), remedy)
 
 
 def _rotation_command(state: ClusterState) -> str:
@@ -213,4 +213,4 @@ def _trusted_fingerprints(member: MemberState, state: ClusterState) -> Maybe[fro
 
 
 def _fingerprints(member: MemberState, path: str) -> Maybe[frozenset[str]]:
-    return pem.parsed_pem(pem.file_content(member, path), fingerprints, f"{member.name}: {path}")
+    return pem.parse_pem(pem.file_content(member, path), fingerprints, f"{member.name}: {path}")

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 CODES = ("tls.open.client", "tls.open.peer")
 RISKS = {"client": "read and change all data", "peer": "act as a member, and so change all data"}
-IN_TURNS = "one member at a time, each healthy before the next"
+ONE_AT_A_TIME = "one member at a time, each healthy before the next"
 
 check = Checks()
 
@@ -145,7 +145,9 @@ def _remedy(member: MemberState, port: Port, access: Access) -> str:
     prefix = "--peer-" if port == "peer" else "--"
     expected = access.target.expected
     if access.target.port is None or (access.target.schemes[1:] and expected == "mutual"):
-        return f"if etcd's configuration was corrected since it started, restart it, {IN_TURNS}; otherwise correct it"
+        return (
+            f"if etcd's configuration was corrected since it started, restart it, {ONE_AT_A_TIME}; otherwise correct it"
+        )
     if access.scheme == "http" and member.tls(port) == "mutual":
         change = f"move its {port}s to https://, then remove the http:// URL from --listen-{port}-urls"
     elif access.scheme == "http":
@@ -155,4 +157,4 @@ def _remedy(member: MemberState, port: Port, access: Access) -> str:
         change += f"and {prefix}trusted-ca-file"
     else:
         change = f"give all {port}s certificates, then set {prefix}trusted-ca-file"
-    return f"{change}, {IN_TURNS}; or accept this in etcd_waivers"
+    return f"{change}, {ONE_AT_A_TIME}; or accept this in etcd_waivers"

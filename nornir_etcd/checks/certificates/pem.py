@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from nornir_etcd.etcd.transport import WITH_FILES, Port
+from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES, Port
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki.certificate import CertificateInfo, days_left, describe, expires_within
 from nornir_etcd.plan.deployment.ansible_role import present_layout
@@ -34,10 +34,10 @@ class MemberCertificate(NamedTuple):
 def checked_ports(member: MemberState) -> list[Port]:
     """Return the member's ports that serve a certificate from a file. With `--endpoints`, the peer port is unknown."""
     ports: tuple[Port, ...] = ("client",) if member.peer_port is None else ("client", "peer")
-    return [port for port in ports if member.tls(port) in WITH_FILES]
+    return [port for port in ports if member.tls(port) in MODES_WITH_CERT_FILES]
 
 
-def with_certificates(facts: ClusterFacts, subject: str) -> bool:
+def serves_certificates(facts: ClusterFacts, subject: str) -> bool:
     """Only members that serve a certificate from a file."""
     return bool(checked_ports(facts.state.member(subject)))
 
@@ -91,12 +91,10 @@ def port_certificates(check: Check, member: MemberState, port: Port) -> list[Mem
 
 
 def _certificate(pem: Maybe[bytes], port: Port, place: str) -> Maybe[MemberCertificate]:
-    return parsed_pem(
-        pem, lambda certificate: MemberCertificate(port, place, certificate, describe(certificate)), place
-    )
+    return parse_pem(pem, lambda certificate: MemberCertificate(port, place, certificate, describe(certificate)), place)
 
 
-def parsed_pem(pem: Maybe[bytes], parse: Callable[[bytes], T], place: str) -> Maybe[T]:
+def parse_pem(pem: Maybe[bytes], parse: Callable[[bytes], T], place: str) -> Maybe[T]:
     """Call `parse` on PEM data. If the data is unknown or invalid, return an `Unknown` with the reason."""
     if isinstance(pem, Unknown):
         return pem
@@ -113,7 +111,7 @@ def not_on_controller(check: Check, missing: str) -> Finding:
     return check.unknown(f"{folder} holds no {missing}", remedy, **{CONTROLLER_FOLDER: folder})
 
 
-def judge_lifetime(check: Check, info: CertificateInfo, name: str, days: tuple[int, int], remedy: str) -> Finding:
+def evaluate_lifetime(check: Check, info: CertificateInfo, name: str, days: tuple[int, int], remedy: str) -> Finding:
     """Return the finding about how long a certificate is still valid.
 
     Args:

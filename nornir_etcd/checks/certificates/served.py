@@ -14,7 +14,7 @@ from nornir_etcd.etcd.transport import Port
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
-from nornir_etcd.plan.deployment.ansible_role import is_roles, present_layout
+from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role, present_layout
 from nornir_etcd.report.model import Finding
 from nornir_etcd.unknown import Unknown
 
@@ -28,7 +28,7 @@ check = Checks()
 
 def _has_certificate_files(facts: ClusterFacts, member: str) -> bool:
     """Only members of an inventory that have certificate files."""
-    return declared(facts, member) and pem.with_certificates(facts, member)
+    return declared(facts, member) and pem.serves_certificates(facts, member)
 
 
 def _any_has_certificate_files(facts: ClusterFacts, _cluster: str) -> bool:
@@ -54,7 +54,7 @@ def _check_placed(check: Check, member: MemberState) -> Finding:
     Ansible role, run `nornir-etcd deploy`.
     """
     issued_pem = check.facts.issued.get(member.name)
-    if issued_pem is None and is_roles(member):
+    if issued_pem is None and is_deployed_by_role(member):
         return check.warning("the certificate on the host is the one that the Ansible role placed", DEPLOY)
     if issued_pem is None:
         return pem.not_on_controller(check, "certificate of this member")
@@ -62,7 +62,7 @@ def _check_placed(check: Check, member: MemberState) -> Finding:
     path = pem.certificate_path(member, "client")
     if isinstance(leaf, Unknown) and (path in member.host.texts or member.host.lacks(path)):
         return check.critical(f"the host has no certificate: {leaf.reason}", PLACE)
-    issued = check.require(pem.parsed_pem(issued_pem, describe, "the issued certificate"))
+    issued = check.require(pem.parse_pem(issued_pem, describe, "the issued certificate"))
     disk = check.require(leaf).info
     if issued.fingerprint == disk.fingerprint:
         return check.ok("the certificate on the host is the one issued", serial=disk.serial)
@@ -124,7 +124,7 @@ def _check_served(check: Check, member: MemberState) -> Iterator[Finding]:
         yield check.ok(f"the {port} port serves the certificate on the host", serial=served.serial)
         return
     check = check.showing(served=served.serial, on_disk=disk.serial)
-    if is_roles(member):
+    if is_deployed_by_role(member):
         fault = f"the {port} port serves the certificate that the Ansible role placed"
         yield check.warning(f"{fault}, until the member restarts with its new manifest", DEPLOY)
     else:
@@ -168,7 +168,7 @@ def _remedy(check: Check, managed_remedy: str) -> str:
     "cert.expiring",
     ENDPOINT,
     "critical",
-    only=pem.with_certificates,
+    only=pem.serves_certificates,
     settings=("etcd_renew_days", "etcd_cert_critical_days"),
 )
 def _check_expiring(check: Check, member: MemberState) -> Finding:
@@ -196,7 +196,7 @@ def _check_expiring(check: Check, member: MemberState) -> Finding:
 def _lifetime_finding(check: Check, info: CertificateInfo, name: str) -> Finding:
     settings = check.state.members[0].settings
     days = settings.etcd_cert_critical_days, settings.etcd_renew_days
-    return pem.judge_lifetime(check, info, name, days, _remedy(check, RENEW))
+    return pem.evaluate_lifetime(check, info, name, days, _remedy(check, RENEW))
 
 
 @check.cluster(
@@ -219,11 +219,11 @@ def _check_controller(check: Check) -> Finding:
     """
     if check.facts.client is None:
         return check.unknown("the controller has no client certificate for etcd")
-    info = check.require(pem.parsed_pem(check.facts.client, describe, "the controller's client certificate"))
+    info = check.require(pem.parse_pem(check.facts.client, describe, "the controller's client certificate"))
     return _lifetime_finding(check, info, "the controller's client certificate")
 
 
-@check.member("cert.chain", ENDPOINT, "critical", only=authorities.with_ca, rule=RULES)
+@check.member("cert.chain", ENDPOINT, "critical", only=authorities.has_known_ca, rule=RULES)
 def _check_chain(check: Check, member: MemberState) -> Finding:
     """Are the certificates signed by the CA that etcd and the controller trust?
 
@@ -235,10 +235,10 @@ def _check_chain(check: Check, member: MemberState) -> Finding:
     faults: defaultdict[str, list[str]] = defaultdict(list)
     for port in pem.checked_ports(member):
         leaves = pem.port_certificates(check, member, port)
-        cas = authorities.trusted(check, member, port) if leaves else {}
+        cas = authorities.trusted_cas(check, member, port) if leaves else {}
         between = [leaf.pem for leaf in leaves]
         for leaf, (place, ca) in product(leaves, cas.items()):
-            signed_by = check.maybe(pem.parsed_pem(leaf.pem, partial(trust_anchors, ca_pem=ca, between=between), place))
+            signed_by = check.maybe(pem.parse_pem(leaf.pem, partial(trust_anchors, ca_pem=ca, between=between), place))
             if signed_by is None:
                 continue
             check = check.showing(**{leaf.place: leaf.info.issuer})
@@ -254,7 +254,7 @@ def _check_chain(check: Check, member: MemberState) -> Finding:
     return check.ok("its certificates are signed by the trusted CA")
 
 
-@check.member("cert.usages", ENDPOINT, "critical", only=pem.with_certificates, rule=RULES)
+@check.member("cert.usages", ENDPOINT, "critical", only=pem.serves_certificates, rule=RULES)
 def _check_usages(check: Check, member: MemberState) -> Finding:
     """Do the certificates allow use by servers, clients and peers?
 
@@ -282,7 +282,9 @@ def _check_usages(check: Check, member: MemberState) -> Finding:
     return check.ok(f"its certificates are valid {users}")
 
 
-@check.member("cert.sans", ENDPOINT, "critical", only=pem.with_certificates, settings=("etcd_extra_sans",), rule=RULES)
+@check.member(
+    "cert.sans", ENDPOINT, "critical", only=pem.serves_certificates, settings=("etcd_extra_sans",), rule=RULES
+)
 def _check_sans(check: Check, member: MemberState) -> Finding:
     """Do the certificates contain the member's name and address?
 
@@ -298,7 +300,9 @@ def _check_sans(check: Check, member: MemberState) -> Finding:
     # `certs` also puts these names into a certificate. With `--endpoints`, only the address is known.
     if check.state.cluster.declared and check.state.cluster.has_mutual_tls:
         expected += [member.name, "localhost", "127.0.0.1", *member.settings.etcd_extra_sans]
-    names = {leaf.place: dict.fromkeys(name for name in expected if not leaf.info.is_valid_for(name)) for leaf in leaves}
+    names = {
+        leaf.place: dict.fromkeys(name for name in expected if not leaf.info.is_valid_for(name)) for leaf in leaves
+    }
     message = "; ".join(f"{place} does not name {', '.join(missing)}" for place, missing in names.items() if missing)
     check = check.showing(**{leaf.place: ", ".join((*leaf.info.dns_names, *leaf.info.ip_addresses)) for leaf in leaves})
     if any(member.address in missing for missing in names.values()):

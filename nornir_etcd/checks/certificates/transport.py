@@ -5,11 +5,11 @@ from collections.abc import Iterator
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, NOTHING, Check, Checks, ClusterState, Finding, MemberState
-from nornir_etcd.etcd.transport import Port, is_local, is_plain, listen_urls, tls_in
+from nornir_etcd.etcd.transport import Port, is_local, is_plain, listen_urls, port_tls_mode
 from nornir_etcd.unknown import Unknown
 
 RULES = "https://etcd.io/docs/v3.5/op-guide/security/"
-LACKS = {
+GAP_MESSAGES = {
     ("client", "none"): "clients connect without TLS",
     ("client", "auto"): "clients need no certificate, and cannot verify etcd's self-signed one",
     ("client", "server"): "clients need no certificate",
@@ -70,7 +70,7 @@ def _client_gaps(member: MemberState, state: ClusterState) -> Iterator[str]:
     has_answered = member.status is not None or (refusal is not None and refusal.is_about_user)
     is_contradicted = refusal is not None and refusal.is_about_tls
     if tls != "mutual" and (has_answered or (state.cluster.declared and not is_contradicted)):
-        yield LACKS["client", tls]
+        yield GAP_MESSAGES["client", tls]
     if tls != "none" and _also_listens_plain(member, "client"):
         yield "clients can also connect without TLS"
 
@@ -79,10 +79,10 @@ def _peer_gaps(member: MemberState, state: ClusterState) -> Iterator[str]:
     tls = member.tls("peer")
     if not state.cluster.declared:
         if member.entry is not None and any(map(is_plain, member.entry.peer_urls)):
-            yield LACKS["peer", "none"]
+            yield GAP_MESSAGES["peer", "none"]
         return
     if tls != "mutual" and not _other_peer_url(member, state):
-        yield LACKS["peer", tls]
+        yield GAP_MESSAGES["peer", tls]
     if tls != "none" and _also_listens_plain(member, "peer"):
         yield "peers can also connect without TLS"
 
@@ -92,7 +92,7 @@ def _also_listens_plain(member: MemberState, port: Port) -> bool:
 
     Loopback does not count, because many guides leave such a URL there for etcdctl.
     """
-    if isinstance(member.flags, Unknown) or tls_in(member.flags, port) == "none":
+    if isinstance(member.flags, Unknown) or port_tls_mode(member.flags, port) == "none":
         return False
     return any(is_plain(url) and not is_local(url) for url in listen_urls(member.flags, port))
 

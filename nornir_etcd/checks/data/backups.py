@@ -5,7 +5,7 @@ from datetime import datetime
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, ClusterState, Finding, Findings, declared
-from nornir_etcd.model.lineage import break_remedy, break_text, present_of
+from nornir_etcd.model.lineage import break_remedy, break_text, current_data_of
 from nornir_etcd.plan.data.progress import interrupted_hosts
 from nornir_etcd.report.figures import HOUR, duration
 from nornir_etcd.report.model import Severity
@@ -15,7 +15,7 @@ from nornir_etcd.unknown import Unknown
 DEFAULT_STORE = Settings.model_fields["etcd_backup_store"].default
 SETTINGS = ("etcd_backup_warning_hours", "etcd_backup_store")
 NEW_BACKUP = "run `nornir-etcd backup create`, and check the log of the scheduled backup"
-OF_NO_DATA = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift", "cert.placed"})
+NO_DATA_CODES = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift", "cert.placed"})
 """The codes of the findings whose remedy would build a new, empty cluster if no host has data."""
 
 check = Checks()
@@ -80,7 +80,7 @@ def _check_lineage(check: Check) -> Findings:
     newest = check.facts.backups
     if newest is None or isinstance(newest, Unknown) or not newest.history.manifests:
         return ()  # `backup.age` reports this case.
-    present = present_of(check.state)
+    present = current_data_of(check.state)
     breaks = newest.history.breaks_for(present) if present else newest.history.breaks
     if not breaks:
         return check.ok("each backup continues the data of the one before")
@@ -97,7 +97,7 @@ def has_no_data(state: ClusterState) -> bool:
     return is_empty and state.member_list is None and not interrupted_hosts(state)
 
 
-def advising_restore(findings: Iterable[Finding], facts: ClusterFacts) -> list[Finding]:
+def with_restore_advice(findings: Iterable[Finding], facts: ClusterFacts) -> list[Finding]:
     """Return the findings, with remedies that advise a restore if no host has data and backups may exist."""
     newest = facts.backups
     if newest is None or not has_no_data(facts.state) or not (isinstance(newest, Unknown) or newest.begun):
@@ -113,7 +113,7 @@ def advising_restore(findings: Iterable[Finding], facts: ClusterFacts) -> list[F
         remedy += "; only if it is new, run `nornir-etcd deploy --accept-empty`"
     return [
         finding.model_copy(update={"remedy": remedy})
-        if finding.code in OF_NO_DATA and finding.severity is Severity.CRITICAL
+        if finding.code in NO_DATA_CODES and finding.severity is Severity.CRITICAL
         else finding
         for finding in findings
     ]

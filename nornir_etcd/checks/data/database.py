@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from nornir_etcd.checks.data.maintenance import GUIDE, alarm_remedy, compaction_remedy, defragment_remedy
 from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, with_metrics
-from nornir_etcd.etcd.answers import SLOWEST, Quantile
+from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, has_metrics
+from nornir_etcd.etcd.answers import IGNORED_SLOWEST_SAMPLES, Quantile
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.plan.data import space
@@ -16,7 +16,7 @@ check = Checks()
 CRITICAL_PERCENT = 95
 """The share of the quota from which the size is critical. The rest fills up quickly, and then writes fail (NOSPACE)."""
 STORAGE_VERSIONED = (3, 6)
-CONVERTED = 30.0
+STORAGE_UPDATE_SECONDS = 30.0
 """The time after the last member's start within which every member updates its storage version.
 
 The leader compares the members' versions every 4 s, and then each member checks its storage (monitorVersionInterval in
@@ -39,7 +39,7 @@ SLOW_DISK = (
 def _with_quota(facts: ClusterFacts, member: str) -> bool:
     """Only members whose quota is known or whose HTTP port can be reached, unless you select the check."""
     quota = space.quota_of(facts.state.member(member), facts.state)
-    return with_metrics(facts, member) or not isinstance(quota, Unknown)
+    return has_metrics(facts, member) or not isinstance(quota, Unknown)
 
 
 @check.member("member.db.size", ENDPOINT, "critical", settings=QUOTA_SETTINGS, rule=QUOTA_RULE, only=_with_quota)
@@ -64,7 +64,7 @@ def _check_size(check: Check, member: MemberState) -> Finding:
     remedy = compaction_remedy(check.facts) or (
         "see what fills it with `nornir-etcd usage`, or raise etcd_quota_backend_bytes and run `nornir-etcd deploy`"
     )
-    if space.is_fragmented(member, status, check.state) and not space.unknown_release(status):
+    if space.is_fragmented(member, status, check.state) and not space.unsafe_release_reason(status):
         remedy = defragment_remedy(member, status, check.facts)
     if percent >= CRITICAL_PERCENT:
         return check.measuring("share of the quota").critical(f"{message}: at 100 % etcd rejects writes", remedy)
@@ -90,7 +90,7 @@ def _check_fragmentation(check: Check, member: MemberState) -> Finding:
     message = f"{size(free)} of the database's {size(status.db_size)} are free space inside the file"
     limit = f"{size(settings.etcd_fragmentation_warning_bytes)} or {settings.etcd_fragmentation_warning_percent} %"
     if status.db_size > space.warning_limit(member, check.state):
-        limit = f"{space.LEAST_FREE_PERCENT} %, because the database is near its quota"
+        limit = f"{space.MIN_FREE_PERCENT} %, because the database is near its quota"
     remedy = defragment_remedy(member, status, check.facts)
     return check.at_most(limit, message, remedy, exceeded=space.is_fragmented(member, status, check.state))
 
@@ -111,7 +111,7 @@ def _check_errors(check: Check, member: MemberState) -> Finding:
     return check.plural("report").ok("reports no errors")
 
 
-@check.member("member.disk.fsync", ENDPOINT, "warning", settings=FSYNC_SETTINGS, rule=DISK, only=with_metrics)
+@check.member("member.disk.fsync", ENDPOINT, "warning", settings=FSYNC_SETTINGS, rule=DISK, only=has_metrics)
 def _check_fsync(check: Check, member: MemberState) -> Finding:
     """Does the disk sync the WAL fast enough?
 
@@ -126,7 +126,7 @@ def _check_fsync(check: Check, member: MemberState) -> Finding:
     return _evaluate_latency(check, "a WAL fsync", latency, member.settings.etcd_wal_fsync_warning_ms)
 
 
-@check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK, only=with_metrics)
+@check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK, only=has_metrics)
 def _check_commit(check: Check, member: MemberState) -> Finding:
     """Does the disk commit the database fast enough?
 
@@ -156,9 +156,13 @@ def _describe_samples(p99: Quantile) -> str:
     """Describe the samples behind a percentile, for example "55 samples in 2.0 s, ignoring the 3 slowest"."""
     span = f"in {duration(p99.window)}" if p99.window else "since the member's start"
     samples = f"{plural(p99.samples, 'sample')} {span}"
-    if p99.samples >= 100 * SLOWEST:
+    if p99.samples >= 100 * IGNORED_SLOWEST_SAMPLES:
         return f"99th percentile of {samples}"
-    return f"{samples}, ignoring the {SLOWEST} slowest" if p99.samples >= 2 * SLOWEST else f"median of {samples}"
+    return (
+        f"{samples}, ignoring the {IGNORED_SLOWEST_SAMPLES} slowest"
+        if p99.samples >= 2 * IGNORED_SLOWEST_SAMPLES
+        else f"median of {samples}"
+    )
 
 
 @check.cluster("cluster.storage_version", ENDPOINT, "warning", rule=DOWNGRADES)
@@ -183,7 +187,7 @@ def _check_storage_version(check: Check) -> Finding:
     check = check.showing(**versions)
     expected = f"{lowest[0]}.{lowest[1]}"
     wrong = [name for name, version in versions.items() if _release_series(version) != lowest]
-    if wrong and check.facts.last_start < CONVERTED:
+    if wrong and check.facts.last_start < STORAGE_UPDATE_SECONDS:
         return check.ok(f"{', '.join(wrong)} will have the storage version {expected} in a few seconds")
     if unread := [name for name, version in versions.items() if not version]:
         return check.unknown(f"the storage version of {', '.join(unread)} is not known")

@@ -14,11 +14,11 @@ from nornir_etcd.report.figures import plural
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.model.lineage import Newest
+    from nornir_etcd.model.lineage import NewestBackups
 
 RULE = "https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/"
 REWRITE = "kubectl get secrets --all-namespaces -o json | kubectl replace -f -"
-NEW_PROOF = "run `nornir-etcd backup create` and `nornir-etcd backup check --rehearse`"
+TEST_RESTORE_REMEDY = "run `nornir-etcd backup create` and `nornir-etcd backup check --rehearse`"
 
 check = Checks()
 
@@ -37,10 +37,10 @@ def _has_secrets(facts: ClusterFacts, _subject: str) -> bool:
 
 def _has_counts(facts: ClusterFacts, _subject: str) -> bool:
     """Only in `verify` and `nightly`, if a test restore has counted values of an API server on the hosts."""
-    return facts.encryption is not None and bool(counts_of(facts.backups))
+    return facts.encryption is not None and bool(last_encryption_counts(facts.backups))
 
 
-def counts_of(newest: "Maybe[Newest] | None") -> tuple[EncryptionCount, ...]:
+def last_encryption_counts(newest: "Maybe[NewestBackups] | None") -> tuple[EncryptionCount, ...]:
     """Return the numbers of values by resource and encryption key that the last test restore has found."""
     return (newest.proof.encryption or ()) if newest and not isinstance(newest, Unknown) and newest.proof else ()
 
@@ -174,13 +174,17 @@ def _check_backup(check: Check) -> Findings:
     servers = _encryption_state(check).servers
     if any(isinstance(apiserver_on(member), Unknown) for member in check.state.members):
         return ()  # The API server that could not be read may have the keys.
-    values = [StoredValue.of(row) for row in counts_of(check.facts.backups) if row.provider not in {IDENTITY, KMS}]
+    values = [
+        StoredValue.of(row)
+        for row in last_encryption_counts(check.facts.backups)
+        if row.provider not in {IDENTITY, KMS}
+    ]
     readers = {
         value: serving for value in values if (serving := [server for server in servers if server.serves(value)])
     }
     if lost := [value for value, serving in readers.items() if all(server.lacks(value) for server in serving)]:
         fault = f"the newest proven backup needs {_keys_text(lost)}, which no API server has any longer"
-        return check.warning(fault, f"keep a copy of the key for the older backups, and {NEW_PROOF}")
+        return check.warning(fault, f"keep a copy of the key for the older backups, and {TEST_RESTORE_REMEDY}")
     if not readers or any(isinstance(server.config, Unknown) for server in servers):
         return ()
     return check.ok("the API servers have the keys that the newest proven backup names")
@@ -226,6 +230,10 @@ def _values_text(check: Check, values: Sequence[StoredValue]) -> str:
     first = values[0]
     how = "in plain text" if first.encryption.provider == IDENTITY else f"under {key_label(first.encryption)}"
     kind = first._replace(name="", head=b"")
-    count = sum(row.count for row in counts_of(check.facts.backups) if StoredValue.of(row)._replace(name="") == kind)
+    count = sum(
+        row.count
+        for row in last_encryption_counts(check.facts.backups)
+        if StoredValue.of(row)._replace(name="") == kind
+    )
     counted = f" ({count:,} in the last test restore)" if count else ""
     return f"{first.resource} {how}{counted}, such as {first.name}"

@@ -6,10 +6,10 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.corruption import damages
+from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.data import space
-from nornir_etcd.plan.data.compaction import compacted_revision, judge_compaction
-from nornir_etcd.plan.members.data_directory import returning
+from nornir_etcd.plan.data.compaction import compacted_revision, decide_compaction
+from nornir_etcd.plan.members.data_directory import rejoin_remedy
 
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
 CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"
@@ -24,8 +24,8 @@ def alarm_remedy(kind: str, state: ClusterState, *, is_maintained: bool = False)
     """Return the remedy for an alarm of the given kind, such as NOSPACE."""
     if kind == "NOSPACE":
         return SEE_RUN if is_maintained else _nospace_remedy(state)
-    if corrupt := damages(state):
-        return returning(*corrupt)
+    if corrupt := corruption_evidence(state):
+        return rejoin_remedy(*corrupt)
     return f"find out which member has wrong data, and replace it; do not restart the others ({CORRUPTION})"
 
 
@@ -33,7 +33,7 @@ def _nospace_remedy(state: ClusterState) -> str:
     if not space.full_members(state):  # Since the alarm, the quota was raised or space was freed.
         return f"run `{MAINTAIN}`" if state.cluster.declared else _etcdctl_remedy(DISARM)
     statuses = [member.status for member in state.members if member.status]
-    if unsafe := next(filter(None, map(space.unknown_release, statuses)), ""):
+    if unsafe := next(filter(None, map(space.unsafe_release_reason, statuses)), ""):
         return f"{_quota_remedy(state)}; to shrink it, {unsafe}"
     shrink = _shrink_remedy(statuses, state)
     if _may_be_full_of_current_keys(state):
@@ -53,7 +53,7 @@ def _shrink_remedy(statuses: Sequence[MemberStatus], state: ClusterState) -> str
 def _quota_remedy(state: ClusterState) -> str:
     if not state.cluster.declared:
         return f"raise --quota-backend-bytes on every member, and {_etcdctl_remedy(DISARM)}"
-    return f"{space.more_quota(state)}, then `{MAINTAIN}`"
+    return f"{space.raise_quota_remedy(state)}, then `{MAINTAIN}`"
 
 
 def _may_be_full_of_current_keys(state: ClusterState) -> bool:
@@ -71,14 +71,14 @@ def _may_be_full_of_current_keys(state: ClusterState) -> bool:
 
 def defragment_remedy(member: MemberState, status: MemberStatus, facts: ClusterFacts) -> str:
     """Return the remedy for a fragmented member, including what to do first if its release or disk space is unfit."""
-    if unsafe := space.unknown_release(status):
+    if unsafe := space.unsafe_release_reason(status):
         return unsafe
     restarts = space.must_stop(status) and not space.nospace_alarms(facts.state)
     if not facts.state.cluster.declared:
         if space.must_stop(status):
             return _adopt_first_remedy(status, ACCEPT_RESTART if restarts else "")
         return _etcdctl_remedy(DEFRAGMENT)
-    no_room = space.room_first(member, status)
+    no_room = space.disk_space_fault(member, status)
     if facts.is_maintained:
         return str(no_room or SEE_RUN)
     maintain = _maintain_remedy(facts.state, restarts=restarts)
@@ -91,7 +91,7 @@ def compaction_remedy(facts: ClusterFacts) -> str:
     if not state.cluster.declared:
         return ""
     everyone = {member.name for member in state.members}
-    if not judge_compaction(state, everyone, by_clients=compacted_revision(state) > 0).revision:
+    if not decide_compaction(state, everyone, by_clients=compacted_revision(state) > 0).revision:
         return ""
     restarts = any(map(space.must_stop, facts.statuses.values())) and not space.nospace_alarms(state)
     maintain = _maintain_remedy(state, restarts=restarts)

@@ -4,7 +4,13 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, Findings, MemberState, declared
 from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.model.apiserver import ApiServer
-from nornir_etcd.plan.apiserver.reliance import apiserver_on, improvable, overridden, pause, stopping
+from nornir_etcd.plan.apiserver.reliance import (
+    apiserver_on,
+    downtime_clause,
+    downtime_sentence,
+    single_member_apiservers,
+    single_member_overrides,
+)
 
 MIRROR_POD = "https://github.com/kubernetes/kubernetes/issues/139502"
 TLS_FLAGS = {"etcd-certfile": "1.2.23", "etcd-keyfile": "1.2.23", "etcd-cafile": "1.2.26"}
@@ -37,18 +43,18 @@ def _check_endpoints(check: Check, member: MemberState) -> Finding:
     Remedy: Run `nornir-etcd apiservers`, which gives the API servers all members. Edit `--etcd-servers-overrides` by
     hand. To keep the endpoints as they are, set `etcd_apiserver_endpoints` to `keep`.
     """
-    sole = improvable(check.state)
-    if member.name not in sole and (name := overridden(check.state).get(member.name)):
+    sole = single_member_apiservers(check.state)
+    if member.name not in sole and (name := single_member_overrides(check.state).get(member.name)):
         remedy = "list all members in --etcd-servers-overrides of the API servers, separated by semicolons"
         fault = f"its API server stops when {name} does: --etcd-servers-overrides lists only that member"
         return check.advice(fault, remedy, member=name)
     if member.name not in sole:
         return check.ok("its API server does not rely on a single member")
     # For advice, reports show only the remedy, once for all members.
-    remedy = f"{stopping(check.state, sole)}; to use all members, run `nornir-etcd apiservers`"
+    remedy = f"{downtime_sentence(check.state, sole)}; to use all members, run `nornir-etcd apiservers`"
     name = sole[member.name]
     message = f"its API server stops when {'its own member' if name == member.name else name} does"
-    return check.advice(message + pause(check.state, {member.name: name}), remedy, member=name)
+    return check.advice(message + downtime_clause(check.state, {member.name: name}), remedy, member=name)
 
 
 def _is_requested(facts: ClusterFacts, name: str) -> bool:

@@ -15,7 +15,7 @@ from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
 from nornir_etcd.plan.data.progress import interruption
 from nornir_etcd.plan.data.space import stopped_for_defragmentation
-from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY
@@ -48,20 +48,20 @@ election: https://etcd.io/docs/v3.5/tuning/; token: https://etcd.io/docs/v3.5/op
 changes are applied, and all members must apply the same changes. The others affect safety and security, where the
 weakest member decides."""
 
-GATES = {
+GATES_BY_FLAG = {
     "experimental-compact-hash-check-enabled": "CompactHashCheck",
     "experimental-initial-corrupt-check": "InitialCorruptCheck",
 }
 """Flags that became feature gates in 3.6."""
 
-BACKUP = (
+BACKUP_NAME_PATTERN = (
     r"(?i)~$|[.](?:bak|backup|copy|disabled|dpkg-(?:dist|new|old)|off|old|orig|rej|rpm(?:new|orig|save)|save|sw[a-p]|tmp)"
     r"(?:[.~-]?\d+)?$|[._~-]\d{6,14}$"
 )
 """Typical names of copies from editors, package managers and people: a suffix, or a date at the end."""
 
 EVERY_FILE = "the kubelet runs every file there, whatever its name (k8s#129364, kubeadm#2823)"
-SHOWN = 100
+MAX_SHOWN_CHARACTERS = 100
 """Maximum characters of a line in a message. The diff in the evidence is complete."""
 
 ROOT = "0:0"
@@ -70,12 +70,12 @@ ROOT = "0:0"
 check = Checks()
 
 
-def compared(facts: ClusterFacts, member: str) -> bool:
+def has_comparable_definition(facts: ClusterFacts, member: str) -> bool:
     """Only members that this program manages, or whose manifest, unit or configuration file it can edit."""
     return managed(facts, member) or (declared(facts, member) and facts.state.member(member).definition is not None)
 
 
-@check.member("manifest.drift", HOST, "critical", only=compared)
+@check.member("manifest.drift", HOST, "critical", only=has_comparable_definition)
 def _check_manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - one for each cause
     """Is the manifest on the host the one that deploy would write?
 
@@ -109,7 +109,7 @@ def _check_manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0
     remedy = remedy_for(member, check.state)
     if remedy == DEPLOY:  # Otherwise the release differs, and the remedy already says what to put into the inventory.
         remedy += ", or copy the change to the inventory"
-    if is_roles(member):
+    if is_deployed_by_role(member):
         origin = "comes from the Ansible role and is"
         remedy = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"
     return check.warning(f"{path} {origin} not what deploy would write: {_diff_summary(diff)}", remedy, diff=diff)
@@ -150,7 +150,9 @@ def _diff_summary(diff: str) -> str:
     if not count:
         return "line endings differ"
     if len(present) == len(expected) == 1 and present != expected:
-        return f"1 line differs: expected {expected[0][:SHOWN]}, found {present[0][:SHOWN]}"
+        return (
+            f"1 line differs: expected {expected[0][:MAX_SHOWN_CHARACTERS]}, found {present[0][:MAX_SHOWN_CHARACTERS]}"
+        )
     return f"{count} {'line differs' if count == 1 else 'lines differ'}"
 
 
@@ -185,8 +187,8 @@ def _shared_flags(member: MemberState) -> Maybe[dict[str, str]]:
     flags = member.flags
     if isinstance(flags, Unknown):
         return Unknown("there is no manifest on the host") if member.lacks_definition else flags
-    renamed = {GATES.get(name, name.removeprefix("experimental-")): value for name, value in flags.items()}
-    defaults = EQUAL_FLAGS | dict.fromkeys(GATES.values(), "false")
+    renamed = {GATES_BY_FLAG.get(name, name.removeprefix("experimental-")): value for name, value in flags.items()}
+    defaults = EQUAL_FLAGS | dict.fromkeys(GATES_BY_FLAG.values(), "false")
     shared = {name: renamed.get(name, default) for name, default in defaults.items()}
     switches = [name for name, default in defaults.items() if default in {"true", "false"}]
     shared |= {name: str(is_on(shared, name)).lower() for name in switches}
@@ -297,4 +299,4 @@ def _check_leftover(check: Check, member: MemberState) -> Finding:
 
     Remedy: Find out which file the running Pod comes from, and move the others out of the folder.
     """
-    return kubelet.judge_folder(check, member, BACKUP)
+    return kubelet.evaluate_manifest_folder(check, member, BACKUP_NAME_PATTERN)

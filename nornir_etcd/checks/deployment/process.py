@@ -6,19 +6,19 @@ from datetime import datetime, timezone
 from http import HTTPStatus
 
 from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, startable
+from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, is_startable
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
-from nornir_etcd.etcd.log import damage, exit_reason
+from nornir_etcd.etcd.log import exit_reason, find_damage
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.plan.corruption import damages
+from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.data.space import stopped_for_defragmentation
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy, short_digest
 from nornir_etcd.plan.deployment.releases import remedy_for
-from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_definition_remedy
-from nornir_etcd.plan.members.data_directory import returning
+from nornir_etcd.plan.deployment.stopped import DEPLOY, masked_unit_fault, missing_definition_remedy
+from nornir_etcd.plan.members.data_directory import rejoin_remedy
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.pod_start import kubelet_error, stopped_runtime, unstarted_pod
 from nornir_etcd.report.figures import DAY, moment, plural
@@ -71,7 +71,7 @@ def _evaluate_container(check: Check, member: MemberState, container: Container 
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
         return check.warning(f"etcd is started by {member.starting_file}, not by {member.paths.definition}", remedy)
     runs = container is not None and container.running
-    stopped = None if runs or masking(member) else stopped_for_defragmentation(member)
+    stopped = None if runs or masked_unit_fault(member) else stopped_for_defragmentation(member)
     if stopped and not explain_crash(member, check.state)[0]:
         return check.critical(stopped.reason, stopped.remedy, interrupted="defragmentation")
     if not runs and (fault := _why_nothing_starts(member, check.state)):
@@ -92,7 +92,7 @@ def _why_nothing_starts(member: MemberState, state: ClusterState) -> Fault | Non
     """Return why nothing will start a stopped member, or None if the kubelet or systemd should start it."""
     if not member.deploy_mode.can_start:
         return Fault("no etcd listens on its ports", "start it in the way in which it was started before")
-    if masked := masking(member):
+    if masked := masked_unit_fault(member):
         return masked
     if member.has_definition:
         return None if explain_crash(member, state)[0] else unstarted_pod(member)
@@ -106,8 +106,10 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
     lines = state.observation.crash_logs.get(member.name)
     if lines is None or isinstance(lines, Unknown):
         return "", ""
-    if damaged := damage(lines) or damages(state).get(member.name):
-        return f"its data is damaged: {damaged}", returning(member.name) if state.member_list else quorum_remedy(state)
+    if damaged := find_damage(lines) or corruption_evidence(state).get(member.name):
+        return f"its data is damaged: {damaged}", rejoin_remedy(member.name) if state.member_list else quorum_remedy(
+            state
+        )
     if not (reason := exit_reason(lines)):
         return "", ""
     for error, remedy in DISK_REMEDIES.items():
@@ -137,7 +139,7 @@ def _check_second_definition(check: Check, member: MemberState) -> Finding:
     return check.critical(f"{fault}: after a reboot, either one may start first", remedy)
 
 
-@check.member("container.image", HOST, "warning", only=startable, settings=("etcd_image",))
+@check.member("container.image", HOST, "warning", only=is_startable, settings=("etcd_image",))
 def _check_image(check: Check, member: MemberState) -> Finding:
     """Does the container run the image that the inventory expects?
 
@@ -162,7 +164,7 @@ def _check_image(check: Check, member: MemberState) -> Finding:
     return check.warning(fault, remedy_for(member, check.state), expected=expected, found=image)
 
 
-@check.member("container.restarts", HOST, "warning", only=startable, settings=("etcd_restarts_warning",))
+@check.member("container.restarts", HOST, "warning", only=is_startable, settings=("etcd_restarts_warning",))
 def _check_restarts(check: Check, member: MemberState) -> Finding:
     """Has the container restarted only a few times?
 

@@ -3,7 +3,7 @@
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
 from nornir_etcd.model.start import LastStart
-from nornir_etcd.plan.start.rules import forced_cluster
+from nornir_etcd.plan.start.rules import force_new_cluster_fault
 from nornir_etcd.plan.start.verdict import start_fault
 from nornir_etcd.unknown import Unknown
 
@@ -12,7 +12,7 @@ check = Checks()
 
 def _forces_new_cluster(facts: ClusterFacts, name: str) -> bool:
     """Only members that have `--force-new-cluster`, in a cluster of several members."""
-    return forced_cluster(facts.state.member(name), facts.state) is not None
+    return force_new_cluster_fault(facts.state.member(name), facts.state) is not None
 
 
 def _runs_as_expected(facts: ClusterFacts, name: str) -> bool:
@@ -30,7 +30,7 @@ def _check_force_new_cluster(check: Check, member: MemberState) -> Finding:
 
     Remedy: Do not restart the member before you have removed the flag from the file in the finding.
     """
-    fault = forced_cluster(member, check.state)
+    fault = force_new_cluster_fault(member, check.state)
     return check.critical(f"must not restart: {fault.reason}", fault.remedy) if fault else check.ok("it is not set")
 
 

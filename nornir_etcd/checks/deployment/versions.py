@@ -1,10 +1,10 @@
 """Checks that every member runs the expected version, and that this version is safe to run."""
 
-from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, MemberState, declared, with_programs
+from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, MemberState, declared, has_host_binaries
 from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
-from nornir_etcd.plan.deployment.releases import former_release, has_older_program, remedy_for, tag_of
+from nornir_etcd.plan.deployment.releases import has_older_binary, release_before_replacement, remedy_for, tag_of
 from nornir_etcd.unknown import Unknown
 
 SECURITY = "etcd's CHANGELOG-3.x.md: denial of service in the TLS handshake"
@@ -57,7 +57,7 @@ def _check_security_fixes(check: Check, member: MemberState) -> Finding:
     version at a time.
     """
     check, version = _require_version(check, member)
-    if versions.has_ended(version):
+    if versions.is_end_of_life(version):
         remedy = f"upgrade to {versions.SECURITY_FLOOR[0]} or later, one minor version at a time"
         return check.advice(f"runs {version}: {version.major}.{version.minor} has ended and gets no fixes", remedy)
     floor = versions.security_floor(version)
@@ -66,7 +66,7 @@ def _check_security_fixes(check: Check, member: MemberState) -> Finding:
     check = check.showing(floor=floor)
     if version < floor:
         fault = f"runs {version}, in which a client can cause a denial of service during the TLS handshake"
-        bad = versions.known_bad(floor)
+        bad = versions.find_bad_release(floor)
         target = bad.fixed_in if bad else floor  # `upgrade` would refuse a release with a known bug.
         return check.advice(
             f"{fault}; {floor} fixes this", f"upgrade to {target} or later, which closes a security hole"
@@ -85,7 +85,7 @@ def _check_known_bugs(check: Check, member: MemberState) -> Finding:
     Remedy: Run `nornir-etcd upgrade --to VERSION` with the release in the finding, or a later one.
     """
     check, version = _require_version(check, member)
-    bad = versions.known_bad(version)
+    bad = versions.find_bad_release(version)
     if bad is None:
         return check.ok(f"runs {version}, which has no known serious bug")
     report = check.critical if bad.is_refused else check.warning
@@ -93,7 +93,7 @@ def _check_known_bugs(check: Check, member: MemberState) -> Finding:
     return report(fault, f"upgrade to {bad.fixed_in} or later", source=bad.source)
 
 
-@check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=with_programs)
+@check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=has_host_binaries)
 def _check_binary(check: Check, member: MemberState) -> Finding:
     """Does the service start again with the release that it runs?
 
@@ -108,7 +108,7 @@ def _check_binary(check: Check, member: MemberState) -> Finding:
     running = member.other_release
     on_disk = release_of(member.definition or "")
     container = member.host.container
-    previous = former_release(member)
+    previous = release_before_replacement(member)
     if previous and not (container and container.running):
         change = f"does not run, and its disk has {on_disk}, which may not start with the data of {previous}"
         remedy = f"set etcd_version to {previous} in the inventory, and run `nornir-etcd deploy`"
@@ -118,7 +118,7 @@ def _check_binary(check: Check, member: MemberState) -> Finding:
     check = check.showing(runs=running, disk=on_disk).plural("run")
     change = f"runs {running}, and another tool has put {on_disk} on its disk"
     remedy = remedy_for(member, check.state)
-    if has_older_program(member):
+    if has_older_binary(member):
         return check.critical(f"{change}: it may not start again", f"do not restart it; {remedy}")
     return check.warning(f"{change}: it will run that release from its next start", remedy)
 

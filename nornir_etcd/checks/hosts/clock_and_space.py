@@ -10,19 +10,19 @@ from nornir_etcd.etcd.wal import WAL_SEGMENT
 from nornir_etcd.report.figures import size
 
 check = Checks()
-SLOW_SUDO = 2.0
+SLOW_SUDO_SECONDS = 2.0
 """The delay of sudo per command above which `host.sudo` gives advice. The value is our own choice."""
 CLOCK_RULE = "etcd warns of more than 1 s between peers (maxClockDifference, rafthttp/probing_status.go)"
-LEFTOVERS = 100 * fitness.MIB
+LEFTOVERS_WARNING_BYTES = 100 * fitness.MIB
 """The total size of kubeadm's leftover copies from which `host.leftovers` warns. The value is our own choice."""
 
 # Preflight runs the same checks before a change.
-check.member("host.clock", HOST, "warning", rule=CLOCK_RULE)(fitness.judge_clock)
+check.member("host.clock", HOST, "warning", rule=CLOCK_RULE)(fitness.check_clock)
 
 
 def _has_slow_sudo(facts: ClusterFacts, member: str) -> bool:
     """Only hosts on which sudo takes more than 2 s."""
-    return facts.state.member(member).host.sudo_seconds > SLOW_SUDO
+    return facts.state.member(member).host.sudo_seconds > SLOW_SUDO_SECONDS
 
 
 @check.member("host.sudo", HOST, "advice", only=_has_slow_sudo)
@@ -69,7 +69,7 @@ def _check_space(check: Check, member: MemberState) -> Finding:
             f"too little space: {', '.join(short.values())}", remedy
         )
     quota = member.status.db_size_quota if member.status else 0
-    return fitness.judge_growth(check, member, quota or settings.etcd_quota_backend_bytes)
+    return fitness.evaluate_growth(check, member, quota or settings.etcd_quota_backend_bytes)
 
 
 @check.member("host.leftovers", HOST, "warning", rule="kubeadm keeps a copy of the database (kubernetes#125357)")
@@ -85,7 +85,7 @@ def _check_leftovers(check: Check, member: MemberState) -> Finding:
     """
     sizes = check.require(member.host_details.leftovers, "the folder of kubeadm could not be read")
     total = sum(sizes.values())
-    if total < LEFTOVERS:
+    if total < LEFTOVERS_WARNING_BYTES:
         return check.ok("kubeadm has left no large copies of the database", bytes=total)
     copies = "one copy" if len(sizes) == 1 else f"{len(sizes)} copies"
     message = f"{posixpath.dirname(min(sizes))} has {size(total)} in {copies} from earlier upgrades by kubeadm"
@@ -97,5 +97,5 @@ def _check_leftovers(check: Check, member: MemberState) -> Finding:
     return check.warning(message, remedy, **{path: size(count) for path, count in sizes.items()})
 
 
-check.member("host.kubelet", HOST, "critical", only=by_kubelet, settings=("kube_base_dir",))(kubelet.judge_kubelet)
-check.member("host.ports", HOST, "critical")(network.judge_ports)
+check.member("host.kubelet", HOST, "critical", only=by_kubelet, settings=("kube_base_dir",))(kubelet.check_kubelet)
+check.member("host.ports", HOST, "critical")(network.check_ports)

@@ -14,7 +14,7 @@ from nornir_etcd.checks.kinds import (
     starting_plans,
     written_hosts,
 )
-from nornir_etcd.model.observation import CLOCK_LIMIT, ClockOffset
+from nornir_etcd.model.observation import MAX_CLOCK_OFFSET_SECONDS, ClockOffset
 from nornir_etcd.pki.authority import BACKDATE
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.deployment import images
@@ -22,7 +22,7 @@ from nornir_etcd.report.figures import DAY
 from nornir_etcd.unknown import Unknown
 
 MIB = 1024 * 1024
-INODES = 100
+MIN_FREE_INODES = 100
 """The number of free inodes below which a file system counts as full. A change or a start of etcd needs fewer."""
 
 CLOCK_RULE = "https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/probing_status.go"
@@ -36,7 +36,7 @@ check = Checks()
 
 
 @check.member("preflight.clock", HOST, "critical", only=answering_hosts, rule=CLOCK_RULE)
-def judge_clock(check: Check, member: MemberState) -> Iterator[Finding]:
+def check_clock(check: Check, member: MemberState) -> Iterator[Finding]:
     """Is the host's clock within a second of the controller's and the other members'?
 
     If all hosts differ from the controller and agree with each other, the controller's clock is wrong.
@@ -63,7 +63,7 @@ def judge_clock(check: Check, member: MemberState) -> Iterator[Finding]:
 def _is_controller_wrong(offsets: Collection[ClockOffset]) -> bool:
     """Return whether the clocks of several hosts differ from the controller's, and agree with each other."""
     apart = max(offset.low for offset in offsets) - min(offset.high for offset in offsets)
-    return len(offsets) > 1 and all(map(_exceeds_limit, offsets)) and apart <= CLOCK_LIMIT
+    return len(offsets) > 1 and all(map(_exceeds_limit, offsets)) and apart <= MAX_CLOCK_OFFSET_SECONDS
 
 
 def _controller_clock_finding(check: Check, offset: ClockOffset) -> Finding:
@@ -102,13 +102,13 @@ def _compare_clock(check: Check, member: MemberState) -> Finding:
         check = check.measuring("offset of the clock")
         report = check.critical if check.facts.concern.written else check.warning
         remedy = "synchronise it with NTP (chrony, systemd-timesyncd) and wait until it is correct"
-        return report(f"the clock is {', '.join(apart)}, expected within {CLOCK_LIMIT:g} s", remedy)
-    if offset.most > CLOCK_LIMIT:
-        fault = f"the clock could not be compared with the controller's to within {CLOCK_LIMIT:g} s"
+        return report(f"the clock is {', '.join(apart)}, expected within {MAX_CLOCK_OFFSET_SECONDS:g} s", remedy)
+    if offset.most > MAX_CLOCK_OFFSET_SECONDS:
+        fault = f"the clock could not be compared with the controller's to within {MAX_CLOCK_OFFSET_SECONDS:g} s"
         remedy = "run again when the connection is faster, or compare the clocks by hand"
         check = check.measuring("offset of the clock")
         return check.unknown(f"{fault}: it is between {offset.low:.1f} and {offset.high:.1f} s ahead", remedy)
-    return check.ok(f"the clock is within {CLOCK_LIMIT:g} s of the controller's and the other members'")
+    return check.ok(f"the clock is within {MAX_CLOCK_OFFSET_SECONDS:g} s of the controller's and the other members'")
 
 
 def _offsets_to_other_clocks(
@@ -129,7 +129,7 @@ def _offsets_to_other_clocks(
 
 
 def _exceeds_limit(offset: ClockOffset) -> bool:
-    return offset.least > CLOCK_LIMIT
+    return offset.least > MAX_CLOCK_OFFSET_SECONDS
 
 
 @check.member("preflight.tools", HOST, "critical", only=written_hosts)
@@ -161,7 +161,9 @@ def _check_runtime(check: Check, member: MemberState) -> Finding:
     command = f"`{member.deploy_mode.runtime.version_command}`"
     sockets = "" if isinstance(details.sockets, Unknown) else ", ".join(details.sockets)
     check = check.showing(sockets=sockets or "none", expected=expected)
-    for kubelet in () if not member.deploy_mode.is_run_by_kubelet or isinstance(details.kubelets, Unknown) else details.kubelets:
+    for kubelet in (
+        () if not member.deploy_mode.is_run_by_kubelet or isinstance(details.kubelets, Unknown) else details.kubelets
+    ):
         used = _runtime_for_socket(kubelet.runtime)
         if kubelet.verdict == "same" and used not in {"", expected}:
             fault = f"the kubelet runs its Pods with {used} ({kubelet.runtime}), but container_runtime is {expected}"
@@ -264,7 +266,7 @@ def _check_space(check: Check, member: MemberState) -> Finding:
         return check.critical(f"too little space: {', '.join(short.values())}", space_remedy(member, short, remedy))
     if paths.data not in expected:
         return check.ok("there is enough space")
-    return judge_growth(check, member, settings.etcd_quota_backend_bytes)
+    return evaluate_growth(check, member, settings.etcd_quota_backend_bytes)
 
 
 def short_of_space(check: Check, member: MemberState, expected: Mapping[str, int]) -> tuple[Check, dict[str, str]]:
@@ -280,8 +282,8 @@ def short_of_space(check: Check, member: MemberState, expected: Mapping[str, int
         if volumes[path].free < min_bytes
     }
     for path in expected:
-        if (inodes := volumes[path].inodes) is not None and inodes < INODES:
-            short[path] = f"{path} (expected {INODES} free inodes, found {inodes})"
+        if (inodes := volumes[path].inodes) is not None and inodes < MIN_FREE_INODES:
+            short[path] = f"{path} (expected {MIN_FREE_INODES} free inodes, found {inodes})"
     return check.showing(**{path: f"{number} MiB free" for path, number in free.items()}), short
 
 
@@ -296,7 +298,7 @@ def space_remedy(member: MemberState, short: Collection[str], otherwise: str) ->
     return room_remedy(member, otherwise)
 
 
-def judge_growth(check: Check, member: MemberState, quota: int) -> Finding:
+def evaluate_growth(check: Check, member: MemberState, quota: int) -> Finding:
     """Evaluate whether the database has space to grow to its quota, in bytes."""
     path = member.paths.data
     free = check.require(member.host_details.volumes)[path].free

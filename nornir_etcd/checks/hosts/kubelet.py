@@ -14,7 +14,7 @@ check = Checks()
 
 
 @check.member("preflight.kubelet", HOST, "critical", only=started_by_kubelet)
-def judge_kubelet(check: Check, member: MemberState) -> Finding:
+def check_kubelet(check: Check, member: MemberState) -> Finding:
     """Does a kubelet run static Pods from the manifest's folder?
 
     Cause: The kubelet is stopped, has no `staticPodPath`, or reads static Pods from another folder.
@@ -58,10 +58,10 @@ def _check_folder(check: Check, member: MemberState) -> Finding:
 
     Remedy: Find out which file the running etcd comes from, and move the others out of the folder.
     """
-    return judge_folder(check, member, "^etcd")
+    return evaluate_manifest_folder(check, member, "^etcd")
 
 
-def judge_folder(check: Check, member: MemberState, suspect: str) -> Finding:
+def evaluate_manifest_folder(check: Check, member: MemberState, suspect: str) -> Finding:
     """Return the finding about the files besides etcd's manifest in the folder of static Pods.
 
     Args:
@@ -72,7 +72,9 @@ def judge_folder(check: Check, member: MemberState, suspect: str) -> Finding:
     path = member.paths.manifests
     manifests = check.require(member.host_details.manifests, f"{path} could not be read", "look at it on the host")
     check = check.showing(folder=path, others=", ".join(manifests.files) or "none")
-    moving = posixpath.basename(member.paths.other_mode_definition) if member.lacks_definition or member.is_moving else ""
+    moving = (
+        posixpath.basename(member.paths.other_mode_definition) if member.lacks_definition or member.is_moving else ""
+    )
     if duplicates := [name for name in manifests.etcd if name != moving]:
         fault = f"{path} holds another Pod or container named etcd: {', '.join(duplicates)}"
         remedy = f"find out which file the running etcd comes from, and move the others out of {path}"

@@ -11,7 +11,7 @@ check = Checks()
 
 
 @check.member("preflight.port", HOST, "critical", only=started_hosts)
-def judge_ports(check: Check, member: MemberState) -> Finding:
+def check_ports(check: Check, member: MemberState) -> Finding:
     """Are etcd's ports used by the member only?
 
     Cause: Another program or another etcd listens on one of the member's ports.

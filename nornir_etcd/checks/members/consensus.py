@@ -2,13 +2,13 @@
 
 from collections.abc import Iterator, Mapping
 
-from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, declared, with_metrics
+from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, declared, has_metrics
 from nornir_etcd.etcd.answers import Median
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import is_blind, list_disagreement
-from nornir_etcd.plan.members.data_directory import returning
+from nornir_etcd.plan.members.data_directory import rejoin_remedy
 from nornir_etcd.report.figures import DAY, duration, plural
 from nornir_etcd.unknown import Unknown
 
@@ -19,13 +19,13 @@ check = Checks()
 clusters = Checks()
 """The check `cluster.split`. It runs after every command, so that a second cluster on the hosts is always reported."""
 
-ROUND_TRIP_DUE = 240.0
+ROUND_TRIP_DUE_SECONDS = 240.0
 """The time after a member's start by which it has measured the round trip to its peers several times.
 
 It probes every 4 s, but evaluates the results only every 30 s (statusMonitoringInterval,
 https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/probing_status.go).
 """
-SETTLED_PROBES = 17
+MIN_RELIABLE_PROBES = 17
 """The number of probes from which one stall cannot decide their median. A member has that many after four minutes.
 
 Members that start together may listen for many seconds before they answer, because each waits for the others' hashes.
@@ -121,7 +121,7 @@ def _check_lag(check: Check, member: MemberState) -> Finding:
     "warning",
     settings=("etcd_leader_changes_warning",),
     rule=ELECTIONS,
-    only=with_metrics,
+    only=has_metrics,
 )
 def _check_elections(check: Check, member: MemberState) -> Finding:
     """Has the leader rarely changed since the member started?
@@ -146,7 +146,7 @@ def _check_elections(check: Check, member: MemberState) -> Finding:
     return check.at_most(f"{limit} a day", message, remedy, exceeded=changes / days > limit)
 
 
-@check.member("member.round_trip", ENDPOINT, "critical", settings=TIMEOUTS, rule=TUNING, only=with_metrics)
+@check.member("member.round_trip", ENDPOINT, "critical", settings=TIMEOUTS, rule=TUNING, only=has_metrics)
 def _check_round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     """Are the round trips to all other members short enough for the heartbeat and the election timeout?
 
@@ -170,7 +170,7 @@ def _check_round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     trips_by_name = {peers[number]: median for number, median in trips.items() if number in peers}
     missing = sorted(set(peers.values()) - set(trips_by_name))
     # The latest start of any member counts, because a peer may be new.
-    due = isinstance(metrics.started_at, Unknown) or check.facts.last_start > ROUND_TRIP_DUE
+    due = isinstance(metrics.started_at, Unknown) or check.facts.last_start > ROUND_TRIP_DUE_SECONDS
     if missing and due:
         yield check.plural("have").unknown(f"has not measured the round trip to {', '.join(missing)}")
         return
@@ -186,7 +186,7 @@ def _evaluate_round_trips(check: Check, trips: Mapping[str, Median], member: Mem
     election = member.settings.etcd_election_timeout
     limit = min(heartbeat, election / 10)
     slow_peers = [
-        peer for peer, trip in trips.items() if trip.samples >= SETTLED_PROBES and trip.seconds * 1000 > limit
+        peer for peer, trip in trips.items() if trip.samples >= MIN_RELIABLE_PROBES and trip.seconds * 1000 > limit
     ]
     slowest = max(slow_peers or trips, key=lambda peer: trips[peer].seconds)
     worst = trips[slowest].seconds * 1000
@@ -213,7 +213,9 @@ def _evaluate_round_trips(check: Check, trips: Mapping[str, Median], member: Mem
 def _peer_names(check: Check, member: MemberState) -> dict[str, str]:
     """Return the names of the other started members, by their IDs in /metrics."""
     member_id = check.status(member).member_id
-    live = check.require(check.state.member_list or Unknown("no member answers with a quorum, so its peers are not known"))
+    live = check.require(
+        check.state.member_list or Unknown("no member answers with a quorum, so its peers are not known")
+    )
     return {hexadecimal(info.id): info.name for info in live.members if info.started and info.id != member_id}
 
 
@@ -244,7 +246,7 @@ def _check_split(check: Check) -> Finding:
         fault = f"the former cluster {previous} runs again, and the recovered one on {current} does not answer{writes}"
         return check.critical(fault, "run `nornir-etcd deploy` to start it, or read its log there")
     recovered = f"{hexadecimal(state.cluster_id)} on {current} is the recovered one"
-    return check.critical(f"two clusters run: {recovered}, {previous} the former one{writes}", returning(*names))
+    return check.critical(f"two clusters run: {recovered}, {previous} the former one{writes}", rejoin_remedy(*names))
 
 
 @check.cluster("cluster.leader", ENDPOINT, "critical")

@@ -4,10 +4,10 @@ from nornir_etcd.checks.data.maintenance import CORRUPTION
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, Check, Checks, Finding, MemberState
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
-from nornir_etcd.model.state import is_itself
+from nornir_etcd.model.state import answers_as_listed
 from nornir_etcd.plan.data.progress import interruption
-from nornir_etcd.plan.hashes import Disagreement, comparable, hash_disagreement
-from nornir_etcd.plan.members.data_directory import data_refusals, returning
+from nornir_etcd.plan.hashes import Disagreement, comparable_hashes, hash_disagreement
+from nornir_etcd.plan.members.data_directory import data_refusals, rejoin_remedy
 from nornir_etcd.unknown import Unknown
 
 check = Checks()
@@ -64,7 +64,7 @@ def _check_hash(check: Check) -> Finding:
         return check.unknown(refusal.fault.reason, refusal.fault.remedy)
     if unread := {name: answer.reason for name, answer in hashes.items() if isinstance(answer, Unknown)}:
         return check.unknown(f"no hash of {', '.join(unread)}: {next(iter(unread.values()))}")
-    if len(comparable(check.state)) > 1:
+    if len(comparable_hashes(check.state)) > 1:
         return check.unknown(
             "the hashes are of different revisions or compact revisions, which cannot be compared", "run it again"
         )
@@ -75,9 +75,11 @@ def _hash_mismatch_finding(check: Check, differing: Disagreement) -> Finding:
     """Return the finding for hashes that differ. If a majority agrees, it names the members that do not."""
     state = check.state
     if differing.majority:
-        remedy = returning(*differing.minority)
+        remedy = rejoin_remedy(*differing.minority)
         if non_members := [
-            host.name for host in state.on(differing.minority) if state.member_list and not is_itself(host, state.member_list)
+            host.name
+            for host in state.on(differing.minority)
+            if state.member_list and not answers_as_listed(host, state.member_list)
         ]:
             remedy = f"what answers at {', '.join(non_members)} is not a member of this cluster: check its address"
         verb = "has" if len(differing.minority) == 1 else "have"

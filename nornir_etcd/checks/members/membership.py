@@ -4,13 +4,13 @@ from collections.abc import Iterator
 
 from nornir_etcd.checks.kinds import ENDPOINT, NOTHING, Check, Checks, Finding, MemberState, declared, endpoints_alone
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.urls import has_url, host_in, normal_url, with_hosts
+from nornir_etcd.etcd.urls import has_url, host_in, normal_url, replace_url_hosts
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.own_urls import lost_addresses
-from nornir_etcd.model.state import hiding_refusal, is_blind, quorum_answers
+from nornir_etcd.model.state import denial_hiding_quorum, is_blind, quorum_answers
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
-from nornir_etcd.plan.unlisted import never_started, unlisted
+from nornir_etcd.plan.unlisted import never_started, unlisted_fault
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Unknown
 
@@ -24,7 +24,11 @@ check = Checks()
 
 
 def _missing_list_reason(check: Check) -> str:
-    return "the member list is not known while etcd refuses the controller" if hiding_refusal(check.state) else NO_LIST
+    return (
+        "the member list is not known while etcd refuses the controller"
+        if denial_hiding_quorum(check.state)
+        else NO_LIST
+    )
 
 
 @check.member("member.missing", ENDPOINT, "critical")
@@ -167,7 +171,8 @@ def _has_own_client_url(member: MemberState, entry: MemberInfo) -> bool:
     """Return whether a member advertises the expected client URL, at its address or that of one of its peer URLs."""
     addresses = (member.address, *map(host_in, entry.peer_urls))
     return any(
-        has_url(entry.client_urls, with_hosts(member.client_url, {member.address: address})) for address in addresses
+        has_url(entry.client_urls, replace_url_hosts(member.client_url, {member.address: address}))
+        for address in addresses
     )
 
 
@@ -186,7 +191,7 @@ def _check_unexpected(check: Check) -> Iterator[Finding]:
     expected = check.state.by_id.keys() | {info.id for info in owners}
     for info in check.state.listed:
         if info.id not in expected:
-            fault = unlisted(info, check.state.cluster)
+            fault = unlisted_fault(info, check.state.cluster)
             evidence = {"id": hexadecimal(info.id), "peer_urls": ",".join(info.peer_urls)}
             message = f"member {info.name or hexadecimal(info.id)} {fault.reason}"
             yield check.critical(message, fault.remedy, **evidence)
@@ -230,7 +235,7 @@ def _check_odd_size(check: Check) -> Finding:
 
 
 @check.cluster("cluster.quorum", ENDPOINT, "critical", rule=SIZE)
-def _quorum(check: Check) -> Finding:
+def _check_quorum(check: Check) -> Finding:
     """How many members may fail before the cluster stops?
 
     Only healthy voters count. If the controller could not connect to a voter, it may or may not be healthy.
@@ -279,7 +284,7 @@ def _quorum_finding_without_list(check: Check) -> Finding:
         return check.critical("no member has data or a manifest: nothing is deployed", "run `nornir-etcd deploy`")
     if quorum_answers(check.state):
         return check.unknown("a quorum answers, but it is not known how many members may fail")
-    if hiding_refusal(check.state) and not is_leaderless:
+    if denial_hiding_quorum(check.state) and not is_leaderless:
         return check.unknown("the members refuse the controller, so it is not known whether they have a quorum")
     if not check.state.cluster.declared or (unchecked >= needed and not is_leaderless):
         return check.unknown(_missing_list_reason(check))

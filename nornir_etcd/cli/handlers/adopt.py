@@ -14,22 +14,22 @@ from rich.text import Text
 from nornir_etcd.adoption.additions import append_hosts, find_additions, has_member
 from nornir_etcd.adoption.adopt import Adopted, adopt, connections, discard_stages
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts
-from nornir_etcd.adoption.session import HOST_TIMEOUT, SshLogin
+from nornir_etcd.adoption.session import HOST_TIMEOUT_SECONDS, SshLogin
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import ADOPT_DIRECTORY
-from nornir_etcd.deployment.modes import FORMS
+from nornir_etcd.deployment.modes import DEPLOY_MODES
 from nornir_etcd.engine.inventory_files import FILES
 from nornir_etcd.engine.nornir_config import init_nornir, workspace_of
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.console import print_view
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.layout import TableView
-from nornir_etcd.spelling import spelled_as_options
+from nornir_etcd.spelling import use_option_names
 from nornir_etcd.ssh.known_hosts import HostKey
-from nornir_etcd.util.escape import harmless
-from nornir_etcd.util.lists import items_in
+from nornir_etcd.util.escape import escape_controls
+from nornir_etcd.util.lists import split_items
 from nornir_etcd.workspace import is_workspace
 
 CONFIG = "config.yaml"
@@ -50,8 +50,8 @@ def adopt_cluster(
     yes: bool,
 ) -> None:
     """Write a workspace for the cluster of these hosts, or add its new members to an existing workspace."""
-    hosts = items_in(*hosts or ())
-    with prompts.errors_reported(), spelled_as_options({"group": "--group", "host_timeout": "--host-timeout"}):
+    hosts = split_items(*hosts or ())
+    with prompts.exit_on_error(), use_option_names({"group": "--group", "host_timeout": "--host-timeout"}):
         if group and not from_ansible:
             raise InventoryError("--group: requires --from-ansible")
         password = ""
@@ -73,7 +73,7 @@ def adopt_cluster(
             login=login,
             inventories=from_ansible or [],
             group=group,
-            host_timeout=host_timeout or HOST_TIMEOUT,
+            host_timeout=host_timeout or HOST_TIMEOUT_SECONDS,
             ca_key=not no_ca_key,
             trust=partial(_confirm_host_keys, confirmed=yes),
         )
@@ -114,15 +114,15 @@ def _add_new_members(
     trust = partial(_confirm_host_keys, confirmed=confirmed)
     additions = find_additions(nr, host_file, connections, ansible_hosts, trust, host_timeout=host_timeout)
     for note in additions.notes:
-        prompts.say(f"! {note}")
+        prompts.print_line(f"! {note}")
     if additions.hosts:
-        print(f"{host_file}:\n{harmless(additions.texts[host_file])}")  # noqa: T201 - output of a command
+        print(f"{host_file}:\n{escape_controls(additions.texts[host_file])}")  # noqa: T201 - output of a command
         if not confirmed and not (prompts.is_interactive() and prompts.confirm("These hosts are added.")):
             raise InventoryError(f"{host_file}: nothing was added; pass --yes to confirm")
         append_hosts(additions)
-        prompts.say(f"{plural(len(additions.hosts), 'host')} added; check the cluster with `nornir-etcd verify`")
+        prompts.print_line(f"{plural(len(additions.hosts), 'host')} added; check the cluster with `nornir-etcd verify`")
     elif not additions.unread and not additions.notes:
-        prompts.say("every member is in the inventory")
+        prompts.print_line("every member is in the inventory")
     if additions.unread:
         raise InventoryError(*additions.unread)
 
@@ -131,7 +131,7 @@ def _confirm_host_keys(keys: Mapping[str, Sequence[HostKey]], *, confirmed: bool
     """Show new host keys, and return whether to trust them."""
     for host, offered in sorted(keys.items()):
         for key in offered:
-            prompts.say(f"new host key of {host}: {key.kind} {key.fingerprint}")
+            prompts.print_line(f"new host key of {host}: {key.kind} {key.fingerprint}")
     if confirmed or not prompts.is_interactive():
         return confirmed
     return prompts.confirm("Compare them with `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the hosts.")
@@ -147,7 +147,7 @@ def _result_view(adopted: Adopted) -> RenderableType:
             ["host", "address", "member", "version", "started by", "SSH"], list(_member_rows(adopted)), ("member",)
         ),
         TableView(["file", "content"], list(_file_rows(adopted))),
-        *(Text(f"! {harmless(note)}", "yellow") for note in adopted.notes),
+        *(Text(f"! {escape_controls(note)}", "yellow") for note in adopted.notes),
         TableView(["next", ""], list(_next_command_rows(adopted))),
     ]
     return Group(heading, *(Padding(block, (1, 0, 0, 2)) for block in blocks))
@@ -184,6 +184,6 @@ def _next_command_rows(adopted: Adopted) -> Iterator[list[str]]:
     yield [f"cd {shlex.quote(str(adopted.directory))}", ""]
     yield ["nornir-etcd verify", "check the cluster"]
     lacks_tls = any(member.tls_variables for member in adopted.members.values())
-    if FORMS[adopted.origin.mode].can_start and not lacks_tls:
+    if DEPLOY_MODES[adopted.origin.mode].can_start and not lacks_tls:
         yield ["nornir-etcd deploy --dry-run", "compare it with the inventory"]
     yield ["nornir-etcd backup create", "save it"]

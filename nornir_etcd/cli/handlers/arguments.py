@@ -17,7 +17,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.model import Report
 from nornir_etcd.runbooks.argument_values import read_arguments
-from nornir_etcd.util.lists import items_in
+from nornir_etcd.util.lists import split_items
 
 _Answer = TypeVar("_Answer")
 
@@ -42,14 +42,14 @@ def arguments_for(
     get = values.get
     parameters = signature(runbook).parameters
     arguments = {**values, "options": SimpleNamespace(**session._asdict(), **values)} | {
-        "hosts": _selected_hosts(nr, items_in(get("hosts") or ""), session.filters),
+        "hosts": _selected_hosts(nr, split_items(get("hosts") or ""), session.filters),
         "overrides": dict(split_pairs("--set", get("overrides"))),
         "events": EventFile(path) if (path := get("events")) else None,
-        "lost": items_in(get("lost") or ""),
-        "remove_joining": items_in(get("remove_joining") or ""),
+        "lost": split_items(get("lost") or ""),
+        "remove_joining": split_items(get("remove_joining") or ""),
         "ask": _with_progress_paused(nr, prompts.confirm) if can_ask else None,
         "offer": _with_progress_paused(nr, prompts.offer) if can_ask else None,
-        "confirm": get("confirm") or (_with_progress_paused(nr, prompts.name) if can_ask else None),
+        "confirm": get("confirm") or (_with_progress_paused(nr, prompts.ask_cluster_name) if can_ask else None),
         "pause": _with_progress_paused(nr, prompts.confirm) if get("pause") else None,
         "check": get("check") or (),
         "skip": get("skip") or (),
@@ -58,7 +58,7 @@ def arguments_for(
     if get("last"):
         arguments["last"] = _read_earlier_report(values["last"], session)
     elif session.only_changes and "last" in parameters:
-        arguments["last"] = last_run.read(session.only_changes)
+        arguments["last"] = last_run.read_last_report(session.only_changes)
     if file := source_file(values):
         arguments["source"] = file.absolute()  # The run changes its working directory to the workspace.
     if folder := get("to_folder"):

@@ -14,7 +14,7 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.cli.handlers.inventory import read_inventory
 from nornir_etcd.cli.interrupt import on_interrupt
 from nornir_etcd.exceptions import BackupDamaged, InventoryError, NornirEtcdError
-from nornir_etcd.model.backup_manifest import BackupManifest, Break, Proof
+from nornir_etcd.model.backup_manifest import BackupManifest, LineageBreak, RestoreTestResult
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.exit_codes import DAMAGED, NOT_CHECKED, USAGE
 from nornir_etcd.report.figures import DAY, duration, plural, size
@@ -22,13 +22,13 @@ from nornir_etcd.report.figures import DAY, duration, plural, size
 _HEADINGS = ("CLUSTER", "ID", "AGE", "SIZE", "ETCD", "REVISION", "KEYS", "ENCRYPTED", "PROVEN", "ALARMS")
 
 
-def print_backups(config: Path, settings: list[str] | None, form: Literal["table", "json"]) -> None:
+def print_backups(config: Path, settings: list[str] | None, output_format: Literal["table", "json"]) -> None:
     """Print the backups of all stores as a table or as JSON, and exit."""
     rows, breaks, errors = list_backups(load_backup_inventory(config, settings).stores)
     reporter = ErrorReporter()
     for error in errors:
         reporter.report(error)
-    if form == "json":
+    if output_format == "json":
         print(json.dumps([_json_entry(*row, breaks.get(row[0].cluster, ())) for row in rows], indent=2))  # noqa: T201 - output of a command
     else:
         _print_table([_HEADINGS, *(_cells(*row) for row in rows)])
@@ -45,15 +45,15 @@ def prune_backups(config: Path, settings: list[str] | None, *, dry_run: bool) ->
     for stored in stores:
         with reporter.continue_on_error():
             for path in prune_store(stored, dry_run=dry_run):
-                prompts.say(f"{'would remove' if dry_run else 'removed'} {path}")
+                prompts.print_line(f"{'would remove' if dry_run else 'removed'} {path}")
     raise SystemExit(reporter.code)
 
 
-def print_lineage_breaks(cluster: str, breaks: Sequence[Break]) -> None:
+def print_lineage_breaks(cluster: str, breaks: Sequence[LineageBreak]) -> None:
     """Print a line for each point at which a cluster's backups do not continue the earlier backups."""
     for gap in breaks:
         fault = f"the backups after {gap.after} do not continue the earlier ones, and nobody has accepted that"
-        prompts.say(f"{cluster}: {fault}: {gap.reason}")
+        prompts.print_line(f"{cluster}: {fault}: {gap.reason}")
 
 
 class ErrorReporter:
@@ -68,7 +68,7 @@ class ErrorReporter:
             code = DAMAGED
         elif isinstance(error, InventoryError):
             code = USAGE
-        self.code = max(self.code, prompts.refuse(code, str(error)))
+        self.code = max(self.code, prompts.print_errors(code, str(error)))
 
     @contextmanager
     def continue_on_error(self) -> Iterator[None]:
@@ -89,13 +89,13 @@ class BackupInventory(NamedTuple):
 
 def load_backup_inventory(config: Path, settings: list[str] | None) -> BackupInventory:
     """Load the clusters of the inventory and their backup stores. Exit if the inventory is invalid."""
-    with prompts.errors_reported():
+    with prompts.exit_on_error():
         nr, clusters = read_inventory(config, settings)
         stores = cluster_stores(clusters)
     return BackupInventory(nr, {cluster.name: cluster for cluster in clusters}, stores)
 
 
-def _cells(manifest: BackupManifest, proof: Proof | None) -> tuple[str, ...]:
+def _cells(manifest: BackupManifest, proof: RestoreTestResult | None) -> tuple[str, ...]:
 
     return (
         manifest.cluster,
@@ -111,7 +111,9 @@ def _cells(manifest: BackupManifest, proof: Proof | None) -> tuple[str, ...]:
     )
 
 
-def _json_entry(manifest: BackupManifest, proof: Proof | None, breaks: Sequence[Break]) -> dict[str, Any]:
+def _json_entry(
+    manifest: BackupManifest, proof: RestoreTestResult | None, breaks: Sequence[LineageBreak]
+) -> dict[str, Any]:
     return {
         "cluster": manifest.cluster,
         "id": manifest.backup.id,
@@ -136,4 +138,4 @@ def _age_text(time: datetime) -> str:
 def _print_table(rows: Sequence[Sequence[str]]) -> None:
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
-        prompts.say("  ".join(f"{cell:{width}}" for cell, width in zip(row, widths, strict=True)).rstrip())
+        prompts.print_line("  ".join(f"{cell:{width}}" for cell, width in zip(row, widths, strict=True)).rstrip())

@@ -5,8 +5,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from nornir_etcd.apply.temporary_etcd.restore import proof_line, rehearse
-from nornir_etcd.backups.catalogue import backup_manifest_of
+from nornir_etcd.apply.temporary_etcd.restore import describe_test_restore, run_test_restore
+from nornir_etcd.backups.catalogue import read_backup_manifest
 from nornir_etcd.backups.upkeep import (
     BeginTransfer,
     ClusterStore,
@@ -20,13 +20,13 @@ from nornir_etcd.cli.handlers.backup import BackupInventory, ErrorReporter, load
 from nornir_etcd.cli.handlers.inventory import read_inventory
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import split_pairs
-from nornir_etcd.cli.progress_bars import Transfers
+from nornir_etcd.cli.progress_bars import TransferBars
 from nornir_etcd.exceptions import BackupDamaged, NornirEtcdError
 from nornir_etcd.model.backup_manifest import NEWEST, Backup
 from nornir_etcd.report.exit_codes import DAMAGED, USAGE
 from nornir_etcd.report.figures import plural, size
-from nornir_etcd.runbooks.commands.saved_usage import identities_of
 from nornir_etcd.runbooks.arguments import names_backup
+from nornir_etcd.runbooks.commands.saved_usage import identities_of
 
 
 def check_backups(backup_id: str, config: Path, settings: list[str] | None, *, every: bool, with_restore: bool) -> None:
@@ -43,8 +43,10 @@ def check_backups(backup_id: str, config: Path, settings: list[str] | None, *, e
             print_lineage_breaks(stored.cluster, breaks_before(stored, backups))
     if backup_id not in {"", NEWEST} and not selection:
         remedy = "`nornir-etcd backup list` shows all"
-        reporter.code = max(reporter.code, prompts.refuse(USAGE, f"no cluster has the backup {backup_id}; {remedy}"))
-    with Transfers("reading") as transfers:
+        reporter.code = max(
+            reporter.code, prompts.print_errors(USAGE, f"no cluster has the backup {backup_id}; {remedy}")
+        )
+    with TransferBars("reading") as transfers:
         on_interrupt(UNCHANGED, transfers.stop_and_describe)
         for stored, backup in selection:
             with reporter.continue_on_error():
@@ -55,7 +57,7 @@ def check_backups(backup_id: str, config: Path, settings: list[str] | None, *, e
                     if with_restore
                     else _verify(stored, backup, begin)
                 )
-                prompts.say(f"{name}: {result}")
+                prompts.print_line(f"{name}: {result}")
     raise SystemExit(reporter.code)
 
 
@@ -71,7 +73,9 @@ def _check_file(path: Path, config: Path, settings: list[str] | None, *, with_re
     """Verify the snapshot in a file or folder, print the result, and return the exit code. It needs no workspace."""
     if with_restore:
         remedy = "pass the ID of a backup, or verify the file without it"
-        return prompts.refuse(USAGE, f"--rehearse compares the data with a manifest, which {path} lacks; {remedy}")
+        return prompts.print_errors(
+            USAGE, f"--rehearse compares the data with a manifest, which {path} lacks; {remedy}"
+        )
 
     def identities() -> list[Any]:
         nr = read_inventory(config, settings)[0] if config.exists() else None
@@ -79,19 +83,23 @@ def _check_file(path: Path, config: Path, settings: list[str] | None, *, with_re
 
     name = f"file {path}"
     try:
-        with Transfers("reading") as transfers:
+        with TransferBars("reading") as transfers:
             on_interrupt(UNCHANGED, transfers.stop_and_describe)
             snapshot = verify_snapshot(path, name, identities, partial(transfers.begin, name))
     except NornirEtcdError as error:
-        return prompts.refuse(DAMAGED if isinstance(error, BackupDamaged) else USAGE, str(error))
+        return prompts.print_errors(DAMAGED if isinstance(error, BackupDamaged) else USAGE, str(error))
     result = "verified" if snapshot.has_checksum else "its keys can be read, but it has no checksum"
     facts = f"{size(snapshot.size)}, revision {snapshot.revision}, {plural(snapshot.keys, 'key')}"
-    prompts.say(f"{snapshot.name}: {result}, {facts}{'; only for big-endian hosts' if snapshot.is_big_endian else ''}")
+    prompts.print_line(
+        f"{snapshot.name}: {result}, {facts}{'; only for big-endian hosts' if snapshot.is_big_endian else ''}"
+    )
     return 0
 
 
 def _run_test_restore(inventory: BackupInventory, stored: ClusterStore, backup: Backup, begin: BeginTransfer) -> str:
     """Restore a backup into a temporary etcd, and return the result as text."""
-    manifest = backup_manifest_of(stored.store, backup)
+    manifest = read_backup_manifest(stored.store, backup)
     progress = begin(manifest.archive.size if manifest.archive else 0)
-    return proof_line(manifest, rehearse(inventory.nr, inventory.clusters[stored.cluster], manifest, progress))
+    return describe_test_restore(
+        manifest, run_test_restore(inventory.nr, inventory.clusters[stored.cluster], manifest, progress)
+    )

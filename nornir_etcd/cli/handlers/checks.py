@@ -3,9 +3,9 @@
 from typing import Literal
 
 from nornir_etcd.engine.checks_list import catalogue
-from nornir_etcd.report.catalogue import FORMS
+from nornir_etcd.report.catalogue import PRINTERS
 
 
-def print_checks(form: Literal["table", "markdown", "json"]) -> None:
+def print_checks(output_format: Literal["table", "markdown", "json"]) -> None:
     """Print the list of all checks in this format."""
-    FORMS[form](catalogue())
+    PRINTERS[output_format](catalogue())

@@ -11,8 +11,8 @@ import typer
 from nornir.core import Nornir
 from nornir.core.inventory import Host
 
-from nornir_etcd.cli.interrupt import answerable, held
-from nornir_etcd.cli.prompts import errors_reported, refuse, say, warn
+from nornir_etcd.cli.interrupt import ignore_interrupts, keep_prompt_interruptible
+from nornir_etcd.cli.prompts import exit_on_error, print_errors, print_line, warn
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.nornir_config import init_nornir, workspace_of
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError, NornirEtcdError
@@ -23,11 +23,11 @@ from nornir_etcd.ssh.known_hosts import (
     KeyStatus,
     add_host_keys,
     compare_host_keys,
-    entries_of,
+    entries_for_host,
     read_known_hosts,
 )
 from nornir_etcd.ssh.options import merged_options
-from nornir_etcd.util.lists import items_in
+from nornir_etcd.util.lists import split_items
 from nornir_etcd.util.threads import ThreadPool
 
 logger = logging.getLogger(__name__)
@@ -39,8 +39,8 @@ MAX_PARALLEL_HOSTS = 20
 
 def trust_hosts(config: Path, hosts: list[str] | None, *, yes: bool) -> None:
     """Show the SSH keys of the hosts, add the new keys to known_hosts if the user confirms, and exit."""
-    with errors_reported():
-        raise SystemExit(_trust(config, items_in(*hosts or ()), confirmed=yes))
+    with exit_on_error():
+        raise SystemExit(_trust(config, split_items(*hosts or ()), confirmed=yes))
 
 
 def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
@@ -58,14 +58,14 @@ def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
     def fetch_and_compare(host: Host) -> dict[HostKey, KeyStatus]:
         path = files[host.name]
         offered = fetch_keys(host, nr.config)
-        return compare_host_keys(host.name, offered, entries_of(texts[path], offered[0].name), path)
+        return compare_host_keys(host.name, offered, entries_for_host(texts[path], offered[0].name), path)
 
     new_keys: dict[Path, list[HostKey]] = {}
     code = 0
     _print_row("HOST", "TYPE", "FINGERPRINT", "KNOWN_HOSTS")
     for name, outcome in run_in_parallel(fetch_and_compare, hosts):
         if isinstance(outcome, NornirEtcdError):
-            code = max(code, refuse(REFUSED if isinstance(outcome, HostKeyChanged) else UNREACHED, str(outcome)))
+            code = max(code, print_errors(REFUSED if isinstance(outcome, HostKeyChanged) else UNREACHED, str(outcome)))
             continue
         for key, status in outcome.items():
             _print_row(name, key.kind, key.fingerprint, f"{status} ({key.name})")
@@ -75,12 +75,12 @@ def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
         return code
     if refusal := _confirm_new_keys(new_keys, confirmed=confirmed):
         return refusal
-    with held():
+    with ignore_interrupts():
         for path, keys in new_keys.items():
             add_host_keys(path, keys)
-            say(f"{path}: {len(keys)} keys added")
+            print_line(f"{path}: {len(keys)} keys added")
     if missing := [name for name, path in key_files.items() if not path]:
-        say(
+        print_line(
             f"{', '.join(missing)}: SSH connections do not use {KNOWN_HOSTS} yet: put `alt_host_keys: true` and "
             f"`alt_key_file: {KNOWN_HOSTS}` into connection_options.netmiko.extras of the inventory"
         )
@@ -119,13 +119,13 @@ def _confirm_new_keys(new: Mapping[Path, Sequence[HostKey]], *, confirmed: bool)
     if confirmed:
         return 0
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
-        return refuse(USAGE, "hosts trust: there is no terminal to confirm on; pass --yes to add the keys")
+        return print_errors(USAGE, "hosts trust: there is no terminal to confirm on; pass --yes to add the keys")
     where = ", ".join(f"{len(keys)} keys to {path}" for path, keys in new.items())
-    with answerable():
+    with keep_prompt_interruptible():
         confirmed = typer.confirm(f"Add {where}?")
-    return 0 if confirmed else refuse(REFUSED, "not confirmed; nothing was added")
+    return 0 if confirmed else print_errors(REFUSED, "not confirmed; nothing was added")
 
 
 def _print_row(*cells: str) -> None:
     widths = (20, 20, 51, 0)
-    say(" ".join(f"{cell:{width}}" for cell, width in zip(cells, widths, strict=True)).rstrip())
+    print_line(" ".join(f"{cell:{width}}" for cell, width in zip(cells, widths, strict=True)).rstrip())

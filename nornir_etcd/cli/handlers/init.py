@@ -4,9 +4,9 @@ import shlex
 from pathlib import Path
 
 from nornir_etcd.cli import prompts
-from nornir_etcd.cli.interrupt import held
+from nornir_etcd.cli.interrupt import ignore_interrupts
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.workspace import accept, is_workspace, lay_out, offer
+from nornir_etcd.workspace import apply_update, create_workspace, is_workspace, plan_update
 
 
 def init_workspace(
@@ -20,7 +20,7 @@ def init_workspace(
     yes: bool,
 ) -> None:
     """Create a workspace, update an existing workspace, or copy the files that `verify` needs."""
-    with prompts.errors_reported():
+    with prompts.exit_on_error():
         if to_verify:
             from nornir_etcd.cli.handlers.init_sources import copy_for_verify  # noqa: PLC0415 - loads Nornir
 
@@ -30,12 +30,12 @@ def init_workspace(
             _update_workspace(directory, confirmed=yes)
             return
         files_of_ansible, not_converted = _files_from_ansible(from_ansible or [], playbook, group)
-        with held():
-            lay_out(directory, files_of_ansible)
+        with ignore_interrupts():
+            create_workspace(directory, files_of_ansible)
     for line in not_converted:
-        prompts.say(f"not carried over: {line}")
+        prompts.print_line(f"not carried over: {line}")
     for line in _next_steps(directory, is_imported=bool(files_of_ansible)):
-        prompts.say(line)
+        prompts.print_line(line)
 
 
 def _next_steps(directory: Path, *, is_imported: bool) -> list[str]:
@@ -61,20 +61,22 @@ def _next_steps(directory: Path, *, is_imported: bool) -> list[str]:
 
 def _update_workspace(directory: Path, *, confirmed: bool) -> None:
     """List the files that this version would add to or update in a workspace, and write them if the user agrees."""
-    offered = offer(directory)
+    offered = plan_update(directory)
     if not offered.new and not offered.updates:
-        prompts.say(f"{directory}: this workspace has all files of this version")
+        prompts.print_line(f"{directory}: this workspace has all files of this version")
         return
     for word, names in (("new", offered.new), ("update", offered.updates), ("keep", offered.kept)):
         for name in names:
-            prompts.say(f"{word:8}{name}")
+            prompts.print_line(f"{word:8}{name}")
     if any(name.startswith("templates/") for name in offered.updates):
-        prompts.say("With new templates, the next deploy may restart members: deploy --dry-run shows what changes")
+        prompts.print_line(
+            "With new templates, the next deploy may restart members: deploy --dry-run shows what changes"
+        )
     if not confirmed and not prompts.is_interactive():
         raise InventoryError(f"{directory}: nothing was changed, because there is no terminal to ask on; pass --yes")
     if confirmed or prompts.confirm("This adds what is new, and keeps your own changes."):
-        with held():
-            accept(directory, offered)
+        with ignore_interrupts():
+            apply_update(directory, offered)
 
 
 def _files_from_ansible(inventories: list[Path], playbook: Path | None, group: str) -> tuple[dict[str, str], list[str]]:

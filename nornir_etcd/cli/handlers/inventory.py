@@ -50,4 +50,4 @@ def ask_ca_passphrase() -> None:
     """
     instead = "name a file in etcd_ca_passphrase_file, or an environment variable in etcd_ca_passphrase_env"
     answer = prompts.ask("--ask-ca-passphrase", "passphrase of the CA's key", instead=instead, twice=True)
-    passphrase.entered[:] = [os.fsencode(answer)]
+    passphrase.prompted_passphrase[:] = [os.fsencode(answer)]

@@ -23,11 +23,11 @@ def show_report(report: Path, *, verbose: bool) -> None:
         _read_file_or_stdin(report).print(verbose=verbose)
 
 
-def print_differences(before: Path, after: Path, form: Literal["text", "json"]) -> bool:
+def print_differences(before: Path, after: Path, output_format: Literal["text", "json"]) -> bool:
     """Print the differences between two saved reports, and return whether anything got worse."""
     with _exit_on_any_error(before, after):
         changes = differences(_read_file_or_stdin(before), _read_file_or_stdin(after))
-        sys.stdout.write((differences_to_json if form == "json" else to_text)(changes))
+        sys.stdout.write((differences_to_json if output_format == "json" else to_text)(changes))
         sys.stdout.flush()
     return got_worse(changes)
 
@@ -45,7 +45,7 @@ def _read_file_or_stdin(path: Path) -> Report:
 @contextmanager
 def _exit_on_any_error(*paths: Path) -> Iterator[None]:
     """Turn any error in the block into one line and exit code 2. Python would exit with 1, which means "got worse"."""
-    with prompts.errors_reported():
+    with prompts.exit_on_error():
         try:
             yield
         except NornirEtcdError:

@@ -9,9 +9,9 @@ from typing import Any
 from nornir.core import Nornir
 
 from nornir_etcd.cli import last_run, prompts
-from nornir_etcd.cli.fleet import Lines, executor_for
+from nornir_etcd.cli.fleet import JsonLinesWriter, executor_for
 from nornir_etcd.cli.handlers.arguments import arguments_for
-from nornir_etcd.cli.interrupt import CONTINUES, UNCHANGED, on_interrupt
+from nornir_etcd.cli.interrupt import RERUN_ADVICE, UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
 from nornir_etcd.engine.interruption import RunInterrupted
@@ -23,7 +23,7 @@ from nornir_etcd.report.news import is_change
 from nornir_etcd.report.outputs import write_outputs
 from nornir_etcd.report.problems import verdict
 from nornir_etcd.report.undelete.attention import attention_counts
-from nornir_etcd.workspace import working_in
+from nornir_etcd.workspace import change_directory
 
 
 def run_and_report(
@@ -47,15 +47,15 @@ def run_and_report(
     is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
     only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
     interrupted = False
-    stream = Lines(session.output or [], whole=session.verbose or bool(session.only_changes))
+    stream = JsonLinesWriter(session.output or [], whole=session.verbose or bool(session.only_changes))
     with (
         executor_for(session.processes, session.dask) as executor,
-        show_progress(session, nr, UNCHANGED if only_reads else CONTINUES) as nr_with_progress,
+        show_progress(session, nr, UNCHANGED if only_reads else RERUN_ADVICE) as nr_with_progress,
     ):
         fleet = {"executor": executor, "results": stream if stream.paths else None}
         arguments = arguments_for(runbook, nr_with_progress, session, {**values, **fleet}) | user_arguments
         try:
-            with working_in(session.workspace()):
+            with change_directory(session.workspace()):
                 report = runbook(nr_with_progress, **arguments)
         except RunInterrupted as error:
             report = error.report
@@ -82,7 +82,9 @@ def show_progress(session: CommonOptions, nr: Nornir, then: str = UNCHANGED) -> 
     """
     results = [ResultProcessor()] if session.verbose and session.may_print_results else []
     with ProgressProcessor(drawn=not results) as progress:
-        on_interrupt(then, progress.interrupted, finish=lambda: not prompts.ASKING.locked() and progress.finish())
+        on_interrupt(
+            then, progress.interrupted, finish=lambda: not prompts.QUESTION_LOCK.locked() and progress.finish()
+        )
         yield nr.with_processors([*nr.processors, *results, progress])
 
 
@@ -94,14 +96,14 @@ def _write_and_print(session: CommonOptions, report: Report, unwritten: Mapping[
     if failures:
         code = prompts.print_failure(session.exit_style, USAGE, *failures)
     elif session.exit_style == "nagios":
-        prompts.say(status_line(code, verdict(report)[1]))
+        prompts.print_line(status_line(code, verdict(report)[1]))
     has_problems = bool(code or report.count(Severity.WARNING) or attention_counts(report.clusters))
     if session.only_changes:
         with last_run.news_since(session.only_changes, report) as news:
             for line in news:
-                prompts.say(line)
+                prompts.print_line(line)
             if news and has_problems:
-                prompts.say("")
+                prompts.print_line("")
                 print_report(report, verbose=session.verbose)
     elif has_problems or not session.quiet or any(map(is_change, report.plan)):
         print_report(report, verbose=session.verbose)

@@ -10,7 +10,7 @@ _NO_FLAGS = ("unsupported-arch", "version")
 """The ETCD_ variables that set no flag. Images and guides set ETCD_VERSION, which etcd drops (configFromCmdLine)."""
 
 
-class Hidden(ValueError):
+class HiddenFlagsError(ValueError):
     """etcd's flags cannot be derived from its manifest or unit, for example because a script starts etcd.
 
     Only the running process shows the flags then. The message names the cause.
@@ -29,7 +29,7 @@ def variable_name(flag: str) -> str:
     return _PREFIX + flag.upper().replace("-", "_")
 
 
-def given_flags(arguments: Sequence[str], assignments: Iterable[str]) -> dict[str, str]:
+def parse_flags(arguments: Sequence[str], assignments: Iterable[str]) -> dict[str, str]:
     """Return the flags that etcd takes from its arguments and its environment, by name without dashes.
 
     Go accepts one dash or two, and the value after = or as the next word.

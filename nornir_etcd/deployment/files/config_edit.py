@@ -6,8 +6,14 @@ from typing import Any
 
 import yaml
 
-from nornir_etcd.deployment.files.config_file import Loader, composed, config_flags, key_name
-from nornir_etcd.deployment.files.config_keys import as_read, has_key, is_read_by_all, place, stored
+from nornir_etcd.deployment.files.config_file import Loader, compose_document, config_flags, key_name
+from nornir_etcd.deployment.files.config_keys import (
+    config_key_path,
+    has_key,
+    is_read_by_all_releases,
+    round_trip_value,
+    typed_value,
+)
 from nornir_etcd.util import yaml_text, yaml_writer
 from nornir_etcd.util.yaml_text import Edit
 
@@ -36,7 +42,9 @@ def edited_config(content: str, changes: Mapping[str, str | None]) -> str:
     flags = config_flags(content)
     for flag, value in changes.items():
         expected = {
-            name: setting for name, setting in (flags | {flag: value and as_read(flag, value)}).items() if setting
+            name: setting
+            for name, setting in (flags | {flag: value and round_trip_value(flag, value)}).items()
+            if setting
         }
         if expected != flags:
             content = _with_flag(content, flag, value) if value else _without_flag(content, flag)
@@ -51,7 +59,7 @@ def config_line(flag: str, value: str) -> str:
     Raises:
         ValueError: the value does not have the flag's type.
     """
-    return f"{place(flag)[-1]}: {_json_value(flag, value)}"
+    return f"{config_key_path(flag)[-1]}: {_json_value(flag, value)}"
 
 
 def _require_flags(content: str, expected: Mapping[str, str], flag: str) -> None:
@@ -65,22 +73,22 @@ def _require_flags(content: str, expected: Mapping[str, str], flag: str) -> None
 
 def _json_value(flag: str, value: str) -> str:
     """Return a flag's value as JSON, which is also valid YAML."""
-    return yaml_writer.inline(stored(flag, value))
+    return yaml_writer.inline(typed_value(flag, value))
 
 
 def _with_flag(content: str, flag: str, value: str) -> str:
-    if not is_read_by_all(flag):
+    if not is_read_by_all_releases(flag):
         readers = "older releases ignore" if has_key(flag) else "etcd ignores"
         raise ValueError(f"cannot set {flag}, which {readers} in this file")
-    document = composed(content, _AliasPositionLoader)
-    *section, key = place(flag)
+    document = compose_document(content, _AliasPositionLoader)
+    *section, key = config_key_path(flag)
     written = _json_value(flag, value)
     parent = _entry(document, section[0]) if section else None
     mapping = parent[1] if parent else document
     if mapping.tag == _ALIAS:
         raise ValueError(f"cannot edit {section[0]}: it is an alias in {_line_label(mapping)}")
     if section and (parent is None or not isinstance(mapping, yaml.MappingNode)):
-        entries = yaml_writer.inline({key: stored(flag, value)})
+        entries = yaml_writer.inline({key: typed_value(flag, value)})
         edit = _replacement(content, parent, entries) if parent else _addition(content, document, section[0], entries)
     elif entry := _entry(mapping, key):
         edit = _replacement(content, entry, written)
@@ -90,9 +98,9 @@ def _with_flag(content: str, flag: str, value: str) -> str:
 
 
 def _without_flag(content: str, flag: str) -> str:
-    *section, key = place(flag)
+    *section, key = config_key_path(flag)
     for _ in range(_MAX_DUPLICATE_KEYS):
-        document = composed(content, _AliasPositionLoader)
+        document = compose_document(content, _AliasPositionLoader)
         parent = _entry(document, section[0]) if section else None
         mapping = parent[1] if parent else document
         if not (entry := _entry(mapping, key)):

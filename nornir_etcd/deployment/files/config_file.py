@@ -5,20 +5,20 @@ from typing import Any
 
 import yaml
 
-from nornir_etcd.deployment.files.config_keys import PLACES, flag_value, has_key
+from nornir_etcd.deployment.files.config_keys import KEY_PATHS, flag_value, has_key
 from nornir_etcd.exceptions import one_line
 from nornir_etcd.util import yaml_text
 
 FLAG = "config-file"
 
-MOST_VALUES = 5000
+MAX_VALUES = 5000
 """The maximum number of YAML values in a configuration file. etcd has about 150 settings. PyYAML takes seconds for a
 file that is full of values, and each plan parses the file many times.
 """
 _MAX_MERGES = 100
 
 
-class Loader(yaml_text.FewBrackets, yaml.SafeLoader):
+class Loader(yaml_text.BracketLimitScanner, yaml.SafeLoader):
     """A YAML loader that gives up after `MAX_VALUES` values, or if too many brackets are open."""
 
     _events = 0
@@ -26,8 +26,8 @@ class Loader(yaml_text.FewBrackets, yaml.SafeLoader):
     def get_event(self) -> Any:
         """Return the parser's next event, and raise ValueError if there have been too many."""
         self._events += 1
-        if self._events > MOST_VALUES:
-            raise ValueError(f"more than the limit of {MOST_VALUES:,} values")
+        if self._events > MAX_VALUES:
+            raise ValueError(f"more than the limit of {MAX_VALUES:,} values")
         return super().get_event()  # type: ignore[no-untyped-call]
 
 
@@ -37,9 +37,9 @@ def config_flags(content: str) -> dict[str, str]:
     Raises:
         ValueError: the file cannot be parsed; the message has one line.
     """
-    settings = _entries(composed(content))
-    nodes = {key: node for key, node in settings.items() if has_key(key) and key not in PLACES}
-    for flag, (*section, key) in PLACES.items():
+    settings = _entries(compose_document(content))
+    nodes = {key: node for key, node in settings.items() if has_key(key) and key not in KEY_PATHS}
+    for flag, (*section, key) in KEY_PATHS.items():
         if section and key in (entries := _entries(settings.get(section[0]))):
             nodes[flag] = entries[key]
         elif not section and key in nodes:
@@ -48,7 +48,7 @@ def config_flags(content: str) -> dict[str, str]:
     return {flag: value for flag, value in flags.items() if value}
 
 
-def composed(content: str, loader: type[Loader] = Loader) -> yaml.MappingNode:
+def compose_document(content: str, loader: type[Loader] = Loader) -> yaml.MappingNode:
     """Return the YAML node tree of the file's first document. etcd reads no further documents.
 
     Raises:
@@ -57,7 +57,7 @@ def composed(content: str, loader: type[Loader] = Loader) -> yaml.MappingNode:
     try:
         # Go accepts tabs between words and in JSON, and PyYAML does not.
         document = next(yaml.compose_all(content.replace("\t", " "), Loader=loader), None)
-    except yaml_text.BROKEN as error:
+    except yaml_text.YAML_ERRORS as error:
         raise ValueError(f"etcd's configuration is not valid YAML or JSON: {_describe_error(error)}") from None
     if not isinstance(document, yaml.MappingNode):
         raise ValueError("etcd's configuration has no settings in YAML or JSON")  # noqa: TRY004 - the text is wrong

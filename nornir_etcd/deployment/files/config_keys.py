@@ -7,10 +7,10 @@ and does not start if a value has the wrong type.
 import re
 from fractions import Fraction
 
-from nornir_etcd.etcd.flags import BOOLEAN, DURATION, TEXT, UNKNOWN, WHOLE_NUMBER, ValueForm, value_form
-from nornir_etcd.util.quantities import seconds_in
+from nornir_etcd.etcd.flags import BOOLEAN, DURATION, TEXT, UNKNOWN, WHOLE_NUMBER, ValueSyntax, value_syntax
+from nornir_etcd.util.quantities import parse_seconds
 
-Stored = str | int | bool | list[str]
+ConfigValue = str | int | bool | list[str]
 
 _CLIENTS = "client-transport-security"
 _PEERS = "peer-transport-security"
@@ -31,7 +31,7 @@ _KEYS_OF_LATER_RELEASES = {
 """The flags whose keys only later releases read. 3.4.23 and 3.5.1 know the flags but ignore the keys, and so would
 accept any certificate of their CA.
 """
-PLACES: dict[str, tuple[str, ...]] = {
+KEY_PATHS: dict[str, tuple[str, ...]] = {
     **{key: (_CLIENTS, key) for key in _TLS},
     **{f"peer-{key}": (_PEERS, key) for key in (*_TLS, "skip-client-san-verification")},
     **_KEYS_OF_LATER_RELEASES,
@@ -58,9 +58,9 @@ _FALSE = ("false", "no", "off", "n")
 _MAX_NUMBER_CHARS = 40
 
 
-def place(flag: str) -> tuple[str, ...]:
+def config_key_path(flag: str) -> tuple[str, ...]:
     """Return where a configuration file stores a flag: (section, key), or (key,) at the top level."""
-    return PLACES.get(flag, (flag,))
+    return KEY_PATHS.get(flag, (flag,))
 
 
 def has_key(flag: str) -> bool:
@@ -68,7 +68,7 @@ def has_key(flag: str) -> bool:
     return not re.fullmatch(_FLAGS_WITHOUT_KEY, flag)
 
 
-def is_read_by_all(flag: str) -> bool:
+def is_read_by_all_releases(flag: str) -> bool:
     """Whether every release of etcd that knows this flag also reads it from a configuration file."""
     return (
         has_key(flag)
@@ -93,7 +93,7 @@ def flag_value(flag: str, value: str | list[str]) -> str:
     return str(number)
 
 
-def stored(flag: str, value: str) -> Stored:
+def typed_value(flag: str, value: str) -> ConfigValue:
     """Convert a flag's value to the type that a configuration file needs for it.
 
     Raises:
@@ -111,22 +111,22 @@ def stored(flag: str, value: str) -> Stored:
     if flag_type is BOOLEAN:
         return value[0] in "1tT"
     if flag_type is DURATION:
-        return int((seconds_in(value) or 0) * _NANOSECONDS["s"])
+        return int((parse_seconds(value) or 0) * _NANOSECONDS["s"])
     return int(value, 0)
 
 
-def as_read(flag: str, value: str) -> str:
+def round_trip_value(flag: str, value: str) -> str:
     """Return a flag's value after a round trip through a configuration file: `1m` comes back as `60s`.
 
     Raises:
         ValueError: see `typed_value`.
     """
-    typed = stored(flag, value)
+    typed = typed_value(flag, value)
     return flag_value(flag, typed if isinstance(typed, str | list) else str(typed).lower())
 
 
-def _value_type(flag: str) -> ValueForm:
-    flag_type = _VALUE_TYPES.get(flag.removeprefix("experimental-"), value_form(flag))
+def _value_type(flag: str) -> ValueSyntax:
+    flag_type = _VALUE_TYPES.get(flag.removeprefix("experimental-"), value_syntax(flag))
     return (
         DURATION
         if flag_type is UNKNOWN and flag.endswith(("-interval", "-time", "-timeout", "-duration"))
@@ -134,7 +134,7 @@ def _value_type(flag: str) -> ValueForm:
     )
 
 
-def _guess_type(value: str) -> ValueForm:
+def _guess_type(value: str) -> ValueSyntax:
     """Guess a flag's type from its value. This is for flags of etcd releases that are newer than nornir-etcd."""
     if value in {"true", "false"}:
         return BOOLEAN

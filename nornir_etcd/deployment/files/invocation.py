@@ -7,8 +7,8 @@ import re
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir_etcd.deployment.files import config_file, service, unit
-from nornir_etcd.deployment.files.arguments import Hidden, given_flags
-from nornir_etcd.deployment.files.pod import container, mappings_in, pod, words_of, wrapper_of
+from nornir_etcd.deployment.files.arguments import HiddenFlagsError, parse_flags
+from nornir_etcd.deployment.files.pod import command_and_args, find_container, mappings_in, parse_pod, wrapper_of
 from nornir_etcd.deployment.files.process import process_flags
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class Invocation(NamedTuple):
     @property
     def config_path(self) -> str:
         """The absolute path of etcd's --config-file; empty if there is none."""
-        path = given_flags(self.words[1:], self.variables).get(config_file.FLAG)
+        path = parse_flags(self.words[1:], self.variables).get(config_file.FLAG)
         return self.full_path(path) if path else ""
 
     def flags(self) -> dict[str, str]:
@@ -49,7 +49,7 @@ class Invocation(NamedTuple):
         return posixpath.normpath(posixpath.join(self.directory, path))
 
 
-def named_files(flags: Mapping[str, str]) -> list[str]:
+def files_read_at_start(flags: Mapping[str, str]) -> list[str]:
     """Return the files that etcd reads when it starts with these flags, apart from its data."""
     paths = [value for name, value in flags.items() if value and re.fullmatch(_FILE_FLAG, name)]
     return list(dict.fromkeys([*paths, *re.findall(_JWT_KEY_FILE, flags.get("auth-token", ""))]))
@@ -63,12 +63,12 @@ def service_invocation(text: str) -> Invocation:
         ValueError: the definition cannot be parsed; the message has one line.
     """
     if service.docker_options(text):
-        raise Hidden("etcd is started by `docker run`")
-    config_path = service.started_flags(text).get(config_file.FLAG, "")
+        raise HiddenFlagsError("etcd is started by `docker run`")
+    config_path = service.effective_flags(text).get(config_file.FLAG, "")
     program, *arguments = (word.value for word in service.etcd_words(text))
     contents = {posixpath.normpath(path): content for path, content in unit.parts(text).items()}
     return Invocation(
-        (program if program.startswith("/") else service.program_of(text), *arguments),
+        (program if program.startswith("/") else service.executable_path(text), *arguments),
         tuple(variable.value for variable in unit.environment_variables(text)),
         unit.setting(text, "WorkingDirectory").removeprefix("-") or "/",
         contents.get(config_path, ""),
@@ -88,10 +88,10 @@ def pod_invocation(manifest: str, running: Invocation, fields: Mapping[str, str]
         HiddenFlagsError: the manifest does not show the invocation.
         ValueError: the manifest cannot be parsed; the message has one line.
     """
-    etcd = container(pod(manifest), "etcd")
-    words = words_of(etcd) if etcd.get("command") else [running.words[0], *words_of(etcd)]
+    etcd = find_container(parse_pod(manifest), "etcd")
+    words = command_and_args(etcd) if etcd.get("command") else [running.words[0], *command_and_args(etcd)]
     if wrapper := wrapper_of(words, "etcd"):
-        raise Hidden(f"etcd is started by {wrapper}")
+        raise HiddenFlagsError(f"etcd is started by {wrapper}")
     values: dict[str, str] = {}
     for variable in mappings_in(etcd, "env"):
         values[str(variable.get("name"))] = _variable_value(variable, values, fields)
@@ -102,7 +102,7 @@ def pod_invocation(manifest: str, running: Invocation, fields: Mapping[str, str]
         running.config,
     )
     if invocation.config_path not in {"", running.config_path}:
-        raise Hidden(f"etcd reads its settings from {invocation.config_path}, which was not read")
+        raise HiddenFlagsError(f"etcd reads its settings from {invocation.config_path}, which was not read")
     return invocation
 
 
@@ -113,7 +113,7 @@ def _variable_value(variable: Mapping[str, Any], earlier: Mapping[str, str], fie
     reference = source.get("fieldRef") if isinstance(source, dict) else None
     field = str(reference.get("fieldPath")) if isinstance(reference, dict) else ""
     if field not in fields:
-        raise Hidden(f"only the kubelet knows the value of {variable.get('name')}")
+        raise HiddenFlagsError(f"only the kubelet knows the value of {variable.get('name')}")
     return fields[field]
 
 

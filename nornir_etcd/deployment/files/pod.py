@@ -11,7 +11,7 @@ import yaml
 from nornir_etcd.exceptions import one_line
 from nornir_etcd.util import yaml_text
 
-SIZE_LIMIT = 256 * 1024
+MAX_FILE_BYTES = 256 * 1024
 """Maximum bytes to read of a manifest or certificate file. They have a few KB."""
 _MAX_BRACKETS = 1000
 _HUGE_NUMBER = r"(?<!\w)0[xob]?[0-9a-fA-F_]{1000}"
@@ -46,23 +46,23 @@ class Mount(NamedTuple):
 
 
 @lru_cache(maxsize=256)  # Each manifest is read many times, and parsing takes 2 ms.
-def pod(manifest: str) -> dict[str, Any]:
+def parse_pod(manifest: str) -> dict[str, Any]:
     """Parse a manifest into a Pod whose `spec` is a mapping. The result is cached, so copy it before you change it.
 
     Raises:
         ValueError: the text is not the manifest of a Pod; the message has one line.
     """
     if (
-        len(manifest) > SIZE_LIMIT
+        len(manifest) > MAX_FILE_BYTES
         or sum(map(manifest.count, "[{")) > _MAX_BRACKETS
         or re.search(_HUGE_NUMBER, manifest)
     ):
-        limits = f"{SIZE_LIMIT} bytes, {_MAX_BRACKETS} brackets or 1000 digits in a number"
+        limits = f"{MAX_FILE_BYTES} bytes, {_MAX_BRACKETS} brackets or 1000 digits in a number"
         raise ValueError(f"too large for the manifest of a Pod: more than {limits}")
     try:
-        shape_problem = yaml_text.odd_shape(manifest)
+        shape_problem = yaml_text.complexity_problem(manifest)
         document = None if shape_problem else yaml.load(manifest, Loader=yaml_text.LOADER)  # noqa: S506 - a safe loader either way
-    except yaml_text.BROKEN as error:
+    except yaml_text.YAML_ERRORS as error:
         raise ValueError(f"not valid YAML: {one_line(error)}") from error
     if shape_problem:
         raise ValueError(shape_problem)
@@ -72,7 +72,7 @@ def pod(manifest: str) -> dict[str, Any]:
 
 
 @lru_cache(maxsize=256)
-def content(manifest: str) -> Any:
+def comparable_pod(manifest: str) -> Any:
     """Return the parsed Pod without the details whose change needs no restart, for comparison with another Pod.
 
     These are default values and the path of the startup probe. A running member no longer needs that probe, so a new
@@ -81,7 +81,7 @@ def content(manifest: str) -> Any:
     Raises:
         ValueError: see `parse_pod`.
     """
-    return without_defaults(pod(manifest), "path")
+    return without_defaults(parse_pod(manifest), "path")
 
 
 def without_defaults(value: Any, startup: str = "") -> Any:
@@ -105,7 +105,7 @@ def without_defaults(value: Any, startup: str = "") -> Any:
     }
 
 
-def container(manifest: dict[str, Any], name: str) -> dict[str, Any]:
+def find_container(manifest: dict[str, Any], name: str) -> dict[str, Any]:
     """Return the container called `name` from a parsed Pod.
 
     Raises:
@@ -142,7 +142,7 @@ def probed_hosts(container: dict[str, Any], port: int) -> tuple[str, ...]:
     return tuple(dict.fromkeys(str(target.get("host") or "") for target in matching))
 
 
-def words_of(container: dict[str, Any]) -> list[str]:
+def command_and_args(container: dict[str, Any]) -> list[str]:
     """Return a container's `command` and `args` as one list, without expanding `$$` or variables.
 
     Raises:
@@ -177,7 +177,7 @@ def container_mounts(spec: dict[str, Any], container: dict[str, Any]) -> tuple[M
     return tuple(mounts)
 
 
-def on_host(mounts: Iterable[Mount], path: str) -> str:
+def to_host_path(mounts: Iterable[Mount], path: str) -> str:
     """Translate a path in a container to the path on the host; empty if the file does not come from the host.
 
     If mounts are nested, the innermost mount applies.
@@ -200,7 +200,7 @@ def user_of(spec: dict[str, Any], container: dict[str, Any]) -> int:
     return 0
 
 
-def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[str, list[Flag]]:
+def find_flags(words: Sequence[str], names: Iterable[str], program: str) -> dict[str, list[Flag]]:
     """Return every occurrence of the flags `names` in a container's command, with its value and position.
 
     Accepts `--name=value` and `--name value`, and `_` for `-`, like the API server (WordSepNormalizeFunc in

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from nornir_etcd.deployment.files.pod import container, flags_of, pod, words_of
+from nornir_etcd.deployment.files.pod import command_and_args, find_container, find_flags, parse_pod
 from nornir_etcd.util import yaml_text
 
 Flags = Mapping[str, str | None]
@@ -41,7 +41,7 @@ def edited_manifest(
     Raises:
         ValueError: the text has no such container, or its syntax cannot be edited; the message has one line.
     """
-    before = pod(text)
+    before = parse_pod(text)
     expected = _expected_pod(before, name, flags, annotations, image)
     if expected == before:
         return text
@@ -52,13 +52,13 @@ def edited_manifest(
     if image and present and present[1].value != image:
         edits.append(yaml_text.replace_scalar(present[1], image))
     result = yaml_text.apply_edits(text, edits)
-    yaml_text.require_expected(pod(result), expected, "a manifest")
+    yaml_text.require_expected(parse_pod(result), expected, "a manifest")
     return result
 
 
 def _argument_changes(words: Sequence[str], program: str, flags: Flags) -> _ArgumentChanges:
     changes = _ArgumentChanges({}, [], set())
-    for name, present in flags_of(words, flags, program).items():
+    for name, present in find_flags(words, flags, program).items():
         value = flags[name]
         if value is None:
             changes.removed.update(index for flag in present for index in range(flag.name_index, flag.value_index + 1))
@@ -78,8 +78,8 @@ def _expected_pod(
 ) -> dict[str, Any]:
     """Return the parsed Pod that the edited manifest must be equal to."""
     expected = copy.deepcopy(manifest)
-    edited_container = container(expected, name)
-    words = words_of(edited_container)
+    edited_container = find_container(expected, name)
+    words = command_and_args(edited_container)
     changed, added, removed = _argument_changes(words, name, flags)
     count = len(edited_container.get("command") or [])
     kept = [(index, changed.get(index, word)) for index, word in enumerate(words) if index not in removed]

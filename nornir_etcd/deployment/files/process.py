@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from nornir_etcd.deployment.files import config_file
-from nornir_etcd.deployment.files.arguments import given_flags
+from nornir_etcd.deployment.files.arguments import parse_flags
 from nornir_etcd.deployment.files.pod import Mount
 
 FILE_FLAGS = (
@@ -19,9 +19,9 @@ FILE_FLAGS = (
     "config-file",
 )
 """The flags whose value is the path of a file."""
-PATHS = (*FILE_FLAGS, "data-dir", "wal-dir")
+PATH_FLAGS = (*FILE_FLAGS, "data-dir", "wal-dir")
 """The flags whose value is the path of a file or a directory."""
-ON_THE_HOST = (Mount("/", "/"),)
+HOST_MOUNTS = (Mount("/", "/"),)
 """The mounts of a process outside a container: it sees every file at the host's own path."""
 
 
@@ -45,7 +45,7 @@ def process_flags(arguments: Sequence[str], assignments: Iterable[str], config: 
     Raises:
         ValueError: the configuration file cannot be parsed; the message has one line.
     """
-    flags = given_flags(arguments, assignments)
+    flags = parse_flags(arguments, assignments)
     if path := flags.get(config_file.FLAG):
         try:
             flags = {**config_file.config_flags(config), config_file.FLAG: path}
@@ -56,7 +56,7 @@ def process_flags(arguments: Sequence[str], assignments: Iterable[str], config: 
 
 def with_full_paths(flags: Mapping[str, str], directory: str) -> dict[str, str]:
     """Return the flags with their paths resolved against `directory`, and with etcd's default data-dir if unset."""
-    paths = {name: flags[name] for name in PATHS if flags.get(name)}
+    paths = {name: flags[name] for name in PATH_FLAGS if flags.get(name)}
     paths.setdefault("data-dir", f"{flags.get('name') or 'default'}.etcd")  # See server/etcdmain/etcd.go.
     return {**flags, **{name: posixpath.normpath(posixpath.join(directory, path)) for name, path in paths.items()}}
 
@@ -70,7 +70,7 @@ def process_mounts(process_lines: Iterable[str], host_lines: Iterable[str]) -> t
     """
     points = _mount_points(process_lines)
     if not points:
-        return ON_THE_HOST
+        return HOST_MOUNTS
     host = _mount_points(host_lines)
     # The container's root is also mounted on the host, but only while the container exists, so it gets no host path.
     return tuple(Mount(point.path, _host_path(point, host) if point.path != "/" else "") for point in points)
@@ -78,10 +78,10 @@ def process_mounts(process_lines: Iterable[str], host_lines: Iterable[str]) -> t
 
 def _mount_points(lines: Iterable[str]) -> list[_MountPoint]:
     rows = (line.split() for line in lines)
-    return [_MountPoint(row[2], unescaped(row[3]), unescaped(row[4])) for row in rows if row[4:]]
+    return [_MountPoint(row[2], decode_octal_escapes(row[3]), decode_octal_escapes(row[4])) for row in rows if row[4:]]
 
 
-def unescaped(path: str) -> str:
+def decode_octal_escapes(path: str) -> str:
     """Decode the octal escapes in a field of mountinfo or fstab."""
     return re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), path)
 

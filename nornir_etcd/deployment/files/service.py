@@ -10,15 +10,15 @@ import shlex
 from collections.abc import Iterator
 
 from nornir_etcd.deployment.files import config_file, unit
-from nornir_etcd.deployment.files.arguments import Hidden, flag_name, given_flags
+from nornir_etcd.deployment.files.arguments import HiddenFlagsError, flag_name, parse_flags
 from nornir_etcd.deployment.files.pod import Mount
-from nornir_etcd.deployment.files.process import PATHS, with_full_paths
+from nornir_etcd.deployment.files.process import PATH_FLAGS, with_full_paths
 from nornir_etcd.deployment.files.unit import Word
 
 SHELLS = ("sh", "bash", "dash")
-PREFIXES = ("env", "nice", "ionice", "chrt", "taskset", "numactl")
+PREFIX_COMMANDS = ("env", "nice", "ionice", "chrt", "taskset", "numactl")
 """Programs that start the command at the end of their arguments."""
-WRAPPERS = (*SHELLS, *PREFIXES)
+WRAPPERS = (*SHELLS, *PREFIX_COMMANDS)
 
 _RELEASE = r"etcd Version: (\S+)\n"
 """The first line of `etcd --version`."""
@@ -40,15 +40,15 @@ _SETTINGS_IN_SCRIPT = r"\bETCD_\w+=|\s--?(?:listen-|initial-|advertise-|data-dir
 """The signs that a script configures etcd itself, instead of only passing on its arguments and environment."""
 
 
-def started_flags(text: str) -> dict[str, str]:
+def effective_flags(text: str) -> dict[str, str]:
     """Return `unit_flags` as the started process would have them: with absolute paths and a default data-dir."""
     flags = unit_flags(text)
     if docker_options(text):
         return flags
     directory = _working_directory(text)
     full = with_full_paths(flags, directory)
-    if not directory.startswith("/") and any(not full[name].startswith("/") for name in PATHS if full.get(name)):
-        raise Hidden(f"etcd has paths below WorkingDirectory={directory}, which is no full path")
+    if not directory.startswith("/") and any(not full[name].startswith("/") for name in PATH_FLAGS if full.get(name)):
+        raise HiddenFlagsError(f"etcd has paths below WorkingDirectory={directory}, which is no full path")
     return full | {name: value for name, value in flags.items() if value.startswith("/")}
 
 
@@ -61,13 +61,13 @@ def unit_flags(text: str) -> dict[str, str]:
     """
     arguments = [word.value for word in etcd_words(text)[1:]]
     _require_whole_files(text)
-    flags = given_flags(arguments, (variable.value for variable in unit.environment_variables(text)))
+    flags = parse_flags(arguments, (variable.value for variable in unit.environment_variables(text)))
     if not flags.get(config_file.FLAG):
         return flags
     path = posixpath.normpath(posixpath.join(_working_directory(text), flags[config_file.FLAG]))
     content = next((body for part, body in unit.parts(text).items() if posixpath.normpath(part) == path), None)
     if content is None:
-        raise Hidden(
+        raise HiddenFlagsError(
             f"etcd reads its settings from {path}, which is not there, or whose path is put together from variables"
         )
     try:
@@ -85,13 +85,15 @@ def _require_whole_files(text: str) -> None:
     """Raise HiddenFlagsError if a comment looks like a `### PATH` heading, which would split its file in two."""
     paths = unit.headings(text)
     config_references = "".join(re.findall(r"(?i)config.file[=\s\\]+\S+", text))
-    systemd_paths = unit.own_files(text)
+    systemd_paths = unit.systemd_files(text)
     for position, path in enumerate(paths[:-1]):
         is_named = posixpath.basename(path) in config_references or "%" in config_references or "$" in config_references
         is_config = is_named and position == len(paths) - 2
         if path in paths[:position] or not (path in systemd_paths or is_config):
             cut = paths[position - 1]
-            raise Hidden(f"{cut} has the comment `### {path}`, which nornir-etcd takes for the start of another file")
+            raise HiddenFlagsError(
+                f"{cut} has the comment `### {path}`, which nornir-etcd takes for the start of another file"
+            )
 
 
 def etcd_words(text: str) -> list[Word]:
@@ -104,28 +106,28 @@ def etcd_words(text: str) -> list[Word]:
     words = command = unit.command_words(text)
     for name in ("RootDirectory", "RootImage"):
         if root := unit.setting(text, name):
-            raise Hidden(f"etcd is started in {name}={root}")
+            raise HiddenFlagsError(f"etcd is started in {name}={root}")
     while (name := posixpath.basename(words[0].value)) in WRAPPERS:
         passed_on = _shell_command(words) if name in SHELLS else _wrapped_command(words)
         if not passed_on:
-            raise Hidden(f"etcd is started by a command line of {words[0].value}")
+            raise HiddenFlagsError(f"etcd is started by a command line of {words[0].value}")
         words = passed_on
     path, content = _program_part(text, words[0].value)
     if content and not re.match(_RELEASE, content):
         # kubespray's script passes on the unit's environment and arguments.
         if _DOCKER_RUN in content and not re.search(_SETTINGS_IN_SCRIPT, content):
             return words
-        raise Hidden(f"etcd is started by the script {path}")
+        raise HiddenFlagsError(f"etcd is started by the script {path}")
     # Behind a wrapper, an observation only inspects a binary that is called exactly `etcd`.
     if name != "etcd" and not (name.startswith("etcd") and words is command):
-        raise Hidden(f"etcd is started by {words[0].value}")
+        raise HiddenFlagsError(f"etcd is started by {words[0].value}")
     return words
 
 
 def _program_part(text: str, program: str) -> tuple[str, str]:
     """Return a program's full path, and what the definition records for it: its version line, or its script."""
     path, content = list(unit.parts(text).items())[-1]
-    if program not in {path, posixpath.basename(path)} or path in unit.own_files(text):
+    if program not in {path, posixpath.basename(path)} or path in unit.systemd_files(text):
         return program, ""
     return path, re.sub(unit.NOTED_SPECIFIERS + "\n", "", content)
 
@@ -164,7 +166,7 @@ def flag_words(text: str) -> Iterator[tuple[str, list[Word]]]:
             yield name, [argument, *(following for following in value if not following.value.startswith("-"))]
 
 
-def program_of(text: str) -> str:
+def executable_path(text: str) -> str:
     """Return the path of a service's executable: etcd's binary, or the script or program that starts etcd."""
     releases = (path for path, content in unit.parts(text).items() if re.match(_RELEASE, content))
     return next(releases, "") or unit.command_words(text)[0].value
@@ -199,12 +201,14 @@ def with_release(text: str, release: str) -> str:
         ValueError: the definition records no release; the message has one line.
     """
     if not re.search(_RELEASE, text):
-        actual = "a script starts it in a container" if docker_options(text) else f"it is not at {program_of(text)}"
+        actual = (
+            "a script starts it in a container" if docker_options(text) else f"it is not at {executable_path(text)}"
+        )
         raise ValueError(f"cannot replace the etcd program: {actual}")
     return re.sub(_RELEASE, f"etcd Version: {release}\n", text, count=1)
 
 
-def noted(text: str, name: str) -> str:
+def noted_value(text: str, name: str) -> str:
     """Return a value from the unit's section [X-nornir-etcd]; empty if another tool wrote the unit."""
     match = re.search(rf"(?m)^{name}=(.*)$", text.partition(f"\n{_NOTES_SECTION}\n")[2])
     return match[1].strip() if match else ""

@@ -15,9 +15,9 @@ from itertools import chain
 from typing import NamedTuple
 
 from nornir_etcd.deployment.files import environment_file
-from nornir_etcd.deployment.files.arguments import Hidden
+from nornir_etcd.deployment.files.arguments import HiddenFlagsError
 
-MOST_EXPANDED = 256 * 1024
+MAX_EXPANDED_CHARS = 256 * 1024
 """The maximum total number of characters to which the variables in a unit's command may expand."""
 LINE_END = r"(?:\r\n|\n|\r(?!\n))"
 _HEADING = r"(?m)^### (/[^ \t\r\n]+)\n"
@@ -68,7 +68,7 @@ class Setting(NamedTuple):
     words: tuple[str, ...]
 
     def __str__(self) -> str:
-        quoted = (assigned(text) if " " in text else text for text in self.words)
+        quoted = (quote_value(text) if " " in text else text for text in self.words)
         return f"{self.name}={' '.join(self.words if self.name in _PATH_SETTINGS else quoted)}"
 
 
@@ -83,7 +83,7 @@ def parts(text: str) -> dict[str, str]:
     return dict(zip(headings(text), pieces[1::2], strict=True))
 
 
-def joined(contents: Mapping[str, str]) -> str:
+def join_parts(contents: Mapping[str, str]) -> str:
     """Join file contents, given by path, into a service's definition. This is the inverse of `parts`."""
     return "".join(f"### {_escaped_path(path)}\n{content}" for path, content in contents.items())
 
@@ -103,19 +103,19 @@ def with_drop_ins(text: str, present: str) -> str:
     drop_ins = {path: content for path, content in parts(present).items() if re.search(_DROP_IN, path)}
     units = {path: content, **drop_ins}
     named = {}
-    with suppress(Hidden):  # An unsupported specifier is reported when the flags are parsed.
+    with suppress(HiddenFlagsError):  # An unsupported specifier is reported when the flags are parsed.
         contents = units | parts(present) | units
-        named = {name: contents[name] for name in environment_files(joined(contents))} if drop_ins else {}
-    return joined(units | named | dict(files))
+        named = {name: contents[name] for name in environment_files(join_parts(contents))} if drop_ins else {}
+    return join_parts(units | named | dict(files))
 
 
-def word(text: str) -> str:
+def quote_argument(text: str) -> str:
     """Quote an argument for a unit's command, and escape `%` and `$`, which systemd expands (systemd.service(5))."""
     escaped = text.replace("\\", r"\\").replace('"', r"\"").replace("%", "%%").replace("$", "$$")
     return f'"{escaped}"'
 
 
-def assigned(value: str) -> str:
+def quote_value(value: str) -> str:
     """Quote a variable's value for an environment file."""
     escaped = re.sub(r'([\\"`$])', r"\\\1", value)
     return f'"{escaped}"'
@@ -126,7 +126,7 @@ def headings(text: str) -> list[str]:
     return [path.replace(r"\040", " ").replace(r"\011", "\t") for path in re.findall(_HEADING, text)]
 
 
-def own_files(text: str) -> list[str]:
+def systemd_files(text: str) -> list[str]:
     """Return the paths of the files that systemd itself reads: the unit, its drop-ins and its environment files."""
     return [*_unit_paths(parts(text)), *environment_files(text)]
 
@@ -231,8 +231,8 @@ def command_words(text: str) -> list[Word]:
 def _check_expansion_size(operands: list[Word], values: Mapping[str, str]) -> None:
     """Raise ValueError if a command's variables expand to so much text that they could exhaust the memory."""
     names = (name for operand in operands for name in re.findall(r"\$\{?(\w+)", operand.value))
-    if sum(len(values.get(name, "")) for name in names) > MOST_EXPANDED:
-        raise ValueError(f"the variables in its command have more than the limit of {MOST_EXPANDED:,} characters")
+    if sum(len(values.get(name, "")) for name in names) > MAX_EXPANDED_CHARS:
+        raise ValueError(f"the variables in its command have more than the limit of {MAX_EXPANDED_CHARS:,} characters")
 
 
 def _split(value: str) -> list[str]:
@@ -311,7 +311,9 @@ def _expand_specifiers(word: Word, specifiers: Mapping[str, str]) -> Word:
 
     def value(match: re.Match[str]) -> str:
         if match[1] not in specifiers:
-            raise Hidden(f"{word.path} has systemd's specifier {match[0]}, which nornir-etcd does not support")
+            raise HiddenFlagsError(
+                f"{word.path} has systemd's specifier {match[0]}, which nornir-etcd does not support"
+            )
         return specifiers[match[1]]
 
     return word._replace(value=re.sub("%([%A-Za-z0-9])", value, word.value))

@@ -11,9 +11,9 @@ from collections.abc import Iterator, Mapping
 from nornir_etcd.deployment.files import config_file, unit
 from nornir_etcd.deployment.files.arguments import flag_name, variable_name
 from nornir_etcd.deployment.files.config_edit import edited_config
-from nornir_etcd.deployment.files.pod import SIZE_LIMIT
+from nornir_etcd.deployment.files.pod import MAX_FILE_BYTES
 from nornir_etcd.deployment.files.service import etcd_words, flag_words, unit_flags, with_release
-from nornir_etcd.deployment.files.unit import Word, environment_variables, joined, parts
+from nornir_etcd.deployment.files.unit import Word, environment_variables, join_parts, parts
 from nornir_etcd.util import yaml_text
 from nornir_etcd.util.yaml_text import Edit
 
@@ -55,8 +55,8 @@ def _require_writable(path: str, content: str) -> None:
         raise ValueError(f"cannot edit {path}: another program writes it again at each boot")
     if "\ufffd" in content:
         raise ValueError(f"cannot edit {path}: it is not UTF-8")
-    if len(content.encode()) > SIZE_LIMIT:
-        raise ValueError(f"cannot edit {path}: it has more than {SIZE_LIMIT} bytes")
+    if len(content.encode()) > MAX_FILE_BYTES:
+        raise ValueError(f"cannot edit {path}: it has more than {MAX_FILE_BYTES} bytes")
 
 
 def _edit_config_file(text: str, path: str, changes: Mapping[str, str | None]) -> str:
@@ -66,7 +66,7 @@ def _edit_config_file(text: str, path: str, changes: Mapping[str, str | None]) -
         content = edited_config(contents[part], changes)
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None
-    return joined(contents | {part: content.removesuffix("\n") + "\n"})
+    return join_parts(contents | {part: content.removesuffix("\n") + "\n"})
 
 
 def _edit_unit_and_environment(text: str, present: Mapping[str, str], changes: Mapping[str, str | None]) -> str:
@@ -83,7 +83,7 @@ def _edit_unit_and_environment(text: str, present: Mapping[str, str], changes: M
     if added:
         path, edit = _addition(text, added)
         edits[path].append(edit)
-    result = joined({path: yaml_text.apply_edits(content, edits[path]) for path, content in parts(text).items()})
+    result = join_parts({path: yaml_text.apply_edits(content, edits[path]) for path, content in parts(text).items()})
     yaml_text.require_expected(_with_empty_variables(result, unit_flags(result)), expected, "a service")
     return result
 
@@ -112,7 +112,7 @@ def _flag_edits(text: str, name: str, value: str | None) -> Iterator[tuple[str, 
         *flag, last = in_command[-1]
         word = value if flag else f"{last.value.partition('=')[0]}={value}"
         in_quotes = contents[last.path][last.start] == '"'
-        yield last.path, Edit(last.start, last.end, unit.word(word) if in_quotes else _quote_for_unit(word))
+        yield last.path, Edit(last.start, last.end, unit.quote_argument(word) if in_quotes else _quote_for_unit(word))
     else:
         last = as_variable[-1]
         yield last.path, Edit(last.start, last.end, _assignment(contents[last.path], last, value))
@@ -154,7 +154,7 @@ def _assignment(content: str, variable: Word, value: str) -> str:
     if not variable.is_line:
         return _quote_for_unit(f"{name}={value}").replace("$$", "$")  # systemd expands `$` only in commands.
     has_quotes = '="' in content[variable.start : variable.end]
-    return f"{name}={unit.assigned(value) if has_quotes else _quote_for_file(value)}"
+    return f"{name}={unit.quote_value(value) if has_quotes else _quote_for_file(value)}"
 
 
 def _addition(text: str, added: Mapping[str, str]) -> tuple[str, Edit]:
@@ -188,8 +188,8 @@ def _insertion_point(text: str) -> tuple[str, int] | None:
 
 
 def _quote_for_unit(text: str) -> str:
-    return text if re.fullmatch(_PLAIN_VALUE, text) else unit.word(text)
+    return text if re.fullmatch(_PLAIN_VALUE, text) else unit.quote_argument(text)
 
 
 def _quote_for_file(value: str) -> str:
-    return value if re.fullmatch(_PLAIN_VALUE, value) else unit.assigned(value)
+    return value if re.fullmatch(_PLAIN_VALUE, value) else unit.quote_value(value)

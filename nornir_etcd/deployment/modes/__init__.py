@@ -16,41 +16,49 @@ Planners, checks and tasks ask a mode about its properties, and never test for a
 its class, and add it to `_CLASSES` and to the values of etcd_deploy_mode. Begin reading with `base.py`.
 """
 
-from nornir_etcd.deployment.modes.base import ChangeableMode, Form
+from nornir_etcd.deployment.modes.base import ChangeableMode, DeployMode
 from nornir_etcd.deployment.modes.process import PlainProcess
 from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.deployment.modes.systemd import DockerService, Service
 from nornir_etcd.settings import Settings
 
-__all__ = ["FORMS", "ChangeableMode", "Form", "form_of", "other_form", "reader_of", "require_changeable"]
+__all__ = [
+    "DEPLOY_MODES",
+    "ChangeableMode",
+    "DeployMode",
+    "deploy_mode_of",
+    "mode_of_definition",
+    "other_deploy_mode",
+    "require_changeable",
+]
 
-_CLASSES: tuple[type[Form], ...] = (Service, DockerService, PlainProcess, StaticPod)
-FORMS = {mode_class.mode: mode_class for mode_class in _CLASSES}
+_CLASSES: tuple[type[DeployMode], ...] = (Service, DockerService, PlainProcess, StaticPod)
+DEPLOY_MODES = {mode_class.mode: mode_class for mode_class in _CLASSES}
 """The class of each deploy mode, by the value of etcd_deploy_mode."""
 
 
-def form_of(settings: Settings) -> Form:
+def deploy_mode_of(settings: Settings) -> DeployMode:
     """Return the deploy mode that a member with these settings is expected to have."""
-    return FORMS[settings.etcd_deploy_mode](settings)
+    return DEPLOY_MODES[settings.etcd_deploy_mode](settings)
 
 
-def other_form(mode: Form) -> Form:
+def other_deploy_mode(mode: DeployMode) -> DeployMode:
     """Return the deploy mode that a member in `mode` can be moved to or from, such as a service for a static Pod."""
-    return FORMS[mode.other_mode](mode.settings)
+    return DEPLOY_MODES[mode.other_mode](mode.settings)
 
 
-def reader_of(text: str) -> type[ChangeableMode]:
+def mode_of_definition(text: str) -> type[ChangeableMode]:
     """Return the class of the deploy mode that can parse a definition.
 
     That need not be the member's current mode, because a host keeps the definition from before a move.
     """
-    for mode_class in FORMS.values():
+    for mode_class in DEPLOY_MODES.values():
         if issubclass(mode_class, ChangeableMode) and mode_class.recognises(text):
             return mode_class
     return StaticPod
 
 
-def require_changeable(mode: Form) -> ChangeableMode:
+def require_changeable(mode: DeployMode) -> ChangeableMode:
     """Return `mode` as a `ChangeableMode`, for code that edits a member's definition, or stops or starts the member.
 
     Raises:

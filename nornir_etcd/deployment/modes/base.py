@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from nornir_etcd.unknown import Maybe
 
 
-class FormFile(NamedTuple):
+class DefinitionFile(NamedTuple):
     """One of the files that make up a member's definition, with its content and permissions."""
 
     path: str
@@ -23,7 +23,7 @@ class FormFile(NamedTuple):
     mode: int
 
 
-class Form(ABC):
+class DeployMode(ABC):
     """The way in which etcd is started on one host, as far as that is needed to observe the member.
 
     A deploy mode knows where etcd's files are, what runs etcd, and which commands to suggest to an operator. Only a
@@ -195,12 +195,22 @@ class Form(ABC):
         """Split a definition into the content of each file, by path. A single file is returned under `path`."""
         return {path: text}
 
-    def files(self, text: str) -> tuple[FormFile, ...]:
+    def files(self, text: str) -> tuple[DefinitionFile, ...]:
         """Return the files that store a definition on the host. The last file is the one that starts etcd."""
-        return (FormFile(self.file, text, self.file_mode),)
+        return (DefinitionFile(self.file, text, self.file_mode),)
+
+    @property
+    def is_watched(self) -> bool:
+        """The earlier name of `is_run_by_kubelet`."""
+        return self.is_run_by_kubelet
+
+    @property
+    def has_programs(self) -> bool:
+        """The earlier name of `uses_host_binaries`."""
+        return self.uses_host_binaries
 
 
-class ChangeableMode(Form):
+class ChangeableMode(DeployMode):
     """A deploy mode in which nornir-etcd can also configure, stop and start etcd.
 
     A member in such a mode has a definition: one text with everything that decides how etcd starts. The static methods
@@ -335,4 +345,4 @@ for _name in (
     "keep",
     "stop",
 ):
-    setattr(Form, _name, vars(ChangeableMode)[_name])
+    setattr(DeployMode, _name, vars(ChangeableMode)[_name])

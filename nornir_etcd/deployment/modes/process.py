@@ -1,13 +1,13 @@
 """etcd as a process that something else starts: a supervisor, Docker Compose, cron, or a person in a shell."""
 
-from nornir_etcd.deployment.modes.base import Form
+from nornir_etcd.deployment.modes.base import DeployMode
 from nornir_etcd.deployment.runtimes import Runtime, runtime
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.deployment.runtimes.processes import Processes
 from nornir_etcd.unknown import Maybe, Unknown
 
 
-class PlainProcess(Form):
+class PlainProcess(DeployMode):
     """The read-only deploy mode: nornir-etcd does not know what starts etcd, so it never stops the member."""
 
     mode = "process"

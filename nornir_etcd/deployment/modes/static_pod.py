@@ -4,16 +4,16 @@ import posixpath
 from collections.abc import Mapping
 
 from nornir_etcd.deployment.files import config_file, pod_edit
-from nornir_etcd.deployment.files.arguments import Hidden, flag_name, given_flags, variable_name
+from nornir_etcd.deployment.files.arguments import HiddenFlagsError, flag_name, parse_flags, variable_name
 from nornir_etcd.deployment.files.pod import (
     Mount,
-    container,
+    command_and_args,
+    comparable_pod,
     container_mounts,
-    content,
+    find_container,
     mappings_in,
-    pod,
+    parse_pod,
     probed_hosts,
-    words_of,
     wrapper_of,
 )
 from nornir_etcd.deployment.modes.base import ChangeableMode
@@ -93,35 +93,35 @@ class StaticPod(ChangeableMode):
 
     @staticmethod
     def flags(text: str) -> dict[str, str]:
-        etcd = container(pod(text), "etcd")
-        words = words_of(etcd)
+        etcd = find_container(parse_pod(text), "etcd")
+        words = command_and_args(etcd)
         if wrapper := wrapper_of(words, "etcd"):
-            raise Hidden(f"etcd is started by {wrapper}")
-        flags = given_flags([word.replace("$$", "$") for word in words], _variables(text))
+            raise HiddenFlagsError(f"etcd is started by {wrapper}")
+        flags = parse_flags([word.replace("$$", "$") for word in words], _variables(text))
         if path := flags.get(config_file.FLAG):
-            raise Hidden(f"etcd reads its settings from {path}, which a kubelet does not watch")
+            raise HiddenFlagsError(f"etcd reads its settings from {path}, which a kubelet does not watch")
         return flags
 
     @staticmethod
     def strict_flags(text: str) -> frozenset[str]:
-        return frozenset(given_flags(words_of(container(pod(text), "etcd")), ()))
+        return frozenset(parse_flags(command_and_args(find_container(parse_pod(text), "etcd")), ()))
 
     @staticmethod
     def mounts(text: str) -> tuple[Mount, ...]:
-        return container_mounts(pod(text)["spec"], container(pod(text), "etcd"))
+        return container_mounts(parse_pod(text)["spec"], find_container(parse_pod(text), "etcd"))
 
     @staticmethod
     def has_host_network(text: str) -> bool:
-        return bool(pod(text)["spec"].get("hostNetwork"))
+        return bool(parse_pod(text)["spec"].get("hostNetwork"))
 
     @staticmethod
     def probed_hosts(text: str, port: int) -> tuple[str, ...]:
-        return probed_hosts(container(pod(text), "etcd"), port)
+        return probed_hosts(find_container(parse_pod(text), "etcd"), port)
 
     @staticmethod
     def image(text: str) -> str:
         try:
-            image = container(pod(text), "etcd").get("image")
+            image = find_container(parse_pod(text), "etcd").get("image")
         except ValueError:
             return ""
         return image if isinstance(image, str) else ""
@@ -134,7 +134,7 @@ class StaticPod(ChangeableMode):
     @staticmethod
     def content(text: str) -> object:
         """Return the parsed Pod, because the kubelet compares Pods, not the text of their files."""
-        return content(text)
+        return comparable_pod(text)
 
     @staticmethod
     def flag_word(value: object, name: str) -> str:
@@ -144,7 +144,7 @@ class StaticPod(ChangeableMode):
     def missing_safeguard(self, text: str, fingerprint: str) -> str:
         guard = {"path": f"{self.settings.etcd_data_dir}/member", "type": "Directory"}
         self.flags(text)
-        if not any(volume.get("hostPath") == guard for volume in mappings_in(pod(text)["spec"], "volumes")):
+        if not any(volume.get("hostPath") == guard for volume in mappings_in(parse_pod(text)["spec"], "volumes")):
             missing = f"it has no hostPath volume of type Directory on {guard['path']}"
             return f"{missing}; without it a member without data would start under its old ID"
         if self.trusted_ca(text) != fingerprint:
@@ -159,7 +159,10 @@ class StaticPod(ChangeableMode):
         Variables are not edited, and etcd does not start if it gets both a variable and its flag.
         """
         present = StaticPod.flags(text)
-        names = {flag_name(str(variable.get("name"))) for variable in mappings_in(container(pod(text), "etcd"), "env")}
+        names = {
+            flag_name(str(variable.get("name")))
+            for variable in mappings_in(find_container(parse_pod(text), "etcd"), "env")
+        }
         if differing := [name for name in flags if name in names and flags[name] != present.get(name)]:
             raise ValueError(
                 f"--{differing[0]} is set by the variable {variable_name(differing[0])}, which cannot be edited"
@@ -175,5 +178,5 @@ class StaticPod(ChangeableMode):
 
 def _variables(text: str) -> list[str]:
     """Return the variables of etcd's container as NAME=VALUE. Empty variables count, as they override earlier ones."""
-    variables = mappings_in(container(pod(text), "etcd"), "env")
+    variables = mappings_in(find_container(parse_pod(text), "etcd"), "env")
     return [f"{variable.get('name')}={variable.get('value') or ''}" for variable in variables]

@@ -6,25 +6,25 @@ from collections.abc import Mapping
 
 from nornir_etcd.deployment.files import service
 from nornir_etcd.deployment.files.pod import Mount
-from nornir_etcd.deployment.files.process import ON_THE_HOST
+from nornir_etcd.deployment.files.process import HOST_MOUNTS
 from nornir_etcd.deployment.files.unit import (
     command_words,
     has_parts,
-    joined,
+    join_parts,
     parts,
+    quote_argument,
     with_drop_ins,
     without_comments,
-    word,
 )
 from nornir_etcd.deployment.files.unit_edit import edited_unit
-from nornir_etcd.deployment.modes.base import ChangeableMode, FormFile
+from nornir_etcd.deployment.modes.base import ChangeableMode, DefinitionFile
 from nornir_etcd.deployment.runtimes import Runtime, runtime
-from nornir_etcd.deployment.runtimes.systemd import PROGRAMS, Systemd
+from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER, Systemd
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-PROGRAM = "/usr/local/bin/etcd"
+ETCD_BINARY = "/usr/local/bin/etcd"
 """The path of the etcd binary that new services start. etcdctl and etcdutl are in the same folder."""
 TRUSTED_CA = "TrustedCA"
 IMAGE = "Image"
@@ -37,7 +37,7 @@ class Service(ChangeableMode):
     mode = "systemd"
     other_mode = "manifest"
     template = "etcd.service.j2"
-    template_values = {"program": PROGRAM}  # noqa: RUF012 - as in the base class
+    template_values = {"program": ETCD_BINARY}  # noqa: RUF012 - as in the base class
     noun = "service configuration"  # the unit, its drop-ins and its environment files
     file_mode = 0o644
     uses_host_binaries = True
@@ -104,7 +104,7 @@ class Service(ChangeableMode):
         return f"systemctl daemon-reload && systemctl restart {self.unit}"
 
     def release_remedy(self, text: str) -> str:
-        place = f" as {service.program_of(text)}" if service.release_of(text) else ""
+        place = f" as {service.executable_path(text)}" if service.release_of(text) else ""
         return f"install etcd {parse_version(self.settings.etcd_version)}{place}"
 
     @property
@@ -116,7 +116,7 @@ class Service(ChangeableMode):
         return f"the tool that made {self.unit} may start it again; run kubespray's playbooks with --skip-tags=etcd"
 
     recognises = staticmethod(has_parts)
-    flags = staticmethod(service.started_flags)
+    flags = staticmethod(service.effective_flags)
     content = staticmethod(without_comments)
     with_additions = staticmethod(with_drop_ins)
 
@@ -129,7 +129,7 @@ class Service(ChangeableMode):
         if options := service.docker_options(text):
             return service.docker_mounts(options)
         service.etcd_words(text)  # This raises for an unknown wrapper, which might start etcd in a container.
-        return ON_THE_HOST
+        return HOST_MOUNTS
 
     @staticmethod
     def has_host_network(text: str) -> bool:
@@ -138,11 +138,11 @@ class Service(ChangeableMode):
     @staticmethod
     def image(text: str) -> str:
         release = service.release_of(text)
-        return service.noted(text, IMAGE) or (f"etcd:{release}" if release else "")
+        return service.noted_value(text, IMAGE) or (f"etcd:{release}" if release else "")
 
     @staticmethod
     def trusted_ca(text: str) -> str:
-        return service.noted(text, TRUSTED_CA)
+        return service.noted_value(text, TRUSTED_CA)
 
     @staticmethod
     def parts(text: str, path: str) -> dict[str, str]:  # noqa: ARG004 - as in the base class
@@ -150,17 +150,17 @@ class Service(ChangeableMode):
 
     @staticmethod
     def flag_word(value: object, name: str) -> str:
-        return word(f"--{name}={value}")
+        return quote_argument(f"--{name}={value}")
 
     def completed(self, rendered: str) -> str:
         """Return a definition that consists of the rendered unit and the version line of etcd's binary."""
         release = f"etcd Version: {parse_version(self.settings.etcd_version)}\n"
-        return joined({self.file: rendered.rstrip("\n") + "\n", PROGRAM: release})
+        return join_parts({self.file: rendered.rstrip("\n") + "\n", ETCD_BINARY: release})
 
     def missing_safeguard(self, text: str, fingerprint: str) -> str:
         guard = f"AssertPathIsDirectory={self.settings.etcd_data_dir}/member"
         expected = {
-            "ExecStart={{ program }}": command_words(text)[0].value == PROGRAM,
+            "ExecStart={{ program }}": command_words(text)[0].value == ETCD_BINARY,
             guard: f"\n{guard}\n" in text,
             f"{TRUSTED_CA}={{{{ trusted_ca }}}}": self.trusted_ca(text) == fingerprint,
             f"{IMAGE}={{{{ settings.etcd_image }}}}": self.image(text) == self.settings.etcd_image,
@@ -172,14 +172,16 @@ class Service(ChangeableMode):
     def edited(text: str, flags: Mapping[str, str | None], image: str) -> str:
         return edited_unit(text, flags, image.rpartition(":")[2].partition("-")[0].removeprefix("v"))
 
-    def files(self, text: str) -> tuple[FormFile, ...]:
+    def files(self, text: str) -> tuple[DefinitionFile, ...]:
         """Return the files with the settings, then the unit. The binary is not among them: `restart` installs it.
 
         A drop-in that applies to all services belongs to its host, so it is not copied to a new member.
         """
-        skipped = {service.program_of(text), *(path for path in parts(text) if "/service.d/" in path)}
+        skipped = {service.executable_path(text), *(path for path in parts(text) if "/service.d/" in path)}
         files = [
-            FormFile(path, content, self.file_mode) for path, content in parts(text).items() if path not in skipped
+            DefinitionFile(path, content, self.file_mode)
+            for path, content in parts(text).items()
+            if path not in skipped
         ]
         return tuple(sorted(files, key=lambda file: file.path == self.file))
 
@@ -202,8 +204,8 @@ class Service(ChangeableMode):
         has_spaces = any(re.search(r"[ \t]", path) for path in parts(text))
         unescape = r'gsub(/[\\]040/," ",to);gsub(/[\\]011/,"\t",to);' if has_spaces else ""
         heading = rf"/^### \//&&NF==2{{to=$2;{unescape}next}}"
-        write = f"awk '{heading} to!=\"{service.program_of(text)}\"{{print>to}}' {self.kept('former')}"
-        copy = f"cp --remove-destination {PROGRAMS}/{image_tag(self.image(text))}/etcd* {_binary_folder(text)}"
+        write = f"awk '{heading} to!=\"{service.executable_path(text)}\"{{print>to}}' {self.kept('former')}"
+        copy = f"cp --remove-destination {RELEASES_FOLDER}/{image_tag(self.image(text))}/etcd* {_binary_folder(text)}"
         return f"{write} && {copy} && systemctl daemon-reload && systemctl restart {self.unit}"
 
     def keep(self, text: str) -> str:
@@ -217,7 +219,7 @@ class Service(ChangeableMode):
     @property
     def _shell_functions(self) -> str:
         return load_scripts(
-            "ssh/failing.sh", "deployment/modes/systemd.sh", work="service", unit=self.unit, releases=PROGRAMS
+            "ssh/failing.sh", "deployment/modes/systemd.sh", work="service", unit=self.unit, releases=RELEASES_FOLDER
         )
 
 
@@ -231,4 +233,4 @@ class DockerService(Service):
 
 def _binary_folder(text: str) -> str:
     """Return the folder that contains the etcd binaries of a service."""
-    return posixpath.dirname(service.program_of(text))
+    return posixpath.dirname(service.executable_path(text))

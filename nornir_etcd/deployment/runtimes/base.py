@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from nornir_etcd.deployment.runtimes.container import Container
 
 CONTAINER_NAME = "io.kubernetes.container.name"
-PULL_DEADLINE = 600.0
+PULL_DEADLINE_SECONDS = 600.0
 """The seconds allowed for pulling an image, which has about 65 MB, over a slow connection."""
 TRIAL_PREFIX = "nornir-etcd-trial-"
 """The prefix of the names of a trial start's container or unit, and of its folder in /run."""
@@ -21,7 +21,7 @@ _CONTAINER_ID = r"(?a)[^\W_][\w.-]{0,127}"
 """The pattern of a container ID. It is strict because IDs are inserted into later shell commands."""
 
 
-def text_in(entry: Mapping[str, object], key: str, allowed: Collection[str] = ()) -> str:
+def string_field(entry: Mapping[str, object], key: str, allowed: Collection[str] = ()) -> str:
     """Return a string field from a runtime's JSON about a container, and validate it.
 
     These fields decide whether etcd counts as running, so an unexpected value must not pass for a stopped etcd.

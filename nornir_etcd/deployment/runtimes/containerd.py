@@ -11,7 +11,13 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from nornir_etcd.deployment.runtimes.base import CONTAINER_NAME, TRIAL_PREFIX, ContainerRuntime, TrialContainer, text_in
+from nornir_etcd.deployment.runtimes.base import (
+    CONTAINER_NAME,
+    TRIAL_PREFIX,
+    ContainerRuntime,
+    TrialContainer,
+    string_field,
+)
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.util.shell_scripts import load_scripts
 
@@ -80,7 +86,9 @@ class Containerd(ContainerRuntime):
         listing, *lines = text.split("\nstatic ")
         static_uids = {line.strip() for line in lines}
         named = [
-            entry for entry in _parse_entries(listing, "containers") if text_in(entry["labels"], CONTAINER_NAME) == name
+            entry
+            for entry in _parse_entries(listing, "containers")
+            if string_field(entry["labels"], CONTAINER_NAME) == name
         ]
         return [_parse_container(entry) for entry in named if _is_static(entry, static_uids)]
 
@@ -101,7 +109,7 @@ class Containerd(ContainerRuntime):
 
 def _is_static(entry: dict[str, Any], static_uids: set[str]) -> bool:
     """Whether a container is in a static Pod. Any other Pod has a UID with dashes: see static_pods.sh."""
-    uid = text_in(entry["labels"], "io.kubernetes.pod.uid")
+    uid = string_field(entry["labels"], "io.kubernetes.pod.uid")
     return "-" not in uid or uid in static_uids
 
 
@@ -127,8 +135,8 @@ def _parse_entries(text: str, key: str) -> list[dict[str, Any]]:
 def _parse_container(entry: dict[str, Any]) -> Container:
     image = entry.get("image")
     return Container(
-        id=text_in(entry, "id"),
-        state=text_in(entry, "state", _STATES),
+        id=string_field(entry, "id"),
+        state=string_field(entry, "state", _STATES),
         pod=str(entry["labels"]["io.kubernetes.pod.name"]),
         attempt=int(entry["metadata"]["attempt"]),
         image_id=str(entry.get("imageId") or entry["imageRef"]),

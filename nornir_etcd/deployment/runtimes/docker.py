@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
-from nornir_etcd.deployment.runtimes.base import ContainerRuntime, TrialContainer, text_in
+from nornir_etcd.deployment.runtimes.base import ContainerRuntime, TrialContainer, string_field
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.util.shell_scripts import load_scripts
 
@@ -77,7 +77,7 @@ class Docker(ContainerRuntime):
         entries = _parse_json_lines(lines)
         if count != str(len(entries)):
             raise ValueError(f"expected a number of containers and as many lines, found {text[:60]!r}")
-        return [_parse_container(entry) for entry in entries if text_in(entry, "container") == name]
+        return [_parse_container(entry) for entry in entries if string_field(entry, "container") == name]
 
     def images(self, text: str) -> list[tuple[str, str, frozenset[str]]]:
         """Parse Docker's list of images into (tag, image ID, set of that ID and the registry digests).
@@ -133,8 +133,8 @@ def _parse_container(entry: dict[str, Any]) -> Container:
         raise ValueError(f"expected a time in UTC, found {created[:60]!r}")
     seconds = datetime.fromisoformat(f"{time[1]}+00:00").timestamp()
     return Container(
-        id=text_in(entry, "id"),
-        state=f"CONTAINER_{text_in(entry, 'state', _STATES)}".upper(),  # The CRI names states like this.
+        id=string_field(entry, "id"),
+        state=f"CONTAINER_{string_field(entry, 'state', _STATES)}".upper(),  # The CRI names states like this.
         pod=str(entry["pod"]),
         attempt=int(attempt[1]),
         image_id=str(entry["imageId"]),

@@ -14,7 +14,7 @@ from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 ETCD = "etcd"
-PROGRAMS = "/usr/local/lib/etcd"
+RELEASES_FOLDER = "/usr/local/lib/etcd"
 """The folder on a host with one subfolder for each etcd release: its binaries, and its image's name in `image`."""
 _PODS_SEPARATOR = "\n### pods\n"
 """The line that separates the service from the Pods in the output of `list_containers`."""
@@ -54,7 +54,7 @@ class Systemd(Runtime):
 
     def list_images(self) -> str:
         """Return a command that lists the etcd releases whose binaries are on the host."""
-        return self._query("show_releases", PROGRAMS)
+        return self._query("show_releases", RELEASES_FOLDER)
 
     def pull(self, image: str) -> str:
         """Return a command that only lists the releases, because `nornir_etcd.images.provide` uploads the binaries."""
@@ -68,7 +68,7 @@ class Systemd(Runtime):
     def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
         """Return a command that runs a binary of the image's release as a transient unit, in the last of `folders`."""
         tag = image.rpartition(":")[2]
-        values = {"releases": PROGRAMS, "tag": tag, "release": parse_version(tag), "unit": self.unit}
+        values = {"releases": RELEASES_FOLDER, "tag": tag, "release": parse_version(tag), "unit": self.unit}
         find = load_scripts(*IDENTITY, "deployment/runtimes/program.sh", **values)
         network = ["--property=PrivateNetwork=yes"] if isolated else []
         options = ["--quiet", "--pipe", "--wait", "--collect", f"--unit={name}", *network]

@@ -19,7 +19,7 @@ DATA = "/var/lib/etcd"
 CA_DAYS = 3650
 DAYS = 365
 USAGE = "keyUsage=critical,digitalSignature,keyEncipherment"
-RESTART_TIMEOUT = 120
+RESTART_SECONDS = 120
 # The TLS files that the API server uses as a client of etcd.
 CLIENT = ClientFiles(f"{PKI}/etcd/ca.crt", f"{PKI}/apiserver-etcd-client.crt", f"{PKI}/apiserver-etcd-client.key")
 # Flags that depend on etcd's release series. Later series get the flags of 3.6.
@@ -48,11 +48,11 @@ def build_stacked_etcd(site: Site) -> None:
         members = site._replace(hosts=tuple(member.name for member in reversed(site.nodes[: count + 1])))
         state = {"initial-cluster-state": "existing"} if count else {}
         write_kubeadm_manifest(site, node, {"initial-cluster": members.initial_cluster()} | state)
-    for _ in attempts(RESTART_TIMEOUT):
+    for _ in attempts(RESTART_SECONDS):
         containers = _running_containers(site)
         if all(container and container != first_containers[host] for host, container in containers.items()):
             return
-    raise LabError(f"lab {site.lab.name}: kubeadm: no new etcd containers started within {RESTART_TIMEOUT} s")
+    raise LabError(f"lab {site.lab.name}: kubeadm: no new etcd containers started within {RESTART_SECONDS} s")
 
 
 def _running_containers(site: Site) -> dict[str, str]:

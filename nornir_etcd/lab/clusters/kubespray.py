@@ -9,7 +9,7 @@ from itertools import product
 from typing import NamedTuple
 
 from nornir_etcd.lab.certificates import CertificatePaths
-from nornir_etcd.lab.clusters.site import HEALTH_TIMEOUT, ClientFiles, Site
+from nornir_etcd.lab.clusters.site import HEALTH_SECONDS, ClientFiles, Site
 from nornir_etcd.lab.machine import read_template
 from nornir_etcd.lab.node import Node
 
@@ -86,7 +86,7 @@ def run_playbook(site: Site, inventory: Inventory = DEFAULTS) -> None:
         if (node.name, service) in changed:
             save = f"{CLIENT.for_host(node.name).etcdctl} snapshot save $folder/snapshot.db"
             node.run(f"folder=/var/backups/etcd-$(date +%F_%T) && mkdir -p -m 600 $folder && {save}")
-            node.run(f"systemctl restart {service}", timeout=HEALTH_TIMEOUT)
+            node.run(f"systemctl restart {service}", timeout=HEALTH_SECONDS)
 
 
 def _install_binaries(site: Site, inventory: Inventory) -> set[str]:

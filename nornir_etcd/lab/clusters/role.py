@@ -20,9 +20,9 @@ PKI = "/etc/kubernetes/pki"
 # The certificate that members and clients share.
 CLIENT = ClientFiles(f"{PKI}/ca.pem", f"{PKI}/etcd.pem", f"{PKI}/etcd-key.pem")
 # The certificates are valid for a hundred years, as is usual with cfssl.
-LIFE = "876000h"
-PROFILE = {"usages": ["signing", "key encipherment", "server auth", "client auth"], "expiry": LIFE}
-CA_CONFIG = {"signing": {"default": {"expiry": LIFE}, "profiles": {"kubernetes": PROFILE}}}
+CERTIFICATE_LIFETIME = "876000h"
+PROFILE = {"usages": ["signing", "key encipherment", "server auth", "client auth"], "expiry": CERTIFICATE_LIFETIME}
+CA_CONFIG = {"signing": {"default": {"expiry": CERTIFICATE_LIFETIME}, "profiles": {"kubernetes": PROFILE}}}
 SUBJECT = {
     "names": [{"C": "CN", "ST": "BeiJing", "L": "BeiJing", "O": "k8s", "OU": "System"}],
     "key": {"algo": "rsa", "size": 2048},
@@ -51,7 +51,7 @@ def _create_certificates(directory: Path, addresses: list[str]) -> None:
     directory.mkdir(parents=True, mode=0o755)
     requests: dict[str, dict[str, Any]] = {
         "ca-config": CA_CONFIG,
-        "ca-csr": {"CN": "kubernetes", "ca": {"expiry": LIFE}} | SUBJECT,
+        "ca-csr": {"CN": "kubernetes", "ca": {"expiry": CERTIFICATE_LIFETIME}} | SUBJECT,
         "etcd-csr": {"CN": "etcd", "hosts": ["127.0.0.1", *addresses]} | SUBJECT,
     }
     for name, request in requests.items():

@@ -15,7 +15,7 @@ from nornir_etcd.lab.node import Node
 from nornir_etcd.lab.provision import ETCD_IMAGE
 from nornir_etcd.lab.registry_storage import PROGRAM_DIRECTORY, RegistryStorage
 
-HEALTH_TIMEOUT = 60
+HEALTH_SECONDS = 60
 
 
 class ClientFiles(NamedTuple):
@@ -85,7 +85,7 @@ class Site(NamedTuple):
     def run_on_all(self, command: str) -> None:
         """Run a shell command on all hosts at once."""
         with ThreadPoolExecutor() as pool:
-            list(pool.map(lambda node: node.run(command, timeout=HEALTH_TIMEOUT), self.nodes))
+            list(pool.map(lambda node: node.run(command, timeout=HEALTH_SECONDS), self.nodes))
 
     def await_health(self, etcdctl: str) -> None:
         """Wait until every host has a healthy member.
@@ -97,12 +97,12 @@ class Site(NamedTuple):
             LabError: a member is missing or not healthy in time.
         """
         command = f"{etcdctl} --command-timeout=2s endpoint health --cluster -w json"
-        for _ in attempts(HEALTH_TIMEOUT):
+        for _ in attempts(HEALTH_SECONDS):
             health = self.nodes[0].run(command, check=False)
             if health.returncode == 0 and len(json.loads(health.stdout)) == len(self.nodes):
                 return
         last_line = "; ".join((health.stderr or health.stdout).strip().splitlines()[-1:])
-        raise LabError(f"lab {self.lab.name}: the cluster is not healthy after {HEALTH_TIMEOUT} s: {last_line}")
+        raise LabError(f"lab {self.lab.name}: the cluster is not healthy after {HEALTH_SECONDS} s: {last_line}")
 
 
 def start_flags(initial_cluster: str) -> dict[str, str]:

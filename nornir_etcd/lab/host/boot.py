@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 # The directories that are created in /run at each boot, with their modes.
-RUN = {"sshd": 0o755, "lock": 0o1777, "containerd": 0o711}
+RUN_DIRECTORIES = {"sshd": 0o755, "lock": 0o1777, "containerd": 0o711}
 SYSTEMD = "/lib/systemd/systemd"
 DEVICES = ("full", "null", "random", "tty", "urandom", "zero")
 DEVICE_LINKS = {
@@ -38,9 +38,9 @@ SYS_MOUNT_SETATTR = 442
 AT_FDCWD = -100
 AT_RECURSIVE = 0x8000
 MOUNT_ATTR_RDONLY = 1
-NETWORK_TIMEOUT = 30
-SHUTDOWN_TIMEOUT = 10
-REBOOTED = 133  # This exit code makes power.py switch the host on again.
+NETWORK_SECONDS = 30
+SHUTDOWN_SECONDS = 10
+REBOOT_EXIT_CODE = 133  # This exit code makes power.py switch the host on again.
 
 
 def main() -> None:
@@ -69,12 +69,12 @@ def main() -> None:
 def _shut_down(*_: object) -> None:
     """Send SIGTERM to all processes of the host, and exit for a reboot. The kernel kills any that are left."""
     os.kill(-1, signal.SIGTERM)
-    deadline = time.monotonic() + SHUTDOWN_TIMEOUT
+    deadline = time.monotonic() + SHUTDOWN_SECONDS
     with contextlib.suppress(ChildProcessError):
         while time.monotonic() < deadline:
             if os.waitpid(-1, os.WNOHANG) == (0, 0):
                 time.sleep(0.02)
-    os._exit(REBOOTED)
+    os._exit(REBOOT_EXIT_CODE)
 
 
 def _mount_all(root: str, mounts: list[tuple[str, str, str]], cgroup: str) -> None:
@@ -106,7 +106,7 @@ def _mount_all(root: str, mounts: list[tuple[str, str, str]], cgroup: str) -> No
     _mount("--move", ".", "/")  # like switch_root(8)
     os.chroot(".")
     os.chdir("/")
-    for name, mode in RUN.items():
+    for name, mode in RUN_DIRECTORIES.items():
         Path("/run", name).mkdir()
         Path("/run", name).chmod(mode)
 
@@ -191,10 +191,10 @@ def _enter_cgroup(root: str, cgroup: str) -> None:
 
 def _become_systemd() -> None:
     """Wait until the host has its network interface, then replace this process with systemd."""
-    deadline = time.monotonic() + NETWORK_TIMEOUT
+    deadline = time.monotonic() + NETWORK_SECONDS
     while "eth0" not in Path("/proc/net/route").read_text(encoding="ascii"):
         if time.monotonic() > deadline:
-            raise OSError(f"eth0 did not appear within {NETWORK_TIMEOUT} s")
+            raise OSError(f"eth0 did not appear within {NETWORK_SECONDS} s")
         time.sleep(0.01)
     # systemd must know that it is in a container. Otherwise its shutdown makes the file systems read-only, which the
     # host shares with the machine. This file is for programs that do not inherit the variable `container`

@@ -15,7 +15,7 @@ CRI_DOCKERD_SOCKET = "/run/cri-dockerd.sock"
 LAB_RUN = "/run/nornir-etcd-lab"
 GATEWAY_SOCKET = f"{LAB_RUN}/cri.sock"
 DELAY_FILE = "/var/lib/kubelet/lab-delay"
-PULL_TIMEOUT = 300
+PULL_SECONDS = 300
 
 
 class RuntimeCallError(Exception):
@@ -62,7 +62,7 @@ def call_cri(
 def pull_cri_image(image: str) -> str:
     """Pull an image, and return its reference. A failure is logged, too."""
     try:
-        return str(call_cri("PullImage", {"image": {"image": image}}, timeout=PULL_TIMEOUT)["imageRef"])
+        return str(call_cri("PullImage", {"image": {"image": image}}, timeout=PULL_SECONDS)["imageRef"])
     except RuntimeCallError as error:
         problem = f"err={go_quote(str(error))} image={go_quote(image)}"
         klog("remote_image.go:250", f'"PullImage from image service failed" {problem}')

@@ -21,7 +21,7 @@ DOCKER_SOCKET = "/run/docker.sock"
 API = "/v1.41"
 _GRPC_CODES = {404: "NotFound", 400: "InvalidArgument", 409: "AlreadyExists"}
 # Seconds between SIGTERM and SIGKILL for a sandbox.
-SANDBOX_GRACE = 10
+SANDBOX_GRACE_SECONDS = 10
 Json = dict[str, Any]
 
 
@@ -137,7 +137,7 @@ class _CriMethods(NamedTuple):
             return self._create_or_replace(name, body)
 
     def stop_pod_sandbox(self, request: Json) -> None:
-        self.stop_container({"containerId": request["podSandboxId"], "timeout": SANDBOX_GRACE})
+        self.stop_container({"containerId": request["podSandboxId"], "timeout": SANDBOX_GRACE_SECONDS})
 
     def remove_pod_sandbox(self, request: Json) -> None:
         for container in (*self._list_by_type(docker.CONTAINER, {"filter": request}), {"id": request["podSandboxId"]}):

@@ -33,10 +33,10 @@ from nornir_etcd.lab.host.static_pod import HostPod, PodError, parse_pod
 
 # The lab creates this file to remove all Pods at once. The kubelet deletes it when that is done.
 WIPE_FILE = Path(LAB_RUN) / "wipe"
-PERIOD = 0.25
-MIRROR_PERIOD = 1.0
+SYNC_SECONDS = 0.25
+MIRROR_SYNC_SECONDS = 1.0
 # Seconds between removals of containers without a Pod (a real kubelet removes them every minute).
-COLLECT_AFTER = 60.0
+CLEANUP_SECONDS = 60.0
 
 
 def main() -> None:
@@ -65,16 +65,16 @@ class LabKubelet:
                 if WIPE_FILE.exists():
                     self._wipe()
                 self._sync()
-                if time.monotonic() >= self._last_cleanup + COLLECT_AFTER:
+                if time.monotonic() >= self._last_cleanup + CLEANUP_SECONDS:
                     self._remove_old_sandboxes()
             except (RuntimeCallError, OSError) as error:
                 klog("kubelet.go:2500", f'"Skipping pod synchronization" err={go_quote(str(error))}')
                 time.sleep(1)
-            time.sleep(PERIOD)
+            time.sleep(SYNC_SECONDS)
 
     def _create_mirrors(self) -> None:
         while True:
-            time.sleep(MIRROR_PERIOD)
+            time.sleep(MIRROR_SYNC_SECONDS)
             for worker in self._workers.copy().values():
                 if worker.has_begun and not worker.stopping.is_set():
                     self._mirrors.create(worker.pod)

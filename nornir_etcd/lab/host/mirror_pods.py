@@ -12,9 +12,9 @@ from nornir_etcd.lab.host.cri_client import go_quote, klog
 from nornir_etcd.lab.host.static_pod import HostPod
 
 PORT = 6443
-HANDSHAKE_TIMEOUT = 10.0
+HANDSHAKE_SECONDS = 10.0
 """Seconds for a TLS handshake (TLSHandshakeTimeout in client-go)."""
-REQUEST_TIMEOUT = 60.0
+REQUEST_SECONDS = 60.0
 """Time limit for a response from the API server.
 
 A real kubelet sets no limit, but an API server answers a write within 34 s, and any request within 60 s.
@@ -69,10 +69,10 @@ def _request(method: str, pod: HostPod, path: str, body: str = "") -> int:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
-    connection = http.client.HTTPSConnection("127.0.0.1", PORT, timeout=HANDSHAKE_TIMEOUT, context=context)
+    connection = http.client.HTTPSConnection("127.0.0.1", PORT, timeout=HANDSHAKE_SECONDS, context=context)
     try:
         connection.connect()
-        connection.sock.settimeout(REQUEST_TIMEOUT)
+        connection.sock.settimeout(REQUEST_SECONDS)
         connection.request(method, f"/api/v1/namespaces/{pod.namespace}/pods{path}", body)
         return connection.getresponse().status
     except (OSError, http.client.HTTPException):

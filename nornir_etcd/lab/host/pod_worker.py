@@ -14,19 +14,19 @@ from nornir_etcd.lab.host.probes import Prober
 from nornir_etcd.lab.host.static_pod import HostPod, PodError, container_config, sandbox_config
 
 # A real kubelet lists the runtime's containers once a second; this one does so twice.
-PERIOD = 0.5
+SYNC_SECONDS = 0.5
 # The back-off for crash loops and image pulls starts at 10 s and doubles up to 5 min (pkg/kubelet/kubelet.go). The
 # first restart is not delayed.
-BACKOFF = 10.0
-MAX_BACKOFF = 300.0
+BACKOFF_SECONDS = 10.0
+MAX_BACKOFF_SECONDS = 300.0
 # The pause after a failed mount or CRI call. A real kubelet waits for up to 2 min.
-RETRY = 1.0
-START_TIMEOUT = 60.0
+RETRY_SECONDS = 1.0
+START_SECONDS = 60.0
 
 
 def next_backoff(pause: float) -> float:
     """Return the next back-off in seconds: the initial value after 0, then twice `pause`, up to the maximum."""
-    return min(MAX_BACKOFF, pause * 2 or BACKOFF)
+    return min(MAX_BACKOFF_SECONDS, pause * 2 or BACKOFF_SECONDS)
 
 
 def check_volume(path: str, volume_type: str) -> str | None:
@@ -81,12 +81,12 @@ class PodWorker(threading.Thread):
         self._mirrors.delete_outdated(self.pod)
         self.has_begun = True
         while not self.stopping.is_set():
-            pause = PERIOD
+            pause = SYNC_SECONDS
             try:
                 self._sync()
             except (RuntimeCallError, PodError) as error:
                 self._log_problem(error)
-                pause = error.pause if isinstance(error, DelayedError) else RETRY
+                pause = error.pause if isinstance(error, DelayedError) else RETRY_SECONDS
             self.stopping.wait(pause)
         self._terminate()
 
@@ -118,8 +118,8 @@ class PodWorker(threading.Thread):
         if not self.stopping.is_set():
             config = container_config(self.pod, latest["metadata"]["attempt"] + 1 if latest else 0, image_id)
             request = {"podSandboxId": sandbox_id, "config": config, "sandboxConfig": sandbox}
-            container_id = call_cri("CreateContainer", request, timeout=START_TIMEOUT)["containerId"]
-            call_cri("StartContainer", {"containerId": container_id}, timeout=START_TIMEOUT)
+            container_id = call_cri("CreateContainer", request, timeout=START_SECONDS)["containerId"]
+            call_cri("StartContainer", {"containerId": container_id}, timeout=START_SECONDS)
 
     def _list_newest_first(self, method: str, key: str) -> list[dict[str, Any]]:
         """List the containers or sandboxes of this Pod, newest first."""
@@ -139,11 +139,11 @@ class PodWorker(threading.Thread):
         Path(self.pod.directory).mkdir(mode=0o750, parents=True, exist_ok=True)
         hosts = "# Kubernetes-managed hosts file (host network).\n" + Path("/etc/hosts").read_text(encoding="utf-8")
         Path(self.pod.directory, "etc-hosts").write_text(hosts, encoding="utf-8")
-        return call_cri("RunPodSandbox", {"config": config}, timeout=START_TIMEOUT)["podSandboxId"], config
+        return call_cri("RunPodSandbox", {"config": config}, timeout=START_SECONDS)["podSandboxId"], config
 
     def _stop_sandboxes(self, sandboxes: list[dict[str, Any]]) -> None:
         for sandbox in sandboxes:
-            call_cri("StopPodSandbox", {"podSandboxId": sandbox["id"]}, timeout=START_TIMEOUT)
+            call_cri("StopPodSandbox", {"podSandboxId": sandbox["id"]}, timeout=START_SECONDS)
 
     def _back_off(self, container_id: str) -> None:
         """Raise DelayedError if the pause after the last crash is not over."""

@@ -17,7 +17,7 @@ import sys
 PR_SET_CHILD_SUBREAPER = 36
 # The exit statuses of an init that mean a reboot: SIGHUP from the kernel, or the exit code 133 from boot.py and from
 # systemd without CAP_SYS_BOOT.
-REBOOTED = (-signal.SIGHUP, 133)
+REBOOT_STATUSES = (-signal.SIGHUP, 133)
 
 
 def main() -> None:
@@ -31,7 +31,7 @@ def main() -> None:
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # the init becomes a child of this process
     exit_code = subprocess.run(boot, check=False).returncode
     os.write(writer, bytes([exit_code % 256]))
-    if exit_code == 0 and os.waitstatus_to_exitcode(os.wait()[1]) in REBOOTED:
+    if exit_code == 0 and os.waitstatus_to_exitcode(os.wait()[1]) in REBOOT_STATUSES:
         subprocess.run(restart, check=False)
 
 

@@ -24,7 +24,7 @@ from nornir_etcd.util import yaml_writer
 CONFIG = "/root/kubeadm.yaml"
 """The path of kubeadm's configuration file on each host."""
 # kubeadm's own limit is four minutes for each thing that it waits for.
-KUBEADM_TIMEOUT = 600
+KUBEADM_SECONDS = 600
 # kubeadm's preflight checks that a lab host may fail: it has the machine's kernel, cores and swap, forwards no packets,
 # and may already run an external etcd.
 IGNORED_CHECKS = """[SystemVerification, NumCPU, Swap, FileContent--proc-sys-net-ipv4-ip_forward,
@@ -90,7 +90,7 @@ def run_kubeadm(node: Node, arguments: str) -> str:
     Raises:
         LabError: it failed. The message has its errors, which are rarely its last lines.
     """
-    process = node.run(f"kubeadm {arguments}", check=False, timeout=KUBEADM_TIMEOUT)
+    process = node.run(f"kubeadm {arguments}", check=False, timeout=KUBEADM_SECONDS)
     if process.returncode != 0:
         errors = re.findall(r"^\s*((?:\[ERROR|error).*)", process.stdout + process.stderr, re.MULTILINE)
         reason = "; ".join(errors) or f"exit code {process.returncode}"

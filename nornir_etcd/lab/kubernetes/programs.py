@@ -11,18 +11,18 @@ from nornir_etcd.lab import debian
 from nornir_etcd.lab.machine import LabError, run_program
 from nornir_etcd.lab.registry_storage import PROGRAM_DIRECTORY, RegistryStorage
 
-VARIABLE = "LAB_KUBERNETES"
+FOLDER_VARIABLE = "LAB_KUBERNETES"
 """The environment variable that names the folder, for the command line and for the tests."""
 RELEASE = "1.34.3"
 """The Kubernetes release that is installed if the user names no folder."""
-ON_HOSTS = ("kubeadm", "kubectl", "kubelet")
-IN_IMAGES = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+HOST_BINARIES = ("kubeadm", "kubectl", "kubelet")
+IMAGE_BINARIES = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 INSTALLERS = ("micromamba", "conda")
 # Seconds to download and unpack 600 MB.
-INSTALL_TIMEOUT = 1200
+INSTALL_SECONDS = 1200
 
 
-class Programs(NamedTuple):
+class KubernetesBinaries(NamedTuple):
     """A folder with all Kubernetes binaries that a lab needs, and their version, such as v1.34.3."""
 
     folder: Path
@@ -30,7 +30,7 @@ class Programs(NamedTuple):
 
     def add_images(self, storage: RegistryStorage) -> None:
         """Add an image for each component of the control plane to a registry."""
-        for name in IN_IMAGES:
+        for name in IMAGE_BINARIES:
             program = self.folder / name
             files = {f"{PROGRAM_DIRECTORY}/{name}": program} | _libraries(program)
             storage.add_image(name, self.version, files, [name])
@@ -38,13 +38,13 @@ class Programs(NamedTuple):
         listing = run_program(
             str(self.folder / "kubeadm"), "config", "images", "list", "--kubernetes-version", self.version
         )
-        for tag in re.findall(rf"/{debian.PAUSE}:(\S+)", listing.stdout):
-            storage.add_tag(debian.PAUSE, debian.PAUSE_TAG, tag)
+        for tag in re.findall(rf"/{debian.PAUSE_REPOSITORY}:(\S+)", listing.stdout):
+            storage.add_tag(debian.PAUSE_REPOSITORY, debian.PAUSE_TAG, tag)
 
     def copy_for_hosts(self, directory: Path) -> None:
         """Create a directory with the binaries that run outside containers: kubeadm, kubectl and kubelet."""
         directory.mkdir()
-        for name in ON_HOSTS:
+        for name in HOST_BINARIES:
             program = (self.folder / name).resolve()
             try:
                 os.link(program, directory / name)
@@ -52,16 +52,16 @@ class Programs(NamedTuple):
                 shutil.copy2(program, directory)
 
 
-def find_programs(folder: Path | None = None) -> Programs:
+def find_programs(folder: Path | None = None) -> KubernetesBinaries:
     """Return the Kubernetes binaries in a folder. Without a folder, use the cache, and install them there if needed.
 
     Raises:
         LabError: a program is missing or does not run, or they could not be installed.
     """
     folder = folder or _install()
-    if missing := [name for name in (*ON_HOSTS, *IN_IMAGES) if not os.access(folder / name, os.X_OK)]:
+    if missing := [name for name in (*HOST_BINARIES, *IMAGE_BINARIES) if not os.access(folder / name, os.X_OK)]:
         raise LabError(f"lab: {folder}: no executable {', '.join(missing)}; name a folder with Kubernetes' programs")
-    return Programs(folder, run_program(str(folder / "kubeadm"), "version", "--output=short").stdout.strip())
+    return KubernetesBinaries(folder, run_program(str(folder / "kubeadm"), "version", "--output=short").stdout.strip())
 
 
 def _install() -> Path:
@@ -70,7 +70,7 @@ def _install() -> Path:
     if folder is None:
         raise LabError(
             "lab: the programs of Kubernetes are missing: install micromamba or conda, "
-            f"or set {VARIABLE} to a folder with {', '.join((*ON_HOSTS, *IN_IMAGES))}"
+            f"or set {FOLDER_VARIABLE} to a folder with {', '.join((*HOST_BINARIES, *IMAGE_BINARIES))}"
         )
     return folder
 
@@ -95,7 +95,7 @@ def install_packages(name: str, packages: list[str]) -> Path | None:
         unfinished = cached.with_name(f"{cached.name}.new")
         shutil.rmtree(unfinished, ignore_errors=True)
         options = ["--yes", "--quiet", f"--prefix={unfinished}", "--override-channels", "--channel=conda-forge"]
-        run_program(installer, "create", *options, *packages, timeout=INSTALL_TIMEOUT)
+        run_program(installer, "create", *options, *packages, timeout=INSTALL_SECONDS)
         unfinished.rename(cached)
     return cached / "bin"
 

@@ -48,7 +48,7 @@ class HostOutput(dict[str, CommandOutput]):
         return Unknown(f"{subject} could not be read: {reason}" if subject else reason)
 
 
-def packed(script: str) -> str:
+def with_packed_output(script: str) -> str:
     """Wrap a script so that its output is sent in few packets, compressed if the host has gzip.
 
     Otherwise, each of several hundred lines is a packet, which sshd encrypts and paramiko decrypts. Also, a new TCP
@@ -58,7 +58,7 @@ def packed(script: str) -> str:
     return f"{{\n{script}\n}} | {pack}"
 
 
-def unpacked(stdout: bytes) -> str:
+def unpack_output(stdout: bytes) -> str:
     """Decompress the output of a `with_packed_output` script as far as it arrived. Damaged output becomes empty."""
     if stdout.startswith(_GZIP_MARK):
         try:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from nornir_etcd.model.kubespray import certificate_patterns, host_of
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.paths import key_beside
-from nornir_etcd.observe.scripts.answer import split, unpacked
+from nornir_etcd.observe.scripts.answer import split, unpack_output
 from nornir_etcd.observe.scripts.survey import Survey
 
 
@@ -23,7 +23,7 @@ def parse_search(survey: Survey, host: str, stdout: bytes, times: tuple[float, f
     served = survey.paths.certificate
     if not certificate_patterns(served):
         return survey.parse(host, stdout, times)
-    texts = [name.removeprefix("text:") for name in split(unpacked(stdout), survey.token)]
+    texts = [name.removeprefix("text:") for name in split(unpack_output(stdout), survey.token)]
     matches = sorted(path for path in texts if host_of(path, served))
     observation = survey._replace(paths=survey.paths.with_certificates(matches)).parse(host, stdout, times)
     return replace(observation, certificates=tuple(path for path in matches if observation.has(key_beside(path))))

@@ -12,7 +12,7 @@ from nornir_etcd.etcd.urls import PORTS
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.util.shell_scripts import load_scripts
 
-MOST = 100
+MAX_SOCKETS = 100
 """Maximum number of sockets to read: each port has one for each address."""
 
 _LISTENING_SOCKET = (
@@ -24,15 +24,15 @@ _PROCESS = r"(?m)^/proc/(\d{1,10})/comm:etcd$"
 _IPV4_BYTES = 4
 
 
-def functions() -> str:
+def shell_functions() -> str:
     """Return a script that defines the shell functions of `IDENTITY`, `ports` and `names_of`."""
     hex_ports = "|".join(f"{port:04X}" for port in PORTS)
     return load_scripts(*IDENTITY, "observe/scripts/listeners.sh", hex_ports=hex_ports)
 
 
-def ask_ports() -> str:
+def ports_script() -> str:
     """Return a script that only lists the sockets on etcd's ports, with their processes."""
-    return f"{functions()}\nports"
+    return f"{shell_functions()}\nports"
 
 
 def parse_listeners(text: str) -> tuple[Listener, ...]:
@@ -49,7 +49,7 @@ def parse_listeners(text: str) -> tuple[Listener, ...]:
             listener = listener._replace(pid=pid, uid=int(uid or -1), process=process, cgroup=cgroup)
         if owner or not has_later or inode in open_later:
             listeners.append(listener)
-    return tuple(sorted(listeners, key=lambda listener: (listener.port, listener.address))[:MOST])
+    return tuple(sorted(listeners, key=lambda listener: (listener.port, listener.address))[:MAX_SOCKETS])
 
 
 def without_ended_etcd(listeners: tuple[Listener, ...], etcds: str) -> tuple[Listener, ...]:

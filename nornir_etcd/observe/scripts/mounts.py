@@ -4,8 +4,8 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-from nornir_etcd.deployment.files.process import unescaped
-from nornir_etcd.model.machine import FSTAB, Disks, DiskUnit, Mounted, MountEntry
+from nornir_etcd.deployment.files.process import decode_octal_escapes
+from nornir_etcd.model.machine import FSTAB, Disks, DiskUnit, MountedFileSystem, MountEntry
 
 _MOUNT = r"(?m)^mount \d+ \d+ (\S+) (\S+) (/\S*)(?: \S+){1,9}? - (\S+) (\S*)"
 _OPTIONS = r"noauto|nofail|_netdev|r?bind|subvol=.*|x-systemd\.(?:automount|(?:wanted|required)-by=.*)"
@@ -17,12 +17,14 @@ def parse_disks(text: str, above: str) -> Disks:
     real = {path: target for target, path in re.findall(r"(?m)^(/[^|\n]*)\|(/[^|\n]*)$", above)}
     real |= {path: target for _, path, target in paths if target}
     missing = frozenset(path for code, path, _ in paths if code == "1")
-    swaps = map(unescaped, re.findall(r"(?m)^/proc/swaps:(/\S+)", text))
+    swaps = map(decode_octal_escapes, re.findall(r"(?m)^/proc/swaps:(/\S+)", text))
     program = re.search(r"(?m)/exe -> (/.*)$", text)
     wal = re.search(r"(?m)^l[^>\n]*> (/.*)/[0-9a-f-]{33}\.wal$", text)
     return Disks(
         mounted=tuple(
-            Mounted(unescaped(path), unescaped(source), kind, device, unescaped(root))
+            MountedFileSystem(
+                decode_octal_escapes(path), decode_octal_escapes(source), kind, device, decode_octal_escapes(root)
+            )
             for device, root, path, kind, source in re.findall(_MOUNT, text)
         ),
         fstab=tuple(
@@ -40,7 +42,7 @@ def parse_disks(text: str, above: str) -> Disks:
 def _parse_fstab(text: str) -> Iterator[MountEntry]:
     """Yield the lines of fstab(5). systemd accepts a line that ends after the mount point."""
     for line in re.findall(rf"(?m)^{FSTAB}:(.*)$", text):
-        source, path, kind, options, *_ = [*map(unescaped, line.split()), "", "", "", ""]
+        source, path, kind, options, *_ = [*map(decode_octal_escapes, line.split()), "", "", "", ""]
         if path and not source.startswith("#"):
             yield MountEntry(_device_path(source), path, kind, _relevant_options(options))
 

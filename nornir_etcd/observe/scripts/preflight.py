@@ -41,7 +41,7 @@ TOOLS = (
 PROBE_SECONDS = 2
 """Time limit for one probe of a peer's port: enough to resend the SYN packet once, after 1 s (RFC 6298)."""
 
-RUNS_ETCD = 3
+RUNS_ETCD_EXIT_CODE = 3
 """The exit code with which the script reports that it did not ask for the runtime's name, because etcd runs."""
 
 SOCKETS = {
@@ -70,7 +70,7 @@ def host_details_script(paths: Layout, runtime: Runtime) -> str:
         leftovers=f"{paths.kube_base_dir}/tmp",  # noqa: S108 - kubeadm's own folder
         peer_port=PEER_PORT,
         probe_seconds=PROBE_SECONDS,
-        runs_etcd=RUNS_ETCD,
+        runs_etcd=RUNS_ETCD_EXIT_CODE,
     )
     return f"{functions}\nask_name() {{ {runtime.ask_name}; }}"
 
@@ -109,7 +109,7 @@ def parse_host_details(
     return HostDetails(
         offset=clock_offset(output["clock"].stdout, output["ended"].stdout, times) if times else NOT_READ,
         missing_tools=output.read("tools", _lines),
-        runtime=None if output["runtime"].code == RUNS_ETCD else output.read("runtime", runtime.parse_name),
+        runtime=None if output["runtime"].code == RUNS_ETCD_EXIT_CODE else output.read("runtime", runtime.parse_name),
         sockets=output.read("sockets", _lines),
         digests=output.read("images", runtime.parse_digests),
         kubelets=output.read("kubelets", lambda text: tuple(map(_parse_kubelet, _lines(text)))),

@@ -12,18 +12,18 @@ from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.machine import Starter
 from nornir_etcd.model.observation import Listener, Process
 from nornir_etcd.observe.scripts import boot
-from nornir_etcd.settings.addresses import ip
+from nornir_etcd.settings.addresses import parse_ip
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.shell_scripts import load_scripts
 
 FUNCTIONS = "observe/scripts/processes.sh"
 ANY_ETCD = (*IDENTITY, FUNCTIONS, "observe/scripts/any_etcd.sh")
 """The files with the functions that show all etcds of a host."""
-OF_A_MEMBER = frozenset({"initial-advertise-peer-urls", "listen-peer-urls"})
+MEMBER_FLAGS = frozenset({"initial-advertise-peer-urls", "listen-peer-urls"})
 """With one of these flags, a program such as etcd-events or etcd3 is an etcd, and not a tool for it."""
 
 
-class EtcdProcess(NamedTuple):
+class ObservedProcess(NamedTuple):
     """A running etcd process that is a member of any cluster, whether that is in the inventory or not."""
 
     pid: int
@@ -59,14 +59,14 @@ def processes_script() -> str:
     return f"{load_scripts(*ANY_ETCD, boot.FUNCTIONS)}\nshow_etcds"
 
 
-def parse_processes(text: str) -> list[EtcdProcess]:
+def parse_processes(text: str) -> list[ObservedProcess]:
     """Parse the etcd processes in a script's output. Skip proxies and gateways, which have no vote and no data."""
     _, *pieces = re.split(r"(?m)^process (\d{1,10})\n", text)
     processes = (_parse_process(int(pid), block) for pid, block in zip(pieces[::2], pieces[1::2], strict=True))
     return [process for process in processes if process is not None]
 
 
-def _parse_process(pid: int, block: str) -> EtcdProcess | None:
+def _parse_process(pid: int, block: str) -> ObservedProcess | None:
     lines = defaultdict[str, list[str]](list)
     for line in block.split("\n"):
         kind, _, value = line.partition(" ")
@@ -80,15 +80,15 @@ def _parse_process(pid: int, block: str) -> EtcdProcess | None:
     except ValueError as error:
         problem = str(error)
     is_proxy = arguments[:1] in (["gateway"], ["grpc-proxy"]) or flags.get("proxy", "off") != "off"
-    is_etcd = binary == "etcd" or not OF_A_MEMBER.isdisjoint(flags)
+    is_etcd = binary == "etcd" or not MEMBER_FLAGS.isdisjoint(flags)
     if not is_etcd or is_proxy or "version" in flags or binary.startswith(("etcdctl", "etcdutl")):
         return None
     starter = next(iter(boot.parse_starters(block)), None)
     mounts = process_mounts(lines["own"], lines["host"])
-    return EtcdProcess(pid, flags, starter, mounts, problem, bool(lines["network"]), "".join(lines["started"]))
+    return ObservedProcess(pid, flags, starter, mounts, problem, bool(lines["network"]), "".join(lines["started"]))
 
 
-def with_published(listeners: Iterable[Listener], processes: Iterable[EtcdProcess]) -> tuple[Listener, ...]:
+def with_published(listeners: Iterable[Listener], processes: Iterable[ObservedProcess]) -> tuple[Listener, ...]:
     """Return the listeners, with the ports that a proxy publishes for a container attributed to the etcd in it."""
     published = [
         process
@@ -105,7 +105,7 @@ def with_published(listeners: Iterable[Listener], processes: Iterable[EtcdProces
     )
 
 
-def process_at(address: str, processes: Iterable[EtcdProcess], listeners: Iterable[Listener]) -> Process | None:
+def process_at(address: str, processes: Iterable[ObservedProcess], listeners: Iterable[Listener]) -> Process | None:
     """Return the etcd that listens at a member's address; None if there is none, or it is unclear which one does.
 
     Members of other clusters may use the same ports at other addresses of the host, and on loopback.
@@ -128,8 +128,8 @@ def holders_at(address: str, listeners: Iterable[Listener]) -> set[int]:
 
 
 def _answers_at(address: str, listener: Listener) -> bool:
-    bound = ip(listener.address)
+    bound = parse_ip(listener.address)
     bound = getattr(bound, "ipv4_mapped", None) or bound
     if bound is None:
         return False
-    return bound.is_unspecified or (bound == ip(address) if ip(address) else not bound.is_loopback)
+    return bound.is_unspecified or (bound == parse_ip(address) if parse_ip(address) else not bound.is_loopback)

@@ -5,8 +5,8 @@ import re
 
 from nornir_etcd.deployment.files.invocation import Invocation
 from nornir_etcd.model.paths import Layout
-from nornir_etcd.model.rows import Rows
-from nornir_etcd.model.start import LastStart, Stamp
+from nornir_etcd.model.rows import ScriptRows
+from nornir_etcd.model.start import FileStamp, LastStart
 from nornir_etcd.observe.scripts.preflight import clock_bounds
 from nornir_etcd.util.shell_scripts import load_scripts
 
@@ -30,7 +30,7 @@ def start_script(paths: Layout) -> str:
 
 def parse_start(text: str) -> LastStart:
     """Parse the output of `read_start`. Raise ValueError if it does not show the member's process."""
-    rows = Rows.parse(text)
+    rows = ScriptRows.parse(text)
     started = re.fullmatch(_STARTED, rows.first("started"))
     clock = clock_bounds(started[1]) if started else None
     if started is None or clock is None or not rows.all("word"):
@@ -45,21 +45,21 @@ def parse_start(text: str) -> LastStart:
     return LastStart(int(rows.first("process")), started_at, invocation, _file_stamps(rows), rows)
 
 
-def _file_stamps(rows: Rows) -> dict[str, Stamp | None]:
+def _file_stamps(rows: ScriptRows) -> dict[str, FileStamp | None]:
     """Return inode, size and change time by path; None if absent. A link also counts as changed if its target is."""
     absent = filter(None, (re.search(_ABSENT, error) for error in rows.all("stat:")))
-    stamps: dict[str, Stamp | None] = dict.fromkeys(_normalise_path(match[1]) for match in absent)
+    stamps: dict[str, FileStamp | None] = dict.fromkeys(_normalise_path(match[1]) for match in absent)
     targets = _stamps_of_kind(rows, "file")
     for path, link in _stamps_of_kind(rows, "link").items():
-        target = targets.get(path, Stamp("", 0, 0.0))
+        target = targets.get(path, FileStamp("", 0, 0.0))
         stamps[path] = target._replace(changed_at=max(link.changed_at, target.changed_at))
     return stamps
 
 
-def _stamps_of_kind(rows: Rows, kind: str) -> dict[str, Stamp]:
+def _stamps_of_kind(rows: ScriptRows, kind: str) -> dict[str, FileStamp]:
     matches = filter(None, (re.fullmatch(_STAMP, row) for row in rows.all(kind)))
     return {
-        _normalise_path(match[5]): Stamp(match[1], int(match[2]), float(match[3] + (match[4] or "")))
+        _normalise_path(match[5]): FileStamp(match[1], int(match[2]), float(match[3] + (match[4] or "")))
         for match in matches
     }
 

@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Literal, NamedTuple
 
-from nornir_etcd.deployment.files.pod import SIZE_LIMIT
+from nornir_etcd.deployment.files.pod import MAX_FILE_BYTES
 from nornir_etcd.deployment.files.service import WRAPPERS
 from nornir_etcd.deployment.runtimes import Runtime
 from nornir_etcd.deployment.runtimes.container import Container
@@ -17,13 +17,13 @@ from nornir_etcd.deployment.runtimes.systemd import NO_APISERVER
 from nornir_etcd.etcd.wal import HEAD_BYTES, identify
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener, Process
-from nornir_etcd.model.paths import PURGED, REMOVED, REPLACED, RESTORED, Layout
+from nornir_etcd.model.paths import PURGED_INFIX, REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout
 from nornir_etcd.observe.scripts import listeners, processes, targets
-from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, packed, split, unpacked
+from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, split, unpack_output, with_packed_output
 from nornir_etcd.observe.scripts.boot import boot_script, parse_boot
 from nornir_etcd.observe.scripts.preflight import clock_bounds, host_details_script, parse_host_details
 from nornir_etcd.observe.scripts.start import parse_start, start_script
-from nornir_etcd.settings.addresses import ip
+from nornir_etcd.settings.addresses import parse_ip
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 from nornir_etcd.util.shell_scripts import load_scripts
 
@@ -45,10 +45,10 @@ _ADDRESS = r" inet6? ([0-9a-fA-F.:]+)"
 
 # A data directory that is a mount point may contain lost+found, and the data of a removed member. etcd accepts both: it
 # only warns about unknown names (identifyDataDirOrDie in server/etcdmain/etcd.go).
-_IGNORED_ENTRIES = rf"lost\+found|member(?:{re.escape(REMOVED)}|{re.escape(PURGED)})\d{{8}}T\d{{6}}Z(?:-\d+)?"
-_RESTORE_ENTRIES = (
-    rf"member({re.escape(RESTORED)}|{re.escape(REPLACED)})([\w.-]+)|\.(?:restoring|replay|rehearsal)-[\w.-]+"
+_IGNORED_ENTRIES = (
+    rf"lost\+found|member(?:{re.escape(REMOVED_INFIX)}|{re.escape(PURGED_INFIX)})\d{{8}}T\d{{6}}Z(?:-\d+)?"
 )
+_RESTORE_ENTRIES = rf"member({re.escape(RESTORED_INFIX)}|{re.escape(REPLACED_INFIX)})([\w.-]+)|\.(?:restoring|replay|rehearsal)-[\w.-]+"
 
 
 class Survey(NamedTuple):
@@ -86,21 +86,21 @@ class Survey(NamedTuple):
             token=self.token,
             observed=" ".join(paths.observed),
             texts=" ".join(paths.texts),
-            limit=SIZE_LIMIT + 1,
+            limit=MAX_FILE_BYTES + 1,
             wrappers=" ".join(WRAPPERS),
             unit=paths.unit,
             user=paths.user,
             data=paths.data,
             guard=paths.guard,
-            removed=REMOVED,
-            replaced=REPLACED,
+            removed=REMOVED_INFIX,
+            replaced=REPLACED_INFIX,
             wal_head=HEAD_BYTES,
             # Our own manifests list all flags, and the kubelet applies them, so the process need not be read.
             processes="yes" if paths.foreign or not paths.deploy_mode.is_run_by_kubelet else "",
             is_unlisted="yes" if paths.deploy_mode.is_in_container else "",
             fifths=5 * min(len(self.peers) + 1, 10),
             peers=" ".join(self.peers),
-            address=self.address if ip(self.address) else "",
+            address=self.address if parse_ip(self.address) else "",
         )
         list_containers = f"list_containers() {{\n{runtime.list_containers()}\n}}"
         list_images = f"list_images() {{ {runtime.list_images()}; }}"
@@ -108,8 +108,8 @@ class Survey(NamedTuple):
         survey = "survey"
         if self.host_details:
             survey = f"{boot_script(paths)}\n{start_script(paths)}\n{host_details_script(paths, runtime)}\npreflight"
-        return packed(
-            f"{listeners.functions()}\n{functions}\n{list_containers}\n{list_images}\n{find_member}\n{survey}"
+        return with_packed_output(
+            f"{listeners.shell_functions()}\n{functions}\n{list_containers}\n{list_images}\n{find_member}\n{survey}"
         )
 
     def parse(self, host: str, stdout: bytes, times: tuple[float, float] | None = None) -> HostObservation:
@@ -123,7 +123,7 @@ class Survey(NamedTuple):
         paths = self.paths
         runtime = self.runtime
         peers = self.peers
-        output = split(unpacked(stdout), self.token)
+        output = split(unpack_output(stdout), self.token)
         if not {"uid", "clock", "ended" if self.host_details else "images"} <= output.keys():
             return HostObservation(
                 host=host, error=Unknown(f"{host}: the script that reads the host's state broke off")
@@ -306,8 +306,8 @@ def _data_directory(output: HostOutput, state: FileState | None, paths: Layout) 
         return data
     tokens = [match.groups() for name in names if (match := re.fullmatch(_RESTORE_ENTRIES, name))]
     return data._replace(
-        restored=tuple(token for kind, token in tokens if kind == RESTORED),
-        replaced=tuple(token for kind, token in tokens if kind == REPLACED),
+        restored=tuple(token for kind, token in tokens if kind == RESTORED_INFIX),
+        replaced=tuple(token for kind, token in tokens if kind == REPLACED_INFIX),
         former=tuple(_previous_data_ids(output["former"].stdout)),
     )
 

@@ -1,6 +1,6 @@
 """Parses the list of a member's listening sockets, which `observe.exposure` then reads without a certificate."""
 
-from nornir_etcd.model.exposure import Target
+from nornir_etcd.model.exposure import ExposureTarget
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.model.targets import listening_targets
 from nornir_etcd.observe.scripts import processes
@@ -11,7 +11,7 @@ from nornir_etcd.unknown import Maybe, Unknown
 FUNCTIONS = "observe/scripts/targets.sh"
 
 
-def targets_at(address: str, listeners: Maybe[tuple[Listener, ...]], output: HostOutput) -> tuple[Target, ...]:
+def targets_at(address: str, listeners: Maybe[tuple[Listener, ...]], output: HostOutput) -> tuple[ExposureTarget, ...]:
     """Return the sockets of the process at a member's address; none if it is unclear which process that is."""
     pids = set() if isinstance(listeners, Unknown) else processes.holders_at(address, listeners)
     if len(pids) != 1:
@@ -20,7 +20,7 @@ def targets_at(address: str, listeners: Maybe[tuple[Listener, ...]], output: Hos
     return tuple(parse_targets(output[f"sockets:{pid}"].stdout))
 
 
-def parse_targets(text: str) -> list[Target]:
+def parse_targets(text: str) -> list[ExposureTarget]:
     """Parse the sockets in the output of `show_sockets`. Return none for a container with its own network."""
     running = processes.parse_processes(text)
     if len(running) != 1 or running[0].is_published:

@@ -11,7 +11,7 @@ import hashlib
 from collections.abc import Collection
 from typing import TYPE_CHECKING, NamedTuple
 
-from nornir_etcd.model.apiserver import ApiServer, expected_flags, sees
+from nornir_etcd.model.apiserver import ApiServer, expected_flags, mounts_at_same_path
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
@@ -19,8 +19,8 @@ from nornir_etcd.model.paths import CERTIFICATE_MODE, KEY_MODE, Layout
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.leaf import LeafRequest, apiserver_request
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.endpoints import asks
-from nornir_etcd.plan.apiserver.reliance import apiserver_on, unknown_for_note
+from nornir_etcd.plan.apiserver.endpoints import uses_this_cluster
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, unknown_apiserver_reason
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
@@ -42,7 +42,7 @@ class ApiServers(NamedTuple):
     unready: tuple[str, ...]
 
 
-def request(member: Member) -> LeafRequest:
+def client_certificate_request(member: Member) -> LeafRequest:
     """Return the expected client certificate for the API server on a member's host."""
     return apiserver_request(member.settings.etcd_cert_days, member.settings.etcd_key_type)
 
@@ -66,7 +66,7 @@ def plan_apiserver_files(member: MemberState, content: StoreContent, *, new: boo
     return [Step(member.name, Action.PLACE_APISERVER_FILES, "; ".join(differences))]
 
 
-def apiservers(state: ClusterState, content: StoreContent, scope: Collection[str]) -> ApiServers:
+def plan_apiserver_rotation(state: ClusterState, content: StoreContent, scope: Collection[str]) -> ApiServers:
     """Return the steps that make API servers use the currently trusted CAs, if their manifests differ."""
     hosts = []
     restarts = []
@@ -74,8 +74,8 @@ def apiservers(state: ClusterState, content: StoreContent, scope: Collection[str
     for member in state.members:
         apiserver = apiserver_on(member)
         if isinstance(apiserver, Unknown):
-            unready.append(f"{member.name}: kube-apiserver: {unknown_for_note(member, apiserver)}")
-        elif apiserver is not None and asks(member, apiserver, state):
+            unready.append(f"{member.name}: kube-apiserver: {unknown_apiserver_reason(member, apiserver)}")
+        elif apiserver is not None and uses_this_cluster(member, apiserver, state):
             if reasons := obstacles(apiserver, member.paths, member.host):
                 unready += [f"{member.name}: kube-apiserver: {reason}" for reason in reasons]
                 continue
@@ -97,7 +97,7 @@ def obstacles(apiserver: ApiServer, paths: Layout, host: HostObservation) -> lis
     """Return why the API server on a host could not start with `expected_flags`: a short text for each reason."""
     reasons = []
     for name, path in expected_flags(paths).items():
-        if apiserver.files.get(name) != path and not sees(apiserver, path):
+        if apiserver.files.get(name) != path and not mounts_at_same_path(apiserver, path):
             reasons.append(f"{path} is not mounted into its container")
         if not host.has(path):
             reasons.append(f"{path} is {'absent' if host.lacks(path) else 'of unknown state'}")

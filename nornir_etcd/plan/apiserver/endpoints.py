@@ -33,15 +33,21 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.owners import EndpointsByOwner, Owners, by_owner, endpoint_owners, place_of
-from nornir_etcd.plan.apiserver.reliance import apiserver_on, unknown_for_note
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.apiserver.owners import (
+    EndpointOwners,
+    EndpointsByOwner,
+    endpoint_owners,
+    group_by_owner,
+    parse_endpoint,
+)
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, unknown_apiserver_reason
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Step, Waves
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
 FLAG = "etcd-servers"
-KUBEADM = (
+KUBEADM_ADVICE = (
     "change etcd.external.endpoints in the ConfigMap kubeadm-config too: `kubeadm upgrade` writes the list from it"
 )
 
@@ -87,20 +93,20 @@ class StaleClient(NamedTuple):
         return "; ".join(f"{', '.join(urls)} {text}" for urls, text in texts)
 
 
-def asks(member: Member, apiserver: ApiServer, state: ClusterState) -> bool:
+def uses_this_cluster(member: Member, apiserver: ApiServer, state: ClusterState) -> bool:
     """Whether the API server on a member's host uses this etcd, and not another one."""
     ownership = endpoint_owners(state.cluster, (), state.observation.hosts)
-    return not apiserver.etcd_servers or bool(by_owner(member, apiserver.etcd_servers, ownership).hosts_by_url)
+    return not apiserver.etcd_servers or bool(group_by_owner(member, apiserver.etcd_servers, ownership).hosts_by_url)
 
 
-def gets_all(member: Member, *, requested: bool = False) -> bool:
+def should_use_all_members(member: Member, *, requested: bool = False) -> bool:
     """Whether the API server on a member's host should use all members, by its setting or as `requested`."""
     setting = member.settings.etcd_apiserver_endpoints
     return setting == "all" or (requested and setting != "keep")
 
 
 def stale_client(
-    member: Member, servers: Sequence[str], ownership: Owners, *, all_members: bool = False
+    member: Member, servers: Sequence[str], ownership: EndpointOwners, *, all_members: bool = False
 ) -> StaleClient | None:
     """Return how the endpoints of the API server on a member's host differ from the members; None if they stay.
 
@@ -110,20 +116,24 @@ def stale_client(
         ownership: the known owners of endpoints.
         all_members: whether the operator has asked for all members for this run.
     """
-    endpoints = by_owner(member, servers, ownership)
+    endpoints = group_by_owner(member, servers, ownership)
     used_members = set(endpoints.hosts_by_url.values())
     client_urls = {expected.name: expected.client_url for expected in ownership.cluster.members}
     missing = tuple(url for name, url in client_urls.items() if name not in used_members)
-    needs_all_members = len(used_members) > 1 or (bool(used_members) and gets_all(member, requested=all_members))
+    needs_all_members = len(used_members) > 1 or (
+        bool(used_members) and should_use_all_members(member, requested=all_members)
+    )
     if not endpoints.gone and not endpoints.leaving and not (needs_all_members and missing):
         return None
-    loopback_urls = (url for url in endpoints.hosts_by_url if (place := place_of(url)) and is_loopback(place.host))
+    loopback_urls = (
+        url for url in endpoints.hosts_by_url if (place := parse_endpoint(url)) and is_loopback(place.host)
+    )
     own_url = next(loopback_urls, member.client_url)
     expected = (own_url, *(url for name, url in client_urls.items() if name != member.name), *endpoints.unknown)
     return StaleClient(member.name, endpoints.gone, endpoints.leaving, missing, expected)
 
 
-def pointed_at(text: str, servers: Iterable[str]) -> str:
+def manifest_with_endpoints(text: str, servers: Iterable[str]) -> str:
     """Return an API server's manifest with new endpoints. Every other byte stays the same.
 
     Raises:
@@ -149,17 +159,17 @@ def stale_clients(state: ClusterState, *, all_members: bool = False) -> tuple[St
     return tuple(filter(None, stale))
 
 
-def followers(desired: Desired, state: ClusterState) -> frozenset[str]:
+def hosts_to_update(desired: DesiredState, state: ClusterState) -> frozenset[str]:
     """Return the hosts on which this run may change the endpoints of an API server."""
     options = desired.get(EndpointOptions)
     return frozenset(
         member.name
         for member in state.on(desired.scope)
-        if options.follow_members or gets_all(member, requested=options.all_members)
+        if options.follow_members or should_use_all_members(member, requested=options.all_members)
     )
 
 
-def plan_clients(state: ClusterState, scope: Collection[str], *, all_members: bool = False) -> Waves:
+def plan_endpoint_updates(state: ClusterState, scope: Collection[str], *, all_members: bool = False) -> Waves:
     """Return the steps that update the API servers' endpoints, one per wave, so that the others keep serving.
 
     They must come after all membership changes. If a manifest cannot be edited, there is no step, but `apiserver_lines`
@@ -173,7 +183,7 @@ def plan_clients(state: ClusterState, scope: Collection[str], *, all_members: bo
     )
 
 
-def before_restarts(desired: Desired, state: ClusterState) -> Waves:
+def plan_updates_before_restarts(desired: DesiredState, state: ClusterState) -> Waves:
     """Return the steps that give API servers all members before a deploy or an upgrade restarts members.
 
     Steps are planned only if the operator has asked for them, and not while a member has yet to join. An API server is
@@ -182,38 +192,40 @@ def before_restarts(desired: Desired, state: ClusterState) -> Waves:
     if not all(member.entry in state.voters for member in state.members):
         return ()
     all_members = desired.get(EndpointOptions).all_members
-    return plan_clients(state, followers(desired, state) & state.healthy, all_members=all_members)
+    return plan_endpoint_updates(state, hosts_to_update(desired, state) & state.healthy, all_members=all_members)
 
 
 def apiserver_lines(state: ClusterState) -> Iterator[str]:
     """Yield a line for every API server on the hosts: its endpoints, their owners and the expected endpoints."""
-    ownership = endpoint_owners(state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts)
+    ownership = endpoint_owners(
+        state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts
+    )
     for member in state.members:
         apiserver = apiserver_on(member)
         client = f"client: {member.name}: kube-apiserver"
         if isinstance(apiserver, Unknown):
-            yield f"{client}: {unknown_for_note(member, apiserver)}"
+            yield f"{client}: {unknown_apiserver_reason(member, apiserver)}"
         if not isinstance(apiserver, ApiServer):
             continue
-        endpoints = by_owner(member, apiserver.etcd_servers, ownership)
+        endpoints = group_by_owner(member, apiserver.etcd_servers, ownership)
         prefix = f"{client} uses {', '.join(apiserver.etcd_servers) or f'(no --{FLAG})'}"
         if state.member_list is None:
             yield f"{prefix}: without a quorum, these cannot be compared with the member list"
             continue
         if stale := stale_client(member, apiserver.etcd_servers, ownership):
-            command = "apiservers" if gets_all(member) else "members apply --update-apiserver"
+            command = "apiservers" if should_use_all_members(member) else "members apply --update-apiserver"
             diff = servers_diff(state, stale)
             remedy = f"run `nornir-etcd {command}`"
             if isinstance(diff, Unknown):
                 remedy = f"set it by hand, since {diff.reason}"
             expected = f"expected --{FLAG}={','.join(stale.expected)}"
-            yield f"{prefix}: {stale.reason}; {expected}; {remedy}{'' if gets_all(member) else f', and {KUBEADM}'}"
+            yield f"{prefix}: {stale.reason}; {expected}; {remedy}{'' if should_use_all_members(member) else f', and {KUBEADM_ADVICE}'}"
         else:
             yield f"{prefix}: {_unchanged_reason(member, endpoints, state)}"
         if endpoints.unknown and endpoints.hosts_by_url:
             yield f"{client}: {', '.join(endpoints.unknown)}: not a known member; left unchanged"
         for resource, servers in apiserver.etcd_servers_overrides:
-            overrides = by_owner(member, servers, ownership)
+            overrides = group_by_owner(member, servers, ownership)
             if outdated_urls := (*overrides.gone, *overrides.leaving):
                 fault = f"the inventory has no member at {', '.join(outdated_urls)}"
                 yield f"{client}: --{FLAG}-overrides for {resource}: {fault}; set it by hand"
@@ -240,6 +252,6 @@ def servers_diff(state: ClusterState, stale: StaleClient) -> Maybe[str]:
     if kind != "file":
         return Unknown(f"{path}: expected a file, found {kind}")
     try:
-        return definition_diff(text, pointed_at(text, stale.expected), path)
+        return definition_diff(text, manifest_with_endpoints(text, stale.expected), path)
     except ValueError as error:
         return Unknown(f"{path}: {error}")

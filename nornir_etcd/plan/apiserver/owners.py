@@ -13,12 +13,12 @@ from nornir_etcd.etcd.urls import urls_in
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
-from nornir_etcd.model.own_urls import CLIENT_URLS, PEER_URLS, addresses_in, own_flags
-from nornir_etcd.settings.addresses import initial_cluster_entries, ip, is_loopback
+from nornir_etcd.model.own_urls import CLIENT_URLS, PEER_URLS, addresses_in, own_url_flags
+from nornir_etcd.settings.addresses import initial_cluster_entries, is_loopback, parse_ip
 from nornir_etcd.unknown import Unknown
 
 
-class Place(NamedTuple):
+class ParsedEndpoint(NamedTuple):
     """An endpoint's URL in normalised parts, so that different spellings compare equal."""
 
     scheme: str
@@ -26,7 +26,7 @@ class Place(NamedTuple):
     port: int
 
 
-class Owners(NamedTuple):
+class EndpointOwners(NamedTuple):
     """The lookup tables that tell which current, leaving or previous member an endpoint belongs to.
 
     Attributes:
@@ -37,11 +37,11 @@ class Owners(NamedTuple):
     """
 
     cluster: Cluster
-    expected: Mapping[Place, str]
-    leaving: frozenset[Place]
+    expected: Mapping[ParsedEndpoint, str]
+    leaving: frozenset[ParsedEndpoint]
     previous_addresses: frozenset[str]
 
-    def looks_like_member(self, endpoint: Place) -> bool:
+    def looks_like_member(self, endpoint: ParsedEndpoint) -> bool:
         """Whether an endpoint uses HTTPS and the cluster's client port, as the members' endpoints do."""
         return (endpoint.scheme, endpoint.port) == ("https", self.cluster.members[0].client_port)
 
@@ -62,7 +62,9 @@ class EndpointsByOwner(NamedTuple):
     unknown: tuple[str, ...]
 
 
-def endpoint_owners(cluster: Cluster, lists: Iterable[MemberList], hosts: Mapping[str, HostObservation]) -> Owners:
+def endpoint_owners(
+    cluster: Cluster, lists: Iterable[MemberList], hosts: Mapping[str, HostObservation]
+) -> EndpointOwners:
     """Return the tables that map endpoints to current, leaving and previous members.
 
     If several members advertise the same client URL, it has no owner: it may be a load balancer. A loopback address,
@@ -79,12 +81,12 @@ def endpoint_owners(cluster: Cluster, lists: Iterable[MemberList], hosts: Mappin
     # These are the IDs of the members whose data is or was on a host of the inventory.
     ids = {host.data.node_id for host in hosts.values() if not isinstance(host.data, Unknown)}
     ids |= {info.id for info in infos if leaving & set(info.peer_urls)}
-    expected = {endpoint: member.name for member in cluster.members if (endpoint := place_of(member.client_url))}
+    expected = {endpoint: member.name for member in cluster.members if (endpoint := parse_endpoint(member.client_url))}
     # For each endpoint, this maps member IDs to host names. The name is empty if the inventory lacks the member.
-    advertised: defaultdict[Place, dict[int, str]] = defaultdict(dict)
+    advertised: defaultdict[ParsedEndpoint, dict[int, str]] = defaultdict(dict)
     for info in infos:
         name = next((by_peer_url[url] for url in info.peer_urls if url in by_peer_url), "")
-        for endpoint in filter(None, map(place_of, info.client_urls)):
+        for endpoint in filter(None, map(parse_endpoint, info.client_urls)):
             if endpoint not in expected and not is_loopback(endpoint.host):
                 # If a member gets a new peer URL, only one of the lists matches it to its host.
                 advertised[endpoint][info.id] = advertised[endpoint].get(info.id) or name
@@ -96,19 +98,21 @@ def endpoint_owners(cluster: Cluster, lists: Iterable[MemberList], hosts: Mappin
     expected = {
         endpoint: name for endpoint, name in _configured_endpoints(cluster, hosts) if endpoint not in advertised
     } | expected
-    return Owners(cluster, expected, gone, frozenset(_initial_cluster_addresses(cluster, hosts)))
+    return EndpointOwners(cluster, expected, gone, frozenset(_initial_cluster_addresses(cluster, hosts)))
 
 
-def _configured_endpoints(cluster: Cluster, hosts: Mapping[str, HostObservation]) -> Iterator[tuple[Place, str]]:
+def _configured_endpoints(
+    cluster: Cluster, hosts: Mapping[str, HostObservation]
+) -> Iterator[tuple[ParsedEndpoint, str]]:
     """Yield each client URL in a member's files with the host's name, if a peer URL has the same address."""
     for member in cluster.members:
-        flags = own_flags(MemberState.of(member, hosts[member.name])) if member.name in hosts else {}
-        for endpoint in filter(None, map(place_of, urls_in(flags.get(CLIENT_URLS, "")))):
+        flags = own_url_flags(MemberState.of(member, hosts[member.name])) if member.name in hosts else {}
+        for endpoint in filter(None, map(parse_endpoint, urls_in(flags.get(CLIENT_URLS, "")))):
             if endpoint.host in addresses_in(flags, [PEER_URLS]):
                 yield endpoint, member.name
 
 
-def place_of(url: str) -> Place | None:
+def parse_endpoint(url: str) -> ParsedEndpoint | None:
     """Parse and normalise a URL of --etcd-servers; return None if it is invalid. The default scheme is https."""
     try:
         parts = urlsplit(url if "://" in url else f"https://{url}")
@@ -118,14 +122,14 @@ def place_of(url: str) -> Place | None:
         return None
     if not host or port is None or parts.path not in {"", "/"}:
         return None
-    address = ip(host)
+    address = parse_ip(host)
     mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
-    return Place(parts.scheme, str(mapped or address or host), port)
+    return ParsedEndpoint(parts.scheme, str(mapped or address or host), port)
 
 
-def by_owner(member: Member, servers: Iterable[str], ownership: Owners) -> EndpointsByOwner:
+def group_by_owner(member: Member, servers: Iterable[str], ownership: EndpointOwners) -> EndpointsByOwner:
     """Group a client's endpoints by owner. The client runs on the host of `member`, which owns loopback URLs."""
-    parsed = {url: place_of(url) for url in servers}
+    parsed = {url: parse_endpoint(url) for url in servers}
     hosts_by_url = {
         url: name for url, endpoint in parsed.items() if endpoint and (name := _owner_name(member, endpoint, ownership))
     }
@@ -139,12 +143,12 @@ def by_owner(member: Member, servers: Iterable[str], ownership: Owners) -> Endpo
     previous_urls = [url for url, endpoint in possible_members.items() if endpoint.host in ownership.previous_addresses]
     # In a list with members, an IP address with etcd's port counts as a previous member's.
     if hosts_by_url or leaving or previous_urls:
-        previous_urls += [url for url, endpoint in possible_members.items() if ip(endpoint.host)]
+        previous_urls += [url for url, endpoint in possible_members.items() if parse_ip(endpoint.host)]
     gone = tuple(url for url in unowned if url in previous_urls)
     return EndpointsByOwner(hosts_by_url, leaving, gone, tuple(url for url in unowned if url not in gone))
 
 
-def _owner_name(member: Member, endpoint: Place, ownership: Owners) -> str:
+def _owner_name(member: Member, endpoint: ParsedEndpoint, ownership: EndpointOwners) -> str:
     """Return the host in the inventory that an endpoint belongs to; empty if there is none."""
     return (
         member.name
@@ -158,5 +162,5 @@ def _initial_cluster_addresses(cluster: Cluster, hosts: Mapping[str, HostObserva
     for member in cluster.members:
         start = MemberState.of(member, hosts[member.name]).kept_first_start if member.name in hosts else None
         for _, url in initial_cluster_entries(start.initial_cluster) if start else ():
-            if endpoint := place_of(url):
+            if endpoint := parse_endpoint(url):
                 yield endpoint.host

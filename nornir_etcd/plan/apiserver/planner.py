@@ -8,17 +8,17 @@ from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.kubeadm_config import NAME, etcd_servers, with_etcd_servers
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.model.state import ClusterState, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver import endpoints, owners, reliance
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.quorum import HEALTHY_FIRST
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Maybe, Unknown
 
 COMMAND = "nornir-etcd apiservers"
-NOT_KUBEADMS = Fault("kubeadm did not build this cluster", "leave the option out")
+NOT_BUILT_BY_KUBEADM = Fault("kubeadm did not build this cluster", "leave the option out")
 
 
 class KubeadmConfig(NamedTuple):
@@ -37,11 +37,11 @@ class KubeadmConfig(NamedTuple):
     gets_metrics: bool = False
 
 
-def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
+def plan_apiservers(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
     """Plan to give each API server all members, one API server at a time."""
     if state.member_list is None:
-        return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
-    hosts = endpoints.followers(desired, state)
+        return Plan(refusals=(no_quorum_refusal(state, HEALTHY_FIRST),), final=True)
+    hosts = endpoints.hosts_to_update(desired, state)
     stale_servers = [stale for stale in endpoints.stale_clients(state, all_members=True) if stale.host in hosts]
     refusals = []
     for stale in stale_servers:
@@ -59,18 +59,20 @@ def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent)
         )
     if refusals:
         return Plan(refusals=tuple(refusals))
-    return Plan(endpoints.plan_clients(state, hosts, all_members=True), notes=tuple(_unchanged_notes(desired, state)))
+    return Plan(
+        endpoints.plan_endpoint_updates(state, hosts, all_members=True), notes=tuple(_unchanged_notes(desired, state))
+    )
 
 
-def _unchanged_notes(desired: Desired, state: ClusterState) -> Iterator[str]:
+def _unchanged_notes(desired: DesiredState, state: ClusterState) -> Iterator[str]:
     """Yield which API servers keep their endpoints, and why."""
     by_host = reliance.endpoints_by_host(state)
     for member in state.on(desired.scope):
         subject = f"{member.name}: the API server is left unchanged"
         present = by_host.get(member.name)
         if isinstance(apiserver := reliance.apiserver_on(member), Unknown):
-            yield f"{subject}: {reliance.unknown_for_note(member, apiserver)}"
-        elif present and not endpoints.gets_all(member, requested=True):
+            yield f"{subject}: {reliance.unknown_apiserver_reason(member, apiserver)}"
+        elif present and not endpoints.should_use_all_members(member, requested=True):
             yield f"{subject}: etcd_apiserver_endpoints is keep"
         elif present and not (present.hosts_by_url or present.gone or present.leaving):
             yield f"{subject}: it uses another etcd or a load balancer ({', '.join(present.unknown)})"
@@ -78,15 +80,17 @@ def _unchanged_notes(desired: Desired, state: ClusterState) -> Iterator[str]:
         yield f"{state.name}: no API server runs as a static Pod on the members' hosts"
 
 
-def stopping_apiservers(planned: Plan, state: ClusterState) -> str:
+def apiserver_downtime_warning(planned: Plan, state: ClusterState) -> str:
     """Return a warning about the API servers whose only member the plan restarts; empty if there are none."""
     restarted = {step.host for step in planned.steps if step.disruptive and step.action.touches == "manifest"}
     changed = {step.host for step in planned.steps if step.action is Action.REPLACE_ETCD_SERVERS}
     sole_members = {
-        host: name for host, name in reliance.improvable(state).items() if name in restarted and host not in changed
+        host: name
+        for host, name in reliance.single_member_apiservers(state).items()
+        if name in restarted and host not in changed
     }
     remedy = f"with all members as endpoints, an API server keeps answering: run `{COMMAND}` first"
-    return f"{reliance.stopping(state, sole_members)}; {remedy}" if sole_members else ""
+    return f"{reliance.downtime_sentence(state, sole_members)}; {remedy}" if sole_members else ""
 
 
 def option_refusal(state: ClusterState, fault: Fault) -> Refusal:
@@ -99,7 +103,7 @@ def config_host(state: ClusterState) -> str:
     return next((member.name for member in state.members if reliance.apiserver_on(member)), state.members[0].name)
 
 
-def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
+def with_kubeadm_servers(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Return the plan with a last step that writes the members into kubeadm's configuration.
 
     The step is added if the operator asks for it, or if the configuration already has a list of members, which is then
@@ -119,7 +123,7 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
         except ValueError as error:
             problem = str(error)
     if is_requested and (problem or not is_kubeadms):
-        fault = Fault(problem, "leave the option out") if is_kubeadms else NOT_KUBEADMS
+        fault = Fault(problem, "leave the option out") if is_kubeadms else NOT_BUILT_BY_KUBEADM
         return Plan(refusals=(option_refusal(state, fault),))
     if diff:
         step = Step(
@@ -135,6 +139,8 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
 
 def _lists_members(config: str, state: ClusterState) -> bool:
     """Whether kubeadm's configuration lists several etcd endpoints, all of current or previous members."""
-    ownership = owners.endpoint_owners(state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts)
+    ownership = owners.endpoint_owners(
+        state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts
+    )
     servers = etcd_servers(config)
-    return len(servers) > 1 and not owners.by_owner(state.members[0], servers, ownership).unknown
+    return len(servers) > 1 and not owners.group_by_owner(state.members[0], servers, ownership).unknown

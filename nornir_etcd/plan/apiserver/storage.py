@@ -1,6 +1,6 @@
 """Finds the API servers that store objects in a cluster, and the paths of their encryption configurations."""
 
-from nornir_etcd.deployment.files.pod import on_host
+from nornir_etcd.deployment.files.pod import to_host_path
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.encryption import ServerKeys
 from nornir_etcd.model.state import ClusterState
@@ -18,7 +18,7 @@ def storing_servers(state: ClusterState) -> tuple[ServerKeys, ...]:
             continue
         resources = ["", *(_resource_name(resource) for resource, _ in apiserver.etcd_servers_overrides)]
         server = ServerKeys(host, apiserver.etcd_prefix, stored_here=dict(zip(resources, uses_cluster, strict=True)))
-        if path := on_host(apiserver.mounts, apiserver.encryption_config):
+        if path := to_host_path(apiserver.mounts, apiserver.encryption_config):
             server = server._replace(path=path, config=NOT_READ)
         elif apiserver.encryption_config:
             server = server._replace(path=apiserver.encryption_config, config=Unknown("it is not a file of the host"))

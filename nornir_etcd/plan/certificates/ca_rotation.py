@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.definition import starts_alike, without_ca_fingerprint
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.model.state import ClusterState, no_quorum_refusal
 from nornir_etcd.pki.certificate import CertificateInfo, describe
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
@@ -36,16 +36,16 @@ from nornir_etcd.plan.step import Plan, Step
 if TYPE_CHECKING:
     from nornir_etcd.pki.store_content import StoreContent
     from nornir_etcd.plan.apiserver.certificates import ApiServers
-    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.plan.desired import DesiredState
 
-ROTATE = "https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
+MANUAL_ROTATION_URL = "https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 """The guide to replacing a CA by hand. Neither kubeadm nor kubespray has a command for that."""
 
-HOURS_APART = 24
+MIN_CA_AGE_HOURS = 24
 """A younger CA counts as the result of this rotation, so that repeating the command does not create another CA."""
 
 
-class Rotation(NamedTuple):
+class RotationOptions(NamedTuple):
     """The operator's confirmations for a CA rotation.
 
     Attributes:
@@ -59,18 +59,18 @@ class Rotation(NamedTuple):
     force: bool = False
 
 
-def rotation_refusals(desired: Desired, state: ClusterState, content: StoreContent) -> Iterator[Refusal]:
+def rotation_refusals(desired: DesiredState, state: ClusterState, content: StoreContent) -> Iterator[Refusal]:
     """Yield why the CA of a cluster cannot be rotated now, one line each."""
     settings = state.members[0].settings
     if not state.cluster.managed:
         why = f"another tool built this cluster (etcd_preset is '{settings.etcd_preset}'), so its CA is not rotated"
-        yield Refusal("rotation.foreign", state.name, why, remedy=f"follow {ROTATE}")
+        yield Refusal("rotation.foreign", state.name, why, remedy=f"follow {MANUAL_ROTATION_URL}")
         return
     if settings.etcd_ca == "cluster":
         why = "etcd shares its CA with Kubernetes (etcd_ca is 'cluster'), and that CA is not replaced"
         yield Refusal("rotation.shared_ca", state.name, why, remedy="set etcd_ca to dedicated to give etcd its own CA")
     if content.ca.certificate is None or state.phase != "live":
-        yield no_quorum(state, HEALTHY_FIRST)
+        yield no_quorum_refusal(state, HEALTHY_FIRST)
         return
     for member in state.members:
         expected = desired.definitions[member.name]
@@ -80,7 +80,7 @@ def rotation_refusals(desired: Desired, state: ClusterState, content: StoreConte
             yield Refusal("rotation.drift", member.name, fault, remedy="run `nornir-etcd deploy` first")
 
 
-def unproven(state: ClusterState) -> list[Refusal]:
+def incomplete_phase_refusals(state: ClusterState) -> list[Refusal]:
     """Return a refusal for each member that is not known to be healthy and to trust the current CAs.
 
     Correct files are not enough: a process that was started before they changed still trusts the previous CAs.
@@ -91,7 +91,9 @@ def unproven(state: ClusterState) -> list[Refusal]:
             refusals.append(refusal)
         elif member.is_overdue:
             fault = f"etcd has not restarted since its {member.deploy_mode.noun} changed, and trusts other CAs"
-            refusals.append(Refusal("member.overdue", member.name, fault, remedy=f"see `{member.deploy_mode.start_log}`"))
+            refusals.append(
+                Refusal("member.overdue", member.name, fault, remedy=f"see `{member.deploy_mode.start_log}`")
+            )
     unhealthy = [member.name for member in state.members if member.name not in state.healthy]
     return refusals or [
         Refusal(
@@ -104,7 +106,7 @@ def unproven(state: ClusterState) -> list[Refusal]:
     ]
 
 
-def next_phase(desired: Desired, state: ClusterState, content: StoreContent, clients: ApiServers) -> Plan:
+def next_phase(desired: DesiredState, state: ClusterState, content: StoreContent, clients: ApiServers) -> Plan:
     """Return the step that begins the next phase, or a note if there is none or clients are not ready for it.
 
     Args:
@@ -113,7 +115,7 @@ def next_phase(desired: Desired, state: ClusterState, content: StoreContent, cli
         content: content of the controller's folder.
         clients: the API servers on the hosts; they must have everything for the current phase.
     """
-    if refusals := unproven(state):
+    if refusals := incomplete_phase_refusals(state):
         return Plan(refusals=tuple(refusals))
     if wait_reason := _wait_reason(desired, content, clients):
         return Plan(notes=(*clients.unready, wait_reason))
@@ -138,20 +140,20 @@ def next_phase(desired: Desired, state: ClusterState, content: StoreContent, cli
     return Plan(waves=((Step("", action, reason),),), notes=(next_steps_note,), again=True)
 
 
-def _wait_reason(desired: Desired, content: StoreContent, clients: ApiServers) -> str:
+def _wait_reason(desired: DesiredState, content: StoreContent, clients: ApiServers) -> str:
     """Return why the next phase cannot begin yet; empty if it can.
 
     If API servers run on the hosts and all of them can be updated, they are taken to be etcd's only clients. Otherwise,
     the operator must confirm that the clients are ready.
     """
     phase = content.trust.phase
-    rotation = desired.get(Rotation)
+    rotation = desired.get(RotationOptions)
     signer = _signing_ca(content)
     if phase == "settled":
         age = (desired.now - signer.not_before).total_seconds() / 3600
-        if content.trust.signer == CLUSTER or rotation.force or age >= HOURS_APART:
+        if content.trust.signer == CLUSTER or rotation.force or age >= MIN_CA_AGE_HOURS:
             return ""
-        remedy = f"to replace a CA that is younger than {HOURS_APART} hours, pass {argument('force', '=True')}"
+        remedy = f"to replace a CA that is younger than {MIN_CA_AGE_HOURS} hours, pass {argument('force', '=True')}"
         return f"nothing to rotate: the only CA, '{signer.subject}', was made {age:.1f} hours ago; {remedy}"
     if clients.hosts and not clients.unready:
         return ""

@@ -17,27 +17,27 @@ from datetime import datetime
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import PkiError
-from nornir_etcd.model.kubespray import left_behind
+from nornir_etcd.model.kubespray import leftover_certificates
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.own_urls import addresses_in, listed_flags, lost_addresses, own_flags
+from nornir_etcd.model.own_urls import addresses_in, listed_url_flags, lost_addresses, own_url_flags
 from nornir_etcd.model.paths import key_beside
-from nornir_etcd.model.sibling import exchange, own_path, sibling_addresses, sibling_names
+from nornir_etcd.model.sibling import replace_in_file_name, replace_words, sibling_addresses, sibling_names
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.authority import BACKDATE
 from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
 from nornir_etcd.pki.leaf import LeafRequest, expiry, split_alternative_names
 from nornir_etcd.pki.reissue import issued_at, valid_days
-from nornir_etcd.pki.renewal import ASKED_FOR, due_by_date, with_shortfall
+from nornir_etcd.pki.renewal import FORCED_REASON, append_lifetime_warning, renewal_reason_by_date
 from nornir_etcd.plan.desired import AS_DUE, Renewal
 
 if TYPE_CHECKING:
     from nornir_etcd.pki.store_content import Pair, StoreContent
 
-KUBESPRAYS = r"(?:admin|member|node)-(.+)"
+KUBESPRAY_FILE_PATTERN = r"(?:admin|member|node)-(.+)"
 """The pattern of kubespray's certificate file names, without extension (roles/etcd/templates/make-ssl-etcd.sh.j2)."""
 
 
-class Copy(NamedTuple):
+class CertificateCopy(NamedTuple):
     """A certificate's file on a host."""
 
     member: MemberState
@@ -45,7 +45,7 @@ class Copy(NamedTuple):
     pem: bytes  # empty if the file is missing
 
     @classmethod
-    def of(cls, member: MemberState, path: str) -> Copy:
+    def of(cls, member: MemberState, path: str) -> CertificateCopy:
         """Return the copy at a path on a member's host, with empty content if the file is missing."""
         return cls(member, path, member.host.texts.get(path, "").encode())
 
@@ -82,8 +82,8 @@ class ExistingCertificate(NamedTuple):
     """
 
     name: str
-    copies: tuple[Copy, ...]
-    template: Copy
+    copies: tuple[CertificateCopy, ...]
+    template: CertificateCopy
     ca: bytes
     pair: Pair | None = None
     replacements: Mapping[str, str] = {}
@@ -99,13 +99,13 @@ class ExistingCertificate(NamedTuple):
         return next((host for host in self.hosts if self.name.endswith(host)), self.hosts[0])
 
     @property
-    def owner_copy(self) -> Copy:
+    def owner_copy(self) -> CertificateCopy:
         """The copy on the host whose step renews the certificate."""
         return self.copies[self.hosts.index(self.owner)]
 
     def replace_name(self, name: str) -> str:
         """Return the name or address that a new certificate gets in place of the template's `name`."""
-        return exchange(name, self.replacements)
+        return replace_words(name, self.replacements)
 
     @property
     def request(self) -> LeafRequest:
@@ -119,10 +119,15 @@ class ExistingCertificate(NamedTuple):
             days = settings.etcd_cert_days
         sans = settings.etcd_extra_sans if copy.is_served else ()
         if copy.is_served and self.replacements:
-            sans = (member.address, *addresses_in(own_flags(member) or listed_flags(member)), *member.sources, *sans)
+            sans = (
+                member.address,
+                *addresses_in(own_url_flags(member) or listed_url_flags(member)),
+                *member.sources,
+                *sans,
+            )
         return LeafRequest(info.subject, "member", *split_alternative_names(sans), days=days)
 
-    def stale_reason(self, copy: Copy) -> str:
+    def stale_reason(self, copy: CertificateCopy) -> str:
         """Return why the controller's renewed certificate must replace a copy; empty if the copy can stay.
 
         The newest certificate wins, so a later renewal by another tool is kept.
@@ -152,13 +157,15 @@ class ExistingCertificate(NamedTuple):
         first_to_expire = min(infos, key=lambda info: info.not_after)
         ca = describe(self.ca)
         request = self.request
-        if lacking := [name for name in (*request.dns_names, *request.ip_addresses) if not first_to_expire.is_valid_for(name)]:
+        if lacking := [
+            name for name in (*request.dns_names, *request.ip_addresses) if not first_to_expire.is_valid_for(name)
+        ]:
             return f"lacks the name{'s' if len(lacking) > 1 else ''} {', '.join(lacking)}"
         until = expiry(ca.not_after, request, now=now)
         days = renewal.days(self.copies[0].member.settings)
-        if reason := due_by_date(first_to_expire, until, now=now, renew_days=days):
-            return with_shortfall(reason, ca, request, now=now)
-        return ASKED_FOR if renewal.force else ""
+        if reason := renewal_reason_by_date(first_to_expire, until, now=now, renew_days=days):
+            return append_lifetime_warning(reason, ca, request, now=now)
+        return FORCED_REASON if renewal.force else ""
 
     def _issued_at(self, info: CertificateInfo) -> datetime:
         by_kubeadm = self.copies[0].member.settings.etcd_preset == "kubeadm"
@@ -174,31 +181,31 @@ def existing_certificates(state: ClusterState, store: StoreContent) -> list[Exis
         state: state of the cluster and its hosts.
         store: content of the controller's folder.
     """
-    copies: defaultdict[str, list[Copy]] = defaultdict(list)
-    unused = left_behind(state)
+    copies: defaultdict[str, list[CertificateCopy]] = defaultdict(list)
+    unused = leftover_certificates(state)
     for member in state.members:
         for path in member.paths.pairs:
-            copy = Copy.of(member, path)
+            copy = CertificateCopy.of(member, path)
             if path not in unused and copy.info is not None and _signing_ca(copy):
                 copies[_name_in_store(path, member, state)].append(copy)
     new = list(_add_new_hosts(state, store, copies))
     return [_certificate_from_copies(name, its_copies, store) for name, its_copies in copies.items()] + new
 
 
-def _certificate_from_copies(name: str, copies: Sequence[Copy], store: StoreContent) -> ExistingCertificate:
+def _certificate_from_copies(name: str, copies: Sequence[CertificateCopy], store: StoreContent) -> ExistingCertificate:
     newest = max((copy for copy in copies if copy.info), key=lambda copy: describe(copy.pem).not_before)
     certificate = ExistingCertificate(name, tuple(copies), newest, _signing_ca(newest), store.leaves.get(name))
     return certificate._replace(replacements=lost_addresses(certificate.owner_copy.member))
 
 
 def _add_new_hosts(
-    state: ClusterState, store: StoreContent, copies: Mapping[str, list[Copy]]
+    state: ClusterState, store: StoreContent, copies: Mapping[str, list[CertificateCopy]]
 ) -> Iterator[ExistingCertificate]:
     """Yield the certificates to create for new hosts. If another host has one already, add to `copies` instead."""
     for member in filter(is_new, state.members):
         for path, template in _templates_by_path(member, state).items():
             name = _name_in_store(path, member, state)
-            copy = Copy(member, path, b"")
+            copy = CertificateCopy(member, path, b"")
             if name in copies:
                 is_needed = copy.is_served or name.endswith(member.name) or name in store.leaves
                 if is_needed and all(present.member != member for present in copies[name]):
@@ -211,21 +218,21 @@ def _add_new_hosts(
                 )
 
 
-def _templates_by_path(member: MemberState, state: ClusterState) -> dict[str, Copy | None]:
+def _templates_by_path(member: MemberState, state: ClusterState) -> dict[str, CertificateCopy | None]:
     """Return the paths of a new host's certificates, each with the sibling's copy that serves as its template."""
-    models: dict[str, Copy | None] = dict.fromkeys(member.paths.pairs)
+    models: dict[str, CertificateCopy | None] = dict.fromkeys(member.paths.pairs)
     for sibling in state.members:
         for path in () if is_new(sibling) else sibling.paths.pairs:
-            copy = Copy.of(sibling, path)
-            if is_kubesprays(member) and path in sibling.host.certificates:
+            copy = CertificateCopy.of(sibling, path)
+            if has_kubespray_names(member) and path in sibling.host.certificates:
                 models.setdefault(path, None)
-            target = own_path(path, sibling_names(sibling, member))
+            target = replace_in_file_name(path, sibling_names(sibling, member))
             is_expected = target in member.paths.pairs or target != path
             if is_expected and models.get(target) is None and _signing_ca(copy):
                 models[target] = copy
     if member.host.apiserver is None:
         models.pop(member.paths.apiserver_certificate, None)
-    unused = left_behind(state)
+    unused = leftover_certificates(state)
     return {path: model for path, model in models.items() if path not in unused}
 
 
@@ -235,7 +242,7 @@ def is_new(member: MemberState) -> bool:
     return any(map(member.host.lacks, served)) and member.lacks_definition
 
 
-def is_kubesprays(member: MemberState) -> bool:
+def has_kubespray_names(member: MemberState) -> bool:
     """Whether a member's certificate file is named as kubespray names it: `member-HOST`."""
     hosts = {f"member-{name}" for name in (member.name, member.host.hostname)}
     return member.settings.etcd_preset == "found" and _stem(member.paths.certificate) in hosts
@@ -244,8 +251,8 @@ def is_kubesprays(member: MemberState) -> bool:
 def host_not_in_inventory(certificate: ExistingCertificate, state: ClusterState) -> str:
     """Return the host that a certificate of kubespray is for, if it is not in the inventory; otherwise empty."""
     first = certificate.copies[0]
-    host = re.fullmatch(KUBESPRAYS, _stem(first.path))
-    return host[1] if host and host[1] not in _host_names(state) and is_kubesprays(first.member) else ""
+    host = re.fullmatch(KUBESPRAY_FILE_PATTERN, _stem(first.path))
+    return host[1] if host and host[1] not in _host_names(state) and has_kubespray_names(first.member) else ""
 
 
 def _name_in_store(path: str, member: MemberState, state: ClusterState) -> str:
@@ -256,7 +263,7 @@ def _name_in_store(path: str, member: MemberState, state: ClusterState) -> str:
     """
     stem = _stem(path)
     names_a_host = any(re.search(rf"(?:^|[-_.]){re.escape(name)}$", stem) for name in _host_names(state))
-    names_a_host = names_a_host or (is_kubesprays(member) and bool(re.fullmatch(KUBESPRAYS, stem)))
+    names_a_host = names_a_host or (has_kubespray_names(member) and bool(re.fullmatch(KUBESPRAY_FILE_PATTERN, stem)))
     if names_a_host and member.settings.etcd_preset != "kubeadm":
         return stem
     return f"{stem}-{member.name}"
@@ -270,7 +277,7 @@ def _stem(path: str) -> str:
     return posixpath.splitext(posixpath.basename(path))[0]
 
 
-def _signing_ca(copy: Copy) -> bytes:
+def _signing_ca(copy: CertificateCopy) -> bytes:
     """Return the CA that signed a copy, as PEM; empty if no CA that the host's etcd trusts has signed it."""
     paths = copy.member.paths
     texts = copy.member.host.texts

@@ -9,22 +9,22 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.certificate import describe, fingerprints
-from nornir_etcd.pki.renewal import due_by_date
+from nornir_etcd.pki.renewal import renewal_reason_by_date
 from nornir_etcd.pki.store_content import CA_KEYS, StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.copies import (
     ExistingCertificate,
     existing_certificates,
+    has_kubespray_names,
     host_not_in_inventory,
-    is_kubesprays,
     is_new,
 )
-from nornir_etcd.plan.desired import Desired, Renewal
+from nornir_etcd.plan.desired import DesiredState, Renewal
 from nornir_etcd.plan.step import Step, Waves
 
-BY_KUBEADM = "run `kubeadm certs renew all` on each host"
-BY_HAND = "renew them with the tool that has issued them"
-BY_KUBESPRAY = "run kubespray's playbook cluster.yml with force_etcd_cert_refresh=true"
+KUBEADM_REMEDY = "run `kubeadm certs renew all` on each host"
+OTHER_TOOL_REMEDY = "renew them with the tool that has issued them"
+KUBESPRAY_REMEDY = "run kubespray's playbook cluster.yml with force_etcd_cert_refresh=true"
 
 
 class CertificatePlan(NamedTuple):
@@ -42,7 +42,7 @@ class CertificatePlan(NamedTuple):
 
 
 def plan_existing(
-    desired: Desired, state: ClusterState, store: StoreContent, *, required: bool = False
+    desired: DesiredState, state: ClusterState, store: StoreContent, *, required: bool = False
 ) -> CertificatePlan:
     """Plan the due renewals in a cluster that another tool built. `plan_certificates` explains the arguments."""
     if all(map(is_new, state.members)):
@@ -67,7 +67,7 @@ def plan_existing(
             continue
         if host := host_not_in_inventory(certificate, state):
             fault = f"{certificate.copies[0].path} on {', '.join(certificate.hosts)}: {reason}"
-            notes.append(f"{fault}; it is for {host}, which is not in the inventory: {BY_KUBESPRAY}")
+            notes.append(f"{fault}; it is for {host}, which is not in the inventory: {KUBESPRAY_REMEDY}")
         else:
             due[certificate.name] = reason
     renewed = [certificate for certificate in certificates if certificate.name in due]
@@ -98,9 +98,9 @@ def plan_existing(
     )
 
 
-def inventory_lines(state: ClusterState) -> Iterator[str]:
+def kubespray_inventory_notes(state: ClusterState) -> Iterator[str]:
     """Yield what kubespray's inventory must contain, so that its playbooks find the members as they are."""
-    if is_kubesprays(state.members[0]):
+    if has_kubespray_names(state.members[0]):
         members = ", ".join(f"{member.name} (etcd_member_name: {member.etcd_name})" for member in state.members)
         yield f"{state.name}: kubespray's inventory needs these hosts in the group etcd: {members}"
 
@@ -124,7 +124,7 @@ def missing_ca_keys(member: MemberState, state: ClusterState, store: StoreConten
 
     `kubeadm certs renew` needs it, and kubespray makes a new CA if the first host of its group lacks it.
     """
-    if store.ca.certificate is None or store.ca.key is None or not (is_new(member) or is_kubesprays(member)):
+    if store.ca.certificate is None or store.ca.key is None or not (is_new(member) or has_kubespray_names(member)):
         return ()
     keys = []
     for ca, key in member.paths.ca_keys.items():
@@ -157,7 +157,7 @@ def _differences(
     return [*lines, *filter(None, (leaf.stale_reason(copy) for leaf, copy in copies if leaf.name not in due))]
 
 
-def _client_renewal_reason(desired: Desired, state: ClusterState, store: StoreContent) -> str | None:
+def _client_renewal_reason(desired: DesiredState, state: ClusterState, store: StoreContent) -> str | None:
     """Return why the controller needs a new client certificate; None if it does not, or none can be issued."""
     if store.ca.certificate is None or store.ca.key is None:
         return None  # The controller uses a copy of another client's certificate.
@@ -167,7 +167,7 @@ def _client_renewal_reason(desired: Desired, state: ClusterState, store: StoreCo
     until = describe(store.ca.certificate).not_after
     renewal = desired.get(Renewal, default=Renewal())
     days = renewal.days(state.members[0].settings)
-    return due_by_date(info, until, now=desired.now, renew_days=days, force=renewal.force)
+    return renewal_reason_by_date(info, until, now=desired.now, renew_days=days, force=renewal.force)
 
 
 def _signing_refusal(due: Sequence[ExistingCertificate], state: ClusterState, store: StoreContent) -> Refusal | None:
@@ -175,9 +175,9 @@ def _signing_refusal(due: Sequence[ExistingCertificate], state: ClusterState, st
     ca = store.ca
     first = due[0]
     name = describe(due[0].ca).subject
-    remedy = BY_KUBESPRAY if is_kubesprays(state.members[0]) else BY_HAND
+    remedy = KUBESPRAY_REMEDY if has_kubespray_names(state.members[0]) else OTHER_TOOL_REMEDY
     if state.members[0].settings.etcd_preset == "kubeadm":
-        remedy = BY_KUBEADM
+        remedy = KUBEADM_REMEDY
     more = f" and {len(due) - 1} more" if due[1:] else ""
     files = f"cannot issue {first.copies[0].path} (on {', '.join(first.hosts)}){more}"
     if ca.certificate is None or ca.key is None:

@@ -14,19 +14,19 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.certificate import covers, describe, fingerprints, load_certificate, trust_anchors
 from nornir_etcd.pki.leaf import LeafRequest, client_request, member_request
-from nornir_etcd.pki.renewal import due, with_shortfall
+from nornir_etcd.pki.renewal import append_lifetime_warning, renewal_reason
 from nornir_etcd.pki.store_content import Pair, StoreContent
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver import certificates
-from nornir_etcd.plan.apiserver.owners import place_of
+from nornir_etcd.plan.apiserver.owners import parse_endpoint
 from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
-from nornir_etcd.plan.desired import AS_DUE, Desired, Renewal
+from nornir_etcd.plan.desired import AS_DUE, DesiredState, Renewal
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
 Hosts = frozenset[str]
-NONE = Hosts()
+NO_HOSTS = Hosts()
 
 
 class _Signer(NamedTuple):
@@ -42,8 +42,14 @@ class _Signer(NamedTuple):
         now = self.now
         days = self.renewal.days(member.settings)
         force = self.renewal.force
-        reason = due(certificate, key, ca_pem=self.ca_pem, request=request, now=now, renew_days=days, force=force)
-        return with_shortfall(reason, describe(self.ca_pem), request, now=now) if reason and self.ca_pem else reason
+        reason = renewal_reason(
+            certificate, key, ca_pem=self.ca_pem, request=request, now=now, renew_days=days, force=force
+        )
+        return (
+            append_lifetime_warning(reason, describe(self.ca_pem), request, now=now)
+            if reason and self.ca_pem
+            else reason
+        )
 
 
 def leaf_request(member: Member) -> LeafRequest:
@@ -60,12 +66,12 @@ def controller_request(cluster: Cluster) -> LeafRequest:
 
 
 def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
-    desired: Desired,
+    desired: DesiredState,
     state: ClusterState,
     store: StoreContent,
     *,
-    bootstrap: Hosts = NONE,
-    moving: Hosts = NONE,
+    bootstrap: Hosts = NO_HOSTS,
+    moving: Hosts = NO_HOSTS,
     required: bool = False,
 ) -> CertificatePlan:
     """Plan certificates for the controller's folder and for the hosts.
@@ -100,21 +106,29 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
         place += _copy_steps(member, store, new=bool(reason), first_start=member.name in bootstrap)
         if isinstance(member.host.apiserver, Unknown) or member.host.apiserver is None:
             continue
-        if reason := signer.renewal_reason(member, store.apiservers.get(member.name), certificates.request(member)):
+        if reason := signer.renewal_reason(
+            member, store.apiservers.get(member.name), certificates.client_certificate_request(member)
+        ):
             issue.append(Step(member.name, Action.ISSUE_APISERVER, f"the API server's client certificate: {reason}"))
         clients += certificates.plan_apiserver_files(member, store, new=bool(reason))
     return CertificatePlan(tuple(issue), tuple(place), refusals, tuple(clients))
 
 
-def member_due(member: Member, store: StoreContent, now: datetime, renewal: Renewal = AS_DUE) -> str | None:
+def member_renewal_reason(member: Member, store: StoreContent, now: datetime, renewal: Renewal = AS_DUE) -> str | None:
     """Return why the member's certificate must be renewed, or None if it can stay."""
-    return _Signer(store.ca.certificate, now, renewal).renewal_reason(member, store.leaves.get(member.name), leaf_request(member))
+    return _Signer(store.ca.certificate, now, renewal).renewal_reason(
+        member, store.leaves.get(member.name), leaf_request(member)
+    )
 
 
-def apiserver_due(member: Member, store: StoreContent, now: datetime, renewal: Renewal = AS_DUE) -> str | None:
+def apiserver_renewal_reason(
+    member: Member, store: StoreContent, now: datetime, renewal: Renewal = AS_DUE
+) -> str | None:
     """Return why the client certificate of the API server on a member's host must be renewed, or None."""
     pair = store.apiservers.get(member.name)
-    return _Signer(store.ca.certificate, now, renewal).renewal_reason(member, pair, certificates.request(member))
+    return _Signer(store.ca.certificate, now, renewal).renewal_reason(
+        member, pair, certificates.client_certificate_request(member)
+    )
 
 
 def ca_to_make(state: ClusterState, store: StoreContent) -> Literal["cluster", "dedicated"] | None:
@@ -147,7 +161,7 @@ def certificate_differences(member: MemberState, store: StoreContent) -> list[st
     # The Ansible role's ca.pem is written only if it is missing, because other programs may use it too.
     if member.settings.etcd_ca == "cluster" and not host.has(paths.ca):
         lines.append(f"{paths.ca} is absent")
-    if without_key(member, store) is not None:
+    if ca_file_without_key(member, store) is not None:
         lines.append(f"{paths.ca} holds a private key")
     if host.lacks(paths.etcd):
         links = {path: target for path, target in paths.links.items() if host.has(path)}
@@ -164,7 +178,7 @@ def certificate_differences(member: MemberState, store: StoreContent) -> list[st
     return [*lines, *_wrong_links(paths.links, host)]
 
 
-def without_key(member: MemberState, store: StoreContent) -> bytes | None:
+def ca_file_without_key(member: MemberState, store: StoreContent) -> bytes | None:
     """Return the host's CA file without the CA's private key, if an earlier release wrote the key into it.
 
     The rest of the file is kept, because other programs use it. Return None if the file needs no change: it has no key,
@@ -172,7 +186,7 @@ def without_key(member: MemberState, store: StoreContent) -> bytes | None:
     """
     text = member.host.texts.get(member.paths.ca, "").encode()
     file = member.host.files.get(member.paths.ca)
-    private_keys = keys.blocks(text)
+    private_keys = keys.key_blocks(text)
     if not private_keys or file is None or not file.is_open or not all(_has_key(store, key) for key in private_keys):
         return None
     return keys.without_keys(text)
@@ -253,7 +267,7 @@ def _address_refusals(state: ClusterState, scope: frozenset[str]) -> Iterator[Re
     for member in state.on(scope):
         entry = state.owner_of_data(member)
         request = leaf_request(member)
-        for host in [endpoint.host for endpoint in map(place_of, entry.peer_urls if entry else ()) if endpoint]:
+        for host in [endpoint.host for endpoint in map(parse_endpoint, entry.peer_urls if entry else ()) if endpoint]:
             if not covers(request.dns_names, request.ip_addresses, host):
                 names = f"for {member.address} and not for {host}, its address in the live member list"
                 remedy = "run `nornir-etcd members apply`, which also moves the member to its new address"

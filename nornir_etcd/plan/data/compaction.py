@@ -15,7 +15,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.data import space
 from nornir_etcd.unknown import Unknown
-from nornir_etcd.util.quantities import seconds_in
+from nornir_etcd.util.quantities import parse_seconds
 
 MINUTE = 60
 HOUR = 60 * MINUTE
@@ -38,7 +38,7 @@ class _Compactor(NamedTuple):
     reason: str  # the explanation for leaving the compaction to this mechanism
 
 
-def is_crowded(state: ClusterState) -> bool:
+def is_near_quota(state: ClusterState) -> bool:
     """Whether a database would be near its quota even after a defragmentation."""
     members = state.members
     return any(
@@ -52,7 +52,7 @@ def compacted_revision(state: ClusterState) -> int:
     return max([0, *(answer.compact_revision for answer in hashes if isinstance(answer, HashKv))])
 
 
-def judge_compaction(state: ClusterState, scope: Collection[str], *, by_clients: bool) -> Compaction:
+def decide_compaction(state: ClusterState, scope: Collection[str], *, by_clients: bool) -> Compaction:
     """Return the revision up to which a nearly full database should be compacted, or why it should not be.
 
     Args:
@@ -60,7 +60,7 @@ def judge_compaction(state: ClusterState, scope: Collection[str], *, by_clients:
         scope: the hosts that may change.
         by_clients: whether the last compaction that an API server has recorded really took place.
     """
-    if not is_crowded(state):
+    if not is_near_quota(state):
         return Compaction()
     kept = state.members[0].settings.etcd_compaction_revisions
     newest = min(member.status.revision for member in state.members if member.status)
@@ -99,7 +99,7 @@ def _auto_compactor(member: MemberState, state: ClusterState, history: int) -> _
             return None
         patience = math.inf if history <= number else OVERDUE_SECONDS
     else:
-        seconds = float(seconds_in(retention.removeprefix("+")) or 0) if number is None else number * HOUR
+        seconds = float(parse_seconds(retention.removeprefix("+")) or 0) if number is None else number * HOUR
         if not seconds:
             return None
         patience = seconds + min(seconds, HOUR) + OVERDUE_SECONDS  # Allow for the first compaction and one interval.

@@ -14,11 +14,11 @@ from nornir_etcd.model.observation import SpareFile
 from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.unknown import Unknown
 
-ABANDONED = 24 * 3600
+ABANDONED_AFTER_SECONDS = 24 * 3600
 """The seconds without a write after which a file counts as unused, if open files are unknown. The value is our own."""
-MOST_NAMED = 20
+MAX_NAMED_FILES = 20
 """The maximum number of files that one remedy lists."""
-LEAST = 2**20
+MIN_TOTAL_BYTES = 2**20
 """The total size in bytes below which leftover files are not worth mentioning."""
 
 
@@ -32,7 +32,7 @@ def leftovers(member: MemberState) -> list[SpareFile]:
 def _is_unused(file: SpareFile, member: MemberState) -> bool:
     if file.is_open:
         return False
-    if file.is_open is None and not member.host.is_idle and member.host.clock - file.mtime < ABANDONED:
+    if file.is_open is None and not member.host.is_idle and member.host.clock - file.mtime < ABANDONED_AFTER_SECONDS:
         return False
     name = posixpath.basename(file.path)
     if name.startswith(("db.tmp", "tmp")):
@@ -55,14 +55,14 @@ def room_remedy(member: MemberState, otherwise: str, lacking: float | None = Non
         lacking: the bytes that are missing; None if that is not known.
     """
     files = leftovers(member)
-    named = files[:MOST_NAMED]
+    named = files[:MAX_NAMED_FILES]
     total = sum(file.size for file in named)
-    if total < LEAST:
+    if total < MIN_TOTAL_BYTES:
         return otherwise
     sizes = ", ".join(f"{posixpath.basename(file.path)}: {mib(file.size)}" for file in named)
     command = f"on {member.name}, run `rm -f {' '.join(file.path for file in named)}`"
     remedy = f"{command}: etcd has left these {mib(total)} behind, and does not use them ({sizes})"
-    if more := files[MOST_NAMED:]:
+    if more := files[MAX_NAMED_FILES:]:
         remedy += f"; the next run names {len(more)} more with {mib(sum(file.size for file in more))}"
     if lacking is None:
         return f"{remedy}; if that is not enough, {otherwise}"

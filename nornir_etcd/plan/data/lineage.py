@@ -1,25 +1,25 @@
 """Decides how a plan affects the lineage of a cluster's backups: their sequence from one continuous data history."""
 
-from nornir_etcd.model.backup_manifest import Break
+from nornir_etcd.model.backup_manifest import LineageBreak
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
-from nornir_etcd.model.lineage import EMPTIED, History, Present, Start
+from nornir_etcd.model.lineage import EMPTY_DEPLOY_REASON, BackupHistory, ClusterStartRecord, CurrentData
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.recovery import Recovery, source_of
+from nornir_etcd.plan.data.recovery import Recovery, newest_disk
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Consent, Plan
 from nornir_etcd.unknown import Maybe, Unknown
 
 
-def starts_empty(planned: Plan, desired: Desired, state: ClusterState) -> bool:
+def starts_empty(planned: Plan, desired: DesiredState, state: ClusterState) -> bool:
     """Whether a plan starts a cluster without any data. This includes resuming an interrupted first start."""
     has_data = state.member_list is not None or any(member.has_data for member in state.members)
     brings_data = desired.find(Restoration) is not None
     return not has_data and not brings_data and any(step.action.starts for step in planned.steps)
 
 
-def asking_first(planned: Plan, state: ClusterState, history: Maybe[History], *, dry_run: bool) -> Plan:
+def confirm_empty_start(planned: Plan, state: ClusterState, history: Maybe[BackupHistory], *, dry_run: bool) -> Plan:
     """Return the plan for an empty cluster with a confirmation added, unless the cluster certainly has no backup."""
     if isinstance(history, Unknown):
         backups = f"it is unknown whether it has backups ({history.reason})"
@@ -33,7 +33,7 @@ def asking_first(planned: Plan, state: ClusterState, history: Maybe[History], *,
     return planned._replace(consents=(*planned.consents, Consent("empty", state.name, text)))
 
 
-def starts_cluster(planned: Plan, desired: Desired, state: ClusterState) -> bool:
+def starts_cluster(planned: Plan, desired: DesiredState, state: ClusterState) -> bool:
     """Whether a plan starts a new cluster: an empty, a restored or a recovered one."""
     actions = {step.action for step in planned.steps}
     if desired.find(Recovery) is not None:  # After REPLACE_DATA, the disks no longer show which cluster was lost.
@@ -41,7 +41,7 @@ def starts_cluster(planned: Plan, desired: Desired, state: ClusterState) -> bool
     return bool(actions) if desired.find(Restoration) else starts_empty(planned, desired, state)
 
 
-def start_of(desired: Desired, state: ClusterState, history: History) -> Start:
+def cluster_start_record(desired: DesiredState, state: ClusterState, history: BackupHistory) -> ClusterStartRecord:
     """Return the lineage record for the cluster that a plan starts. `history` must contain a backup.
 
     An empty cluster breaks the lineage. A restore or a recovery continues the lineage that its data belongs to. It adds
@@ -49,11 +49,11 @@ def start_of(desired: Desired, state: ClusterState, history: History) -> Start:
     """
     restoration = desired.find(Restoration)
     if restoration is None:
-        emptied = Break(after=history.manifests[-1].backup.id, reason=EMPTIED)
+        emptied = LineageBreak(after=history.manifests[-1].backup.id, reason=EMPTY_DEPLOY_REASON)
         return history.start(hexadecimal(bootstrap_ids(state.cluster)[0]), (*history.breaks, emptied))
     recovery = desired.find(Recovery)
-    if recovery is not None and (source := source_of(state, recovery)):
-        lost = Present(hexadecimal(source.disk.log.cluster_id), frozenset({source.member.peer_url}))
+    if recovery is not None and (source := newest_disk(state, recovery)):
+        lost = CurrentData(hexadecimal(source.disk.log.cluster_id), frozenset({source.member.peer_url}))
         recovered = restored_cluster_id([source.member], source.token)
         return history.start(hexadecimal(recovered), history.breaks_for(lost))
     breaks = history.breaks

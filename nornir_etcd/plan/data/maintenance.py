@@ -3,14 +3,6 @@
 The steps are those of https://etcd.io/docs/v3.5/op-guide/maintenance/.
 """
 
-from collections.abc import Iterator
-
-from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement
-from nornir_etcd.plan.corruption import corrupt_alarms
-from nornir_etcd.plan.hashes import hash_disagreement
-from nornir_etcd.plan.unlisted import is_joining
-from nornir_etcd.unknown import Unknown
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -20,35 +12,39 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.rows import Rows
-from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.model.rows import ScriptRows
+from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
-from nornir_etcd.plan.apiserver.reliance import failing_without, improvable, is_used
+from nornir_etcd.plan.apiserver.reliance import apiservers_failing_without, is_used, single_member_apiservers
+from nornir_etcd.plan.corruption import corrupt_alarms
 from nornir_etcd.plan.data import space
-from nornir_etcd.plan.data.backup import backed_up, sender
-from nornir_etcd.plan.data.compaction import compacted_revision, judge_compaction
-from nornir_etcd.plan.data.offline import finishing, gets_tool, tool_obstacle
+from nornir_etcd.plan.data.backup import snapshot_sender, with_backup_first
+from nornir_etcd.plan.data.compaction import compacted_revision, decide_compaction
+from nornir_etcd.plan.data.offline import gets_tool, plan_interrupted_defragmentation, tool_obstacle
 from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.plan.deployment.origin import data_elsewhere
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.voters import lost_quorum
+from nornir_etcd.plan.hashes import hash_disagreement
 from nornir_etcd.plan.members.leaders import leader_steps
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
-from nornir_etcd.plan.start.verdict import Trial, start_fault
+from nornir_etcd.plan.start.verdict import TrialResult, start_fault
 from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.plan.unlisted import is_joining
 from nornir_etcd.unknown import Maybe, Unknown
 
-BRIEF = 32 * 2**20
+MAX_UNDIVERTED_BYTES = 32 * 2**20
 """The bytes in use up to which clients are not diverted during a defragmentation.
 
 The pause then lasts some tenths of a second, which does less harm than cutting the connections.
 """
-SEE = "`nornir-etcd verify` shows the cause, and what to do"
-LOST = "current keys stay, older revisions are dropped, and watchers must list again"
+SEE_VERIFY = "`nornir-etcd verify` shows the cause, and what to do"
+COMPACTION_EFFECTS = "current keys stay, older revisions are dropped, and watchers must list again"
 Statuses = dict[str, MemberStatus]
+
 
 class Maintenance(NamedTuple):
     """The inputs of the maintenance planner: the operator's permission and additional readings.
@@ -62,38 +58,39 @@ class Maintenance(NamedTuple):
 
     accept_restart: bool = False
     is_compacted_by_clients: bool = False
-    tools: Mapping[str, Maybe[Rows]] = {}
-    trials: Mapping[str, Maybe[Trial]] = {}
+    tools: Mapping[str, Maybe[ScriptRows]] = {}
+    trials: Mapping[str, Maybe[TrialResult]] = {}
 
 
-def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
+def plan_maintenance(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
     """Plan the maintenance that is due, from a deep observation. An unhealthy cluster is not changed."""
     return _plan(desired, state)
 
 
-def _plan(desired: Desired, state: ClusterState) -> Plan:
-    if interrupted := finishing(state, desired.scope):
+def _plan(desired: DesiredState, state: ClusterState) -> Plan:
+    if interrupted := plan_interrupted_defragmentation(state, desired.scope):
         return interrupted
     if state.member_list is None:
-        return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
+        return Plan(refusals=(no_quorum_refusal(state, HEALTHY_FIRST),), final=True)
     statuses = {member.name: member.status for member in state.members if member.status}
     planned = (_plan_full if space.nospace_alarms(state) else _plan_due)(desired, state, statuses)
     if (planned.steps or planned.refusals) and (problem := health_problem(state)):
         return Plan(
-            refusals=(Refusal("cluster.unwell", state.name, f"not maintained: {problem}", remedy=SEE),), final=True
+            refusals=(Refusal("cluster.unwell", state.name, f"not maintained: {problem}", remedy=SEE_VERIFY),),
+            final=True,
         )
     return planned
 
 
-def hosts_to_stop(desired: Desired, state: ClusterState) -> set[str]:
+def hosts_to_stop(desired: DesiredState, state: ClusterState) -> set[str]:
     """Return the hosts that would be stopped to defragment, unless further readings show an obstacle."""
     planned = _plan(desired, state)
     return {step.host for step in planned.steps if step.action is Action.DEFRAGMENT_OFFLINE}
 
 
-def _plan_due(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan:
+def _plan_due(desired: DesiredState, state: ClusterState, statuses: Statuses) -> Plan:
     """Plan maintenance for a cluster that accepts writes. A member that must not be defragmented is skipped."""
-    compaction = judge_compaction(state, desired.scope, by_clients=desired.get(Maintenance).is_compacted_by_clients)
+    compaction = decide_compaction(state, desired.scope, by_clients=desired.get(Maintenance).is_compacted_by_clients)
     revision = compaction.revision
     reasons = {
         member.name: "releases what the compaction has freed" if revision else _free_space_text(status)
@@ -112,7 +109,7 @@ def _plan_due(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan
     return _complete_plan(steps, notes, desired, state)
 
 
-def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan:
+def _plan_full(desired: DesiredState, state: ClusterState, statuses: Statuses) -> Plan:
     """Plan maintenance under a NOSPACE alarm. If the databases have room again, only the alarm is disarmed."""
     if unselected := sorted({member.name for member in state.members} - desired.scope):
         fault = f"the alarm NOSPACE concerns all members, the selection leaves out {', '.join(unselected)}"
@@ -134,10 +131,12 @@ def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Pla
     return _complete_plan(steps, [], desired, state)
 
 
-def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired: Desired) -> Iterator[Refusal]:
+def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired: DesiredState) -> Iterator[Refusal]:
     """Yield why a full database cannot be defragmented. Compaction alone does not shrink the file."""
-    if unsafe := next(filter(None, (space.unknown_release(member.status) for member in members if member.status)), ""):
-        remedy = f"{space.more_quota(state)}, then this command again"
+    if unsafe := next(
+        filter(None, (space.unsafe_release_reason(member.status) for member in members if member.status)), ""
+    ):
+        remedy = f"{space.raise_quota_remedy(state)}, then this command again"
         yield Refusal(
             "defragment.release", state.name, "the database is full", remedy=f"{remedy}; to shrink it, {unsafe}"
         )
@@ -156,11 +155,11 @@ def _free_space_text(status: MemberStatus) -> str:
     return f"{mib(free)} of {mib(status.db_size)} are free ({100 * free / status.db_size:.0f} %)"
 
 
-def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> Fault | None:
+def _obstacle(member: MemberState, state: ClusterState, desired: DesiredState) -> Fault | None:
     """Return why a member must not be defragmented, even in a healthy cluster; None if it may be."""
     if member.status is None:
         return Fault("it does not answer")
-    if unsafe := space.unknown_release(member.status):
+    if unsafe := space.unsafe_release_reason(member.status):
         return Fault(unsafe)
     stops = space.must_stop(member.status)
     if stops and not desired.get(Maintenance).accept_restart and not space.nospace_alarms(state):
@@ -192,7 +191,7 @@ def _space_obstacle(member: MemberState, status: MemberStatus) -> Fault | None:
         return elsewhere
     if isinstance(volumes, Unknown):
         return Fault(f"the free space of {member.paths.data} is not known: {volumes.reason}")
-    return space.room_first(member, status)
+    return space.disk_space_fault(member, status)
 
 
 def _request_host(state: ClusterState) -> str:
@@ -207,10 +206,10 @@ def _compaction_steps(state: ClusterState, revision: int, reason: str) -> list[S
     """
     if not revision:
         return []
-    host = sender(state, state.healthy) or _request_host(state)
+    host = snapshot_sender(state, state.healthy) or _request_host(state)
     return [
         Step(host, Action.SAVE_BACKUP, "saves the older revisions before the compaction drops them"),
-        Step(_request_host(state), Action.COMPACT, f"{reason}; {LOST}", revision=revision),
+        Step(_request_host(state), Action.COMPACT, f"{reason}; {COMPACTION_EFFECTS}", revision=revision),
     ]
 
 
@@ -248,26 +247,26 @@ def _diverts(member: MemberState, state: ClusterState) -> bool:
     """
     if (choice := member.settings.etcd_divert_clients) != "auto":
         return choice == "always"
-    is_long = member.status is not None and member.status.db_size_in_use > BRIEF
-    return is_long and is_used(state, member.name) and not failing_without(state, {member.name})
+    is_long = member.status is not None and member.status.db_size_in_use > MAX_UNDIVERTED_BYTES
+    return is_long and is_used(state, member.name) and not apiservers_failing_without(state, {member.name})
 
 
-def _complete_plan(steps: list[Step], notes: list[str], desired: Desired, state: ClusterState) -> Plan:
+def _complete_plan(steps: list[Step], notes: list[str], desired: DesiredState, state: ClusterState) -> Plan:
     """Return the whole plan around the maintenance steps, ending with any move to the preferred leader.
 
     A backup comes first if a member is stopped, or if another tool has built the cluster.
     """
     paused = {step.host for step in steps if step.action in DEFRAGMENTS}
     steps = _steps_before_stops(steps, desired, state) + steps
-    if waiting := [host for host, name in improvable(state).items() if name in paused]:
+    if waiting := [host for host, name in single_member_apiservers(state).items() if name in paused]:
         remedy = "give them all members with `nornir-etcd apiservers`"
         notes.append(f"{', '.join(waiting)}: the API server has only one member, and waits while that pauses; {remedy}")
     steps += leader_steps(desired, state, is_moved=any(step.action is Action.MOVE_LEADER for step in steps))
     planned = Plan(tuple((step,) for step in steps), notes=tuple(notes))
-    return backed_up(planned, desired, state) if paused else planned
+    return with_backup_first(planned, desired, state) if paused else planned
 
 
-def _steps_before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> list[Step]:
+def _steps_before_stops(steps: list[Step], desired: DesiredState, state: ClusterState) -> list[Step]:
     """Return the steps that must precede an offline defragmentation: installing etcd's tool, and a backup."""
     stopped = state.on({step.host for step in steps if step.action is Action.DEFRAGMENT_OFFLINE})
     first = [
@@ -278,15 +277,15 @@ def _steps_before_stops(steps: list[Step], desired: Desired, state: ClusterState
         if gets_tool(member, desired.get(Maintenance).tools.get(member.name))
     ]
     if stopped and all(step.action is not Action.SAVE_BACKUP for step in steps):
-        host = sender(state, state.healthy) or _request_host(state)
+        host = snapshot_sender(state, state.healthy) or _request_host(state)
         first.append(Step(host, Action.SAVE_BACKUP, "the databases of stopped members are rewritten next"))
     return first
 
 
-def step_refusal(step: Step, state: ClusterState, desired: Desired) -> Refusal | None:
+def step_refusal(step: Step, state: ClusterState, desired: DesiredState) -> Refusal | None:
     """Return why a maintenance step must not run, according to a new deep observation; None if it may."""
     if problem := health_problem(state):
-        return Refusal("cluster.unwell", step.host, f"{step.action} was not started: {problem}", remedy=SEE)
+        return Refusal("cluster.unwell", step.host, f"{step.action} was not started: {problem}", remedy=SEE_VERIFY)
     if step.action in DEFRAGMENTS and (why := _obstacle(state.member(step.host), state, desired)):
         return why.within("not defragmented").refusal("defragment.unsafe", step.host)
     if step.action is Action.DEFRAGMENT and _must_stop(state.member(step.host)):
@@ -298,7 +297,7 @@ def step_refusal(step: Step, state: ClusterState, desired: Desired) -> Refusal |
         )
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
         size = mib(member.status.db_size if member.status else 0)
-        remedy = f"delete keys, or {space.more_quota(state)}; then run this command again"
+        remedy = f"delete keys, or {space.raise_quota_remedy(state)}; then run this command again"
         return Refusal(
             "database.full",
             member.name,

@@ -9,9 +9,9 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import Unknown
 
-RECOVERED = "recover-"
+RECOVERY_TOKEN_PREFIX = "recover-"
 """The prefix of the token of a cluster that a recovery has rebuilt."""
-SOURCE = "-"
+TOKEN_SEPARATOR = "-"
 """The separator between the parts of a restored cluster's token. The first part names the backup."""
 
 
@@ -36,10 +36,10 @@ def all_tokens(state: ClusterState) -> list[str]:
     return sorted(restored.union(tokens_in_progress(state)))
 
 
-def source_in_progress(state: ClusterState) -> str:
+def backup_being_restored(state: ClusterState) -> str:
     """Return the backup ID (the token's first part) of a restore that stopped the cluster and is unfinished, or ""."""
     tokens = [*tokens_in_progress(state), *all_tokens(state)] if interrupted_hosts(state) else []
-    return next(iter(tokens), "").partition(SOURCE)[0]
+    return next(iter(tokens), "").partition(TOKEN_SEPARATOR)[0]
 
 
 def is_interrupted(member: MemberState) -> bool:
@@ -69,4 +69,4 @@ def interrupted_command(state: ClusterState) -> str:
     tokens = tokens_in_progress(state)
     if not tokens:
         return ""
-    return "recover" if all(token.startswith(RECOVERED) for token in tokens) else "restore"
+    return "recover" if all(token.startswith(RECOVERY_TOKEN_PREFIX) for token in tokens) else "restore"

@@ -31,19 +31,19 @@ from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
-from nornir_etcd.plan.data.progress import RECOVERED, replaced_tokens, restored_tokens
-from nornir_etcd.plan.data.restore import age_of, former_data, stopping
-from nornir_etcd.plan.deployment.images import pulls
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.gate.question import SEE
+from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX, replaced_tokens, restored_tokens
+from nornir_etcd.plan.data.restore import format_age, previous_data_note, stop_cluster_waves
+from nornir_etcd.plan.deployment.images import pull_steps
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.gate.question import SEE_VERIFY
 from nornir_etcd.plan.members.data_directory import lacks_log
-from nornir_etcd.plan.members.planner import joins, plan_members
+from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
 from nornir_etcd.unknown import Unknown
 
-RESTORE = "restore a backup with `nornir-etcd restore`"
+RESTORE_REMEDY = "restore a backup with `nornir-etcd restore`"
 _MAX_SHOWN_WRITES = 20
 """Maximum number of uncommitted writes that are shown."""
 
@@ -85,10 +85,10 @@ def recovery_token(disk: Disk) -> str:
 
     The token is derived from the data, so a repeated run gets the same token and can resume.
     """
-    return f"{RECOVERED}{hexadecimal(disk.log.cluster_id)}-{disk.log.term}-{disk.log.index}"
+    return f"{RECOVERY_TOKEN_PREFIX}{hexadecimal(disk.log.cluster_id)}-{disk.log.term}-{disk.log.index}"
 
 
-def source_of(state: ClusterState, recovery: Recovery) -> SourceDisk | None:
+def newest_disk(state: ClusterState, recovery: Recovery) -> SourceDisk | None:
     """Return the newest surviving disk, by Raft's comparison of logs; None if there is none.
 
     If a disk's log is damaged, only its database counts.
@@ -118,27 +118,29 @@ def _startable_members(state: ClusterState, recovery: Recovery) -> list[MemberSt
 def rebuilt_member(state: ClusterState) -> MemberState | None:
     """Return the member whose data an unfinished recovery has replaced, or None."""
     recovered = (
-        member for member in state.members if any(token.startswith(RECOVERED) for token in replaced_tokens(member))
+        member
+        for member in state.members
+        if any(token.startswith(RECOVERY_TOKEN_PREFIX) for token in replaced_tokens(member))
     )
     return next(recovered, None)
 
 
-def plan_recovery(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+def plan_recovery(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to rebuild the cluster from the newest disk. After that, the other hosts join it."""
     if state.member_list is not None:
         return _plan_completion(desired, state, store)
-    source = source_of(state, desired.get(Recovery))
+    source = newest_disk(state, desired.get(Recovery))
     before: Waves = ()
     if source is not None:
         scope = frozenset({source.member.name})
         certificates = plan_certificates(desired._replace(scope=scope), state, store)
         if certificates.refusals:
             return Plan(refusals=certificates.refusals)
-        before = ordered_waves(certificates.issue, [pulls(state, scope), certificates.place])
+        before = ordered_waves(certificates.issue, [pull_steps(state, scope), certificates.place])
     return _plan_new_cluster(desired, state, source, before)
 
 
-def _plan_new_cluster(desired: Desired, state: ClusterState, source: SourceDisk | None, before: Waves) -> Plan:
+def _plan_new_cluster(desired: DesiredState, state: ClusterState, source: SourceDisk | None, before: Waves) -> Plan:
     """Plan the remaining steps to a new single-member cluster. `before` prepares the host of the newest disk."""
     if (rebuilt := rebuilt_member(state)) is not None and _is_rebuilt(rebuilt):
         start = Step(rebuilt.name, Action.START_RESTORED_MEMBER, "its data is complete: it starts as a new cluster")
@@ -149,17 +151,19 @@ def _plan_new_cluster(desired: Desired, state: ClusterState, source: SourceDisk 
         return Plan(refusals=refusals, final=True)
     if source is None:
         return Plan(
-            refusals=(Refusal("recover.no_data", state.name, "no disk is left that can be used", remedy=RESTORE),),
+            refusals=(
+                Refusal("recover.no_data", state.name, "no disk is left that can be used", remedy=RESTORE_REMEDY),
+            ),
             final=True,
         )
     return _plan_rebuild(desired, state, source, before)
 
 
-def _plan_rebuild(desired: Desired, state: ClusterState, source: SourceDisk, before: Waves) -> Plan:
+def _plan_rebuild(desired: DesiredState, state: ClusterState, source: SourceDisk, before: Waves) -> Plan:
     """Plan to stop all members and API servers, and to rebuild the cluster from the newest disk."""
     member = source.member
     readable = [host for host in state.members if host.host.error is None]
-    first = [*before, *stopping(readable, "the recovery", "the old members must not form a quorum again")]
+    first = [*before, *stop_cluster_waves(readable, "the recovery", "the old members must not form a quorum again")]
     first = [wave for wave in first if wave]
     method = "its log is replayed on a copy, which is restored"
     if source.disk.log.damage:
@@ -180,7 +184,7 @@ def _plan_rebuild(desired: Desired, state: ClusterState, source: SourceDisk, bef
     )
 
 
-def _restart_old_cluster(desired: Desired, state: ClusterState) -> Waves:
+def _restart_old_cluster(desired: DesiredState, state: ClusterState) -> Waves:
     """Return the steps that restart the old cluster, if an interrupted recovery turns out to be unnecessary.
 
     That is the case if no data was replaced yet and a quorum has its data, for example because a lost host is back.
@@ -198,11 +202,11 @@ def _restart_old_cluster(desired: Desired, state: ClusterState) -> Waves:
     return tuple(filter(None, waves))
 
 
-def _plan_completion(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+def _plan_completion(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan the steps after the new cluster has started: the other hosts join, and then their API servers start."""
     readable = [member for member in state.members if member.host.error is None]
     scope = frozenset(member.name for member in readable)
-    joining_hosts = joins(state, scope)
+    joining_hosts = hosts_to_join(state, scope)
     rebuilt = rebuilt_member(state)
     if rebuilt is not None:
         lost = [member for member in readable if member.entry is None and _has_leftover_data(member)]
@@ -217,7 +221,7 @@ def _plan_completion(desired: Desired, state: ClusterState, store: StoreContent)
             steps(lost, Action.SET_DATA_ASIDE, "its data belongs to the lost cluster"),
             steps(kept, Action.KEEP_FORMER_DATA, "the file that started the old member is no longer needed"),
             # This step comes last, because the folder that it renames marks the recovery as unfinished.
-            steps([rebuilt], Action.KEEP_FORMER_DATA, former_data(rebuilt)),
+            steps([rebuilt], Action.KEEP_FORMER_DATA, previous_data_note(rebuilt)),
         )
         return Plan(waves=tuple(filter(None, waves)), again=True)
     stopped = [member for member in readable if member.host.has(member.paths.apiserver_stopped)]
@@ -252,11 +256,11 @@ def _uncommitted_entries(state: ClusterState, member: MemberState) -> tuple[LogE
     return () if disk is None or isinstance(disk, Unknown) else disk.log.uncommitted
 
 
-def recovery_refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal]:
+def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
     """Yield why the cluster must not be rebuilt, one line each."""
     lost = desired.get(Recovery).lost
     name = state.name
-    source = source_of(state, desired.get(Recovery))
+    source = newest_disk(state, desired.get(Recovery))
     # A voter may look like a learner that never started: the database of a killed member is older than its log.
     voters = source.disk.members if source else ()
     yield from _voter_refusals(state, lost, voters)
@@ -267,7 +271,7 @@ def recovery_refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal
         fault = f"a quorum still has its data ({names})"
         yield Refusal("recover.needless", name, fault, remedy="start it with `nornir-etcd deploy`, and nothing is lost")
     elif not with_data and all(member.name in lost or not isinstance(member.data, Unknown) for member in state.members):
-        yield Refusal("recover.no_data", name, "no host has data of this cluster", remedy=RESTORE)
+        yield Refusal("recover.no_data", name, "no host has data of this cluster", remedy=RESTORE_REMEDY)
     for member in state.members:
         yield from _member_refusals(member, lost)
     for member in with_data:
@@ -319,7 +323,7 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refu
             f"{member.settings.etcd_data_dir} could not be read: {data.reason}",
             remedy=remedy,
         )
-    in_doubt = f"leave it running, and {SEE}"
+    in_doubt = f"leave it running, and {SEE_VERIFY}"
     if member.status is not None and member.status.leader:
         yield Refusal(
             "recover.may_serve",
@@ -335,12 +339,12 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refu
             "recover.may_serve",
             member.name,
             "etcd runs there without its data, so it may still vote",
-            remedy=SEE,
+            remedy=SEE_VERIFY,
         )
     yield from filter(None, (login_refusal(member), runtime_refusal(member)))
 
 
-def _consequence(desired: Desired, state: ClusterState, source: SourceDisk) -> str:
+def _consequence(desired: DesiredState, state: ClusterState, source: SourceDisk) -> str:
     """Return the consequences of the recovery, as the text that the operator must confirm."""
     log = source.disk.log
     lost = desired.get(Recovery).lost
@@ -356,14 +360,16 @@ def _consequence(desired: Desired, state: ClusterState, source: SourceDisk) -> s
 
 def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
     """Yield report lines about each disk's log, the newest disk, and the writes beyond its commit index."""
-    newest = source_of(state, recovery)
+    newest = newest_disk(state, recovery)
     for source in _source_disks(state, recovery):
         member = source.member
         log = source.disk.log
         line = (
             f"{member.name}: its log ends at index {log.index} (term {log.term}), is committed up to index {log.commit}"
         )
-        line += f", and was last written {age_of(timedelta(seconds=member.host.clock - source.disk.written_at))} ago"
+        line += (
+            f", and was last written {format_age(timedelta(seconds=member.host.clock - source.disk.written_at))} ago"
+        )
         if newest is not None and member.name == newest.member.name:
             line += "; this is the newest data"
         if log.damage:

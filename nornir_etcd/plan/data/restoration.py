@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from nornir_etcd.model.backup_manifest import BackupManifest
 
-BUMP = 1_000_000_000
+REVISION_BUMP = 1_000_000_000
 """The minimum by which a restore raises the revision, so that it exceeds every revision that clients have seen.
 
 This is enough for a backup that is a week old, at 1500 writes a second.
@@ -42,4 +42,4 @@ class Restoration(NamedTuple):
     @property
     def bump(self) -> int:
         """The amount by which the restore raises the revision."""
-        return int(self.token.split("-")[2]) * BUMP
+        return int(self.token.split("-")[2]) * REVISION_BUMP

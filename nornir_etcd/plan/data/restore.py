@@ -16,7 +16,7 @@ from nornir_etcd.model.backup_manifest import CONTROLLER, BackupManifest
 from nornir_etcd.model.lineage import break_text
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import peer_urls
-from nornir_etcd.model.paths import REMOVED
+from nornir_etcd.model.paths import REMOVED_INFIX
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.pki.store_content import StoreContent
@@ -24,9 +24,9 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.data.leftovers import room_remedy
-from nornir_etcd.plan.data.restoration import BUMP, Restoration
+from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from nornir_etcd.plan.deployment import ansible_role, images, releases
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.quorum import runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
 from nornir_etcd.plan.unlisted import unlisted_remedy
@@ -34,7 +34,7 @@ from nornir_etcd.unknown import Unknown
 
 LOG_BYTES = 128 * 1024 * 1024
 """Space for two WAL files, which etcd allocates in advance (server/storage/wal/file_pipeline.go)."""
-EXCHANGE = (
+ACTIONS_WITH_ROLLBACK = (
     Action.REBUILD_DATA,
     Action.STOP_APISERVER,
     Action.STOP_MEMBER,
@@ -56,8 +56,8 @@ def restore_token(state: ClusterState, restoration: Restoration, chosen: str) ->
     source = restoration.manifest.backup.id if restoration.manifest else "file"
     members = ",".join(sorted(f"{member.name}={member.peer_url}" for member in state.members))
     digest = hashlib.sha256(f"{restoration.sha256} {members}".encode()).hexdigest()[:12]
-    start = f"{source}{progress.SOURCE}{digest}{progress.SOURCE}"
-    new = f"{start}{_bump_count(state, restoration)}{progress.SOURCE}{chosen}"
+    start = f"{source}{progress.TOKEN_SEPARATOR}{digest}{progress.TOKEN_SEPARATOR}"
+    new = f"{start}{_bump_count(state, restoration)}{progress.TOKEN_SEPARATOR}{chosen}"
     return next(
         (token for token in progress.all_tokens(state) if token.startswith(start) and _may_continue(state, token)), new
     )
@@ -70,14 +70,14 @@ def _bump_count(state: ClusterState, restoration: Restoration) -> int:
     """
     newest = max([restoration.newest, *_revisions(state)])
     restored = restoration.manifest.revision if restoration.manifest else 0
-    return max(0, newest - restored + BUMP // 2) // BUMP + 1
+    return max(0, newest - restored + REVISION_BUMP // 2) // REVISION_BUMP + 1
 
 
 def _revisions(state: ClusterState) -> list[int]:
     return [member.status.revision for member in state.members if member.status]
 
 
-def plan_restore(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+def plan_restore(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to restore the data. The hosts first get the certificates and images that `deploy` would give them."""
     restoration = desired.find(Restoration)
     if restoration is None:
@@ -96,12 +96,14 @@ def plan_restore(desired: Desired, state: ClusterState, store: StoreContent) -> 
         certificates = certificates._replace(issue=issue, refusals=())
     if refusals := (*certificates.refusals, *ansible_role.role_refusals(state)):
         return Plan(refusals=refusals)
-    before = ordered_waves(certificates.issue, [images.pulls(state, desired.scope), *certificates.copy_waves(state)])
+    before = ordered_waves(
+        certificates.issue, [images.pull_steps(state, desired.scope), *certificates.copy_waves(state)]
+    )
     planned = _plan_data(desired, state, restoration, before)
     return _with_cas(planned, restoration) if lost_cas and planned.steps else planned
 
 
-def _plan_data(desired: Desired, state: ClusterState, restoration: Restoration, before: Waves) -> Plan:
+def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restoration, before: Waves) -> Plan:
     """Return the steps that replace the data and restart the cluster. The steps in `before` prepare the hosts."""
     members = state.members
     notes = tuple(_notes(desired, state, restoration))
@@ -123,7 +125,7 @@ def _plan_data(desired: Desired, state: ClusterState, restoration: Restoration, 
         # Skip these steps once clients use the data: a failure would roll back, and lose their new writes.
         *(() if not exchange and _is_open_to_clients(state) else start),
         steps(clients, Action.START_APISERVER, "the restored cluster has the data"),
-        tuple(Step(member.name, Action.KEEP_FORMER_DATA, former_data(member)) for member in members),
+        tuple(Step(member.name, Action.KEEP_FORMER_DATA, previous_data_note(member)) for member in members),
     )
     consent = Consent("restore", state.name, _consequence(desired, restoration))
     return Plan(tuple(filter(None, waves)), notes=notes, consents=(consent,))
@@ -149,7 +151,7 @@ def _swap_data_waves(state: ClusterState, restoration: Restoration, before: Wave
         (_fetch_step(restoration),) if lacking and restoration.manifest else (),
         *before,
         steps(lacking, Action.RESTORE_DATA, f"{name}, beside the present data"),
-        *stopping(state.members, "the restore", "all members stop: etcd is down until they start"),
+        *stop_cluster_waves(state.members, "the restore", "all members stop: etcd is down until they start"),
         tuple(
             Step(member.name, Action.REPLACE_DATA, f"switches to {name}: {_old_data_text(member)}")
             for member in replaced
@@ -157,7 +159,7 @@ def _swap_data_waves(state: ClusterState, restoration: Restoration, before: Wave
     )
 
 
-def stopping(members: Sequence[MemberState], change: str, reason: str) -> Waves:
+def stop_cluster_waves(members: Sequence[MemberState], change: str, reason: str) -> Waves:
     """Return the waves that stop the API servers on the members' hosts, and then every etcd."""
     clients = [member for member in members if member.host.apiserver is not None]
     return (
@@ -292,7 +294,7 @@ def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[Re
         yield Refusal("restore.space", member.name, f"{member.settings.etcd_data_dir}: {shortage}", remedy=remedy)
 
 
-def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> Iterator[str]:
+def _notes(desired: DesiredState, state: ClusterState, restoration: Restoration) -> Iterator[str]:
     """Yield what the operator should know before the restore."""
     name = restoration.name
     manifest = restoration.manifest
@@ -303,7 +305,7 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
             why = "it has no checksum, so etcd's tool checks its pages on each host before anything is stopped"
             yield f"{name}: {why}; the last writes may only be in the WAL of its data directory"
     else:
-        origin = f"{age_of(desired.now - manifest.created_at)} ago from {manifest.cluster} ({manifest.member})"
+        origin = f"{format_age(desired.now - manifest.created_at)} ago from {manifest.cluster} ({manifest.member})"
         yield f"{name}: made {origin}, revision {manifest.revision}, number of keys: {manifest.keys}"
         yield from (f"{name}: {warning}" for warning in manifest.warnings)
         if manifest.line and manifest.line.breaks:
@@ -344,10 +346,10 @@ def _lost_url_notes(state: ClusterState, manifest: BackupManifest) -> Iterator[s
             yield f"{member.name}: is restored without {', '.join(lost)}: no file on its host has that peer URL"
 
 
-def _consequence(desired: Desired, restoration: Restoration) -> str:
+def _consequence(desired: DesiredState, restoration: Restoration) -> str:
     """Return the consequences of the restore, as the text that the operator must confirm."""
     manifest = restoration.manifest
-    age = f", {age_of(desired.now - manifest.created_at)} old" if manifest else ""
+    age = f", {format_age(desired.now - manifest.created_at)} old" if manifest else ""
     then = "all later writes would be lost, and etcd and its API servers would stop meanwhile"
     return "; ".join((f"all data would be replaced by {restoration.name}{age}: {then}", *restoration.key_warnings))
 
@@ -356,13 +358,13 @@ def _old_data_text(member: MemberState) -> str:
     return f"the old {member.paths.guard} is kept" if member.has_data else "the host has no data"
 
 
-def former_data(member: MemberState) -> str:
+def previous_data_note(member: MemberState) -> str:
     """Return a note on where a restore or recovery leaves the previous data, and when it may be deleted."""
     until = "delete it only when nobody needs it and no lost host can come back"
-    return f"any former data stays in {member.paths.guard}{REMOVED}*: {until}"
+    return f"any former data stays in {member.paths.guard}{REMOVED_INFIX}*: {until}"
 
 
-def age_of(age: timedelta) -> str:
+def format_age(age: timedelta) -> str:
     """Return a duration in its largest unit, such as `3 h`."""
     seconds = max(0, int(age.total_seconds()))
     units = ((86400, "days"), (3600, "h"), (60, "min"))

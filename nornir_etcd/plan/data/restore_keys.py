@@ -5,12 +5,12 @@ from collections.abc import Iterator, Sequence
 
 from nornir_etcd.etcd.encryption import IDENTITY, Encryption
 from nornir_etcd.etcd.encryption_counts import OTHER, EncryptionCount
-from nornir_etcd.etcd.groups import with_group
-from nornir_etcd.model.encryption import ServerKeys, StoredValue, hosts_lacking
+from nornir_etcd.etcd.groups import qualified_resource
+from nornir_etcd.model.encryption import ServerKeys, StoredValue, hosts_lacking_key
 from nornir_etcd.model.encryption_config import key_label
 from nornir_etcd.unknown import Unknown
 
-NAMED_RESOURCES = 3
+MAX_NAMED_RESOURCES = 3
 """The number of resources that a warning lists. With `*.*`, one key encrypts dozens of resources."""
 
 
@@ -24,9 +24,11 @@ def key_warnings(counts: Sequence[EncryptionCount], servers: Sequence[ServerKeys
     for row in counts:
         value = StoredValue.of(row)
         storing_servers = [
-            server for server in servers if server.prefix == row.prefix and server.stores(with_group(row.resource))
+            server
+            for server in servers
+            if server.prefix == row.prefix and server.stores(qualified_resource(row.resource))
         ]
-        if hosts := hosts_lacking(servers, row):
+        if hosts := hosts_lacking_key(servers, row):
             missing.setdefault((value.encryption, ", ".join(hosts)), Counter())[row.resource] += row.count
         elif row.provider not in {IDENTITY, OTHER} and not _is_checked(value, storing_servers):
             unchecked.setdefault(value.encryption, Counter())[row.resource] += row.count
@@ -47,7 +49,7 @@ def _is_checked(value: StoredValue, servers: Sequence[ServerKeys]) -> bool:
 def _values_text(resources: Counter[str]) -> str:
     """Return the numbers of values, such as `secrets (12), configmaps (3)`."""
     texts = [f"{resource} ({count:,})" for resource, count in resources.items()]
-    more = len(texts) - NAMED_RESOURCES
+    more = len(texts) - MAX_NAMED_RESOURCES
     if more <= 1:
         return ", ".join(texts)
-    return f"{', '.join(texts[:NAMED_RESOURCES])} and {more} more resources"
+    return f"{', '.join(texts[:MAX_NAMED_RESOURCES])} and {more} more resources"

@@ -18,9 +18,9 @@ FULL_PERCENT = 90
 
 The value is our own choice.
 """
-LEAST_FREE_PERCENT = 10
+MIN_FREE_PERCENT = 10
 """The free percentage of a database file that justifies defragmenting near the quota. The value is our own choice."""
-RESERVE = 128 * 2**20
+RESERVE_BYTES = 128 * 2**20
 """Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
 
 
@@ -49,7 +49,7 @@ def full_members(state: ClusterState) -> list[MemberState]:
     return [member for member in state.members if member.status and member.status.db_size >= full_limit(member, state)]
 
 
-def more_quota(state: ClusterState) -> str:
+def raise_quota_remedy(state: ClusterState) -> str:
     """Return the advice to raise the quota to 1.5 times the largest database, which may have outgrown the quota."""
     largest = max(member.status.db_size for member in state.members if member.status)
     quota = math.ceil(1.5 * (largest + REQUEST_BYTES) / 2**20) * 2**20
@@ -66,12 +66,12 @@ def is_fragmented(member: MemberState, status: MemberStatus, state: ClusterState
     settings = member.settings
     free = status.db_size - status.db_size_in_use
     percent = 100 * free / max(1, status.db_size)
-    if status.db_size > warning_limit(member, state) and percent > LEAST_FREE_PERCENT:
+    if status.db_size > warning_limit(member, state) and percent > MIN_FREE_PERCENT:
         return True
     return free > settings.etcd_fragmentation_warning_bytes and percent > settings.etcd_fragmentation_warning_percent
 
 
-def unknown_release(status: MemberStatus) -> str:
+def unsafe_release_reason(status: MemberStatus) -> str:
     """Return why no safe way is known to defragment a member's release; empty if there is a safe way."""
     version = version_or_none(status.version)
     if version is None:
@@ -83,7 +83,7 @@ def unknown_release(status: MemberStatus) -> str:
 
 def must_stop(status: MemberStatus) -> bool:
     """Whether a member's release is only defragmented safely while it is stopped."""
-    return not unknown_release(status) and not has_feature(parse_version(status.version), DEFRAGMENT)
+    return not unsafe_release_reason(status) and not has_feature(parse_version(status.version), DEFRAGMENT)
 
 
 def is_unfinished(member: MemberState) -> bool:
@@ -99,14 +99,14 @@ def stopped_for_defragmentation(member: MemberState) -> Fault | None:
     return Fault(reason, "unless that run is still in progress, run `nornir-etcd maintain`: it starts the member")
 
 
-def room_first(member: MemberState, status: MemberStatus) -> Fault | None:
+def disk_space_fault(member: MemberState, status: MemberStatus) -> Fault | None:
     """Return a fault if the member's disk is known to lack space for the defragmented copy; otherwise None."""
     volumes = member.host_details.volumes
     if isinstance(volumes, Unknown):
         return None
     path = member.paths.data
     free = volumes[path].free
-    needed = status.db_size_in_use + RESERVE
+    needed = status.db_size_in_use + RESERVE_BYTES
     if free >= needed:
         return None
     remedy = room_remedy(member, "free space there", needed - free)

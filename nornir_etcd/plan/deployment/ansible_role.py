@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.model.state import ClusterState
 
-LISTS = ("listen-client-urls", "listen-peer-urls", "advertise-client-urls", "initial-advertise-peer-urls")
+LIST_FLAGS = ("listen-client-urls", "listen-peer-urls", "advertise-client-urls", "initial-advertise-peer-urls")
 """Flags whose value is a list in any order."""
 
 REASONS = {flag: variable for variable, flag in FLAGS.items()} | {
@@ -42,18 +42,18 @@ REASONS = {flag: variable for variable, flag in FLAGS.items()} | {
 }
 """The explanation for each flag that `deploy` sets: a reason, or the name of the variable behind it."""
 
-BY_NAME = ("client-cert-allowed-hostname", "peer-cert-allowed-cn", "peer-cert-allowed-hostname")
+ALLOWED_NAME_FLAGS = ("client-cert-allowed-hostname", "peer-cert-allowed-cn", "peer-cert-allowed-hostname")
 """Flags that make a member accept only certificates with certain names."""
 
 
-def is_roles(member: MemberState) -> bool:
+def is_deployed_by_role(member: MemberState) -> bool:
     """Whether the member's manifest starts etcd with the files that the role copies to each node."""
     return bool(_role_flags(member))
 
 
 def role_members(state: ClusterState) -> list[MemberState]:
     """Return the members that the role has deployed."""
-    return [member for member in state.members if is_roles(member)]
+    return [member for member in state.members if is_deployed_by_role(member)]
 
 
 def present_layout(member: MemberState) -> Layout:
@@ -74,7 +74,7 @@ def present_layout(member: MemberState) -> Layout:
     )
 
 
-def deploy_first(state: ClusterState, scope: frozenset[str]) -> list[Refusal]:
+def not_taken_over_refusals(state: ClusterState, scope: frozenset[str]) -> list[Refusal]:
     """Return one refusal that lists the members in `scope` that still have the role's setup; empty if none has."""
     names = sorted(member.name for member in role_members(state) if member.name in scope)
     return (
@@ -99,7 +99,7 @@ def role_refusals(state: ClusterState) -> Iterator[Refusal]:
     in_turn = "one member at a time, each healthy before the next"
     for member in role_members(state):
         flags = _role_flags(member)
-        if names := [f"--{name}={flags[name]}" for name in BY_NAME if name in flags]:
+        if names := [f"--{name}={flags[name]}" for name in ALLOWED_NAME_FLAGS if name in flags]:
             fault = f"{', '.join(names)}: it would refuse members with a certificate for their own name"
             yield Refusal("role.allowed_names", member.name, fault, remedy=f"remove it from the manifests, {in_turn}")
 
@@ -161,7 +161,7 @@ def _manifest_changes(present: str, expected: str) -> Iterator[str]:
 def _comparable_flags(manifest: str) -> dict[str, str]:
     """Return a manifest's flags in a comparable form: lists are sorted."""
     flags = command_flags(manifest)
-    return {name: ",".join(sorted(value.split(","))) if name in LISTS else value for name, value in flags.items()}
+    return {name: ",".join(sorted(value.split(","))) if name in LIST_FLAGS else value for name, value in flags.items()}
 
 
 def _role_flags(member: MemberState) -> dict[str, str]:

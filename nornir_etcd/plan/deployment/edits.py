@@ -12,19 +12,21 @@ from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.new_texts import started_text
+from nornir_etcd.model.new_definitions import with_first_start
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.model.uneditable import Uneditable, by_hand
+from nornir_etcd.model.uneditable import Uneditable, manual_edit_remedy
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.releases import present_version
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan
 
-READING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs status, certs renew and nightly"
+COMMANDS_WITHOUT_EDITS = (
+    "verify, backup, usage, maintain, move-leader, safe-to-stop, certs status, certs renew and nightly"
+)
 """The commands that work however etcd was started."""
 
-Edited = Literal["new hosts", "settings", "release"]
+EditScope = Literal["new hosts", "settings", "release"]
 """The extent of a command's edits: the definitions of new hosts, the settings of all members, or their release too."""
 
 _REJOIN_ACTIONS = frozenset(
@@ -34,7 +36,7 @@ _REJOIN_ACTIONS = frozenset(
 """The actions after which a host that stays in the cluster needs a changed definition."""
 
 
-def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iterator[Refusal]:
+def edit_refusals(desired: DesiredState, state: ClusterState, edited: EditScope) -> Iterator[Refusal]:
     """Yield why a command that starts members cannot be planned, one line each."""
     if members := [member for member in state.hosts if not member.deploy_mode.can_start]:
         names = ", ".join(member.name for member in members)
@@ -43,7 +45,7 @@ def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iter
             "member.read_only",
             names,
             f"etcd_deploy_mode is {members[0].deploy_mode.mode}, {reason}",
-            remedy=f"these work: {READING}",
+            remedy=f"these work: {COMMANDS_WITHOUT_EDITS}",
         )
         return
     for member in state.on(desired.scope):
@@ -60,10 +62,10 @@ def _release_fault(member: MemberState) -> Fault | None:
     release = parse_version(member.settings.etcd_version)
     if not member.hidden_by or version_or_none(present_version(member)) == release:
         return None
-    return Fault(f"{member.paths.definition}: {member.hidden_by}", by_hand(member, {}, str(release)))
+    return Fault(f"{member.paths.definition}: {member.hidden_by}", manual_edit_remedy(member, {}, str(release)))
 
 
-def join_refusals(planned: Plan, desired: Desired, state: ClusterState) -> Iterator[Refusal]:
+def join_refusals(planned: Plan, desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
     """Yield a refusal for each host that could not start again after the plan removes or readdresses its member."""
     hosts = {step.host for step in planned.steps if step.action in _REJOIN_ACTIONS}
     for member in (member for member in state.members if member.name in hosts and member.paths.foreign):
@@ -79,7 +81,7 @@ def _join_fault(member: MemberState, definition: str, state: ClusterState) -> Fa
     entries = state.cluster.initial_cluster.split(",")
     try:
         edited = [
-            started_text(definition, member, FirstStart(",".join(order), joining=True))
+            with_first_start(definition, member, FirstStart(",".join(order), joining=True))
             for order in (entries, entries[::-1])
         ]
     except Uneditable as error:

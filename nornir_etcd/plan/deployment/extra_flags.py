@@ -13,7 +13,7 @@ from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.own_urls import addresses_in
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan
 
 
@@ -22,7 +22,7 @@ def flag_refusal(fault: FlagFault, hosts: list[str]) -> Refusal:
     return Refusal("flag.rejected", ", ".join(hosts), f"--{fault.flag}", fault.expected, fault.found, fault.remedy)
 
 
-def flag_refusals(desired: Desired, plan: Plan) -> list[Refusal]:
+def flag_refusals(desired: DesiredState, plan: Plan) -> list[Refusal]:
     """Return why members whose manifest the plan changes would not start, one line for each flag."""
     changed = {step.host for step in plan.steps if step.action.touches == "manifest"}
     hosts = defaultdict[FlagFault, list[str]](list)

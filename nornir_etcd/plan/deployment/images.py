@@ -20,7 +20,7 @@ _IMAGE_DIGEST_PREFIX = "sha256:"
 """The prefix of an image's digest. The digest of a binary has no such prefix."""
 
 
-def pulls(state: ClusterState, hosts: frozenset[str]) -> tuple[Step, ...]:
+def pull_steps(state: ClusterState, hosts: frozenset[str]) -> tuple[Step, ...]:
     """Plan to pull the image on every host in `hosts` that certainly lacks it."""
     return tuple(
         Step(member.name, Action.PULL_IMAGE, f"{member.settings.etcd_image} is not on the host")

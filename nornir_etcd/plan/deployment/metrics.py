@@ -8,22 +8,22 @@ from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.kubeadm_config import NAME, shared_metrics_address, with_metrics_address
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.metrics_urls import ALL, FLAG, bound_address, bound_addresses, metrics_address
+from nornir_etcd.model.metrics_urls import ALL_ADDRESSES, FLAG, bound_address, bound_addresses, metrics_address
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.model.own_urls import absent_addresses, url_flags
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.planner import NOT_KUBEADMS, KubeadmConfig, config_host, option_refusal
+from nornir_etcd.plan.apiserver.planner import NOT_BUILT_BY_KUBEADM, KubeadmConfig, config_host, option_refusal
 from nornir_etcd.plan.deployment.origin import listening_process
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
 
-def metrics_refusals(desired: Desired, state: ClusterState, planned: Plan) -> Iterator[Refusal]:
+def metrics_refusals(desired: DesiredState, state: ClusterState, planned: Plan) -> Iterator[Refusal]:
     """Yield a refusal for each member that the plan starts and that could not bind its metrics port, so would exit."""
     started = {step.host for step in planned.steps if step.action.starts or step.action.touches == "manifest"}
     for member in state.members:
@@ -32,7 +32,7 @@ def metrics_refusals(desired: Desired, state: ClusterState, planned: Plan) -> It
             continue
         listeners = _metrics_listeners(member)
         # The kernel may allow etcd to listen on an address that the host lacks (ip_nonlocal_bind).
-        is_bindable = address in (ALL, member.address, *map(_address, listeners)) or is_loopback(address)
+        is_bindable = address in (ALL_ADDRESSES, member.address, *map(_address, listeners)) or is_loopback(address)
         if not is_bindable and absent_addresses([address], member):
             reason = f"etcd_metrics_address is {address}, which is not an address of this host"
             yield Refusal(
@@ -43,7 +43,7 @@ def metrics_refusals(desired: Desired, state: ClusterState, planned: Plan) -> It
             bound = _address(listener)
             if (
                 expected
-                and (ALL in (bound, *expected) or bound in expected)
+                and (ALL_ADDRESSES in (bound, *expected) or bound in expected)
                 and not _belongs_to_member(listener, member)
             ):
                 reason = f"port {METRICS_PORT} at {listener.address} is taken by {listening_process(listener)}"
@@ -79,12 +79,12 @@ def kubeadm_note(member: MemberState) -> str:
     why = f"the next `kubeadm upgrade` reverts --{FLAG}"
     command = "run `nornir-etcd deploy --update-kubeadm-config`"
     address = metrics_address(member.settings)
-    if address == ALL or is_loopback(address):
+    if address == ALL_ADDRESSES or is_loopback(address):
         return f"{why}: to keep it, {command}"
     return f"{why}: run `nornir-etcd deploy` after it, or set etcd_metrics_address to all and {command}"
 
 
-def with_kubeadm_metrics(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
+def with_kubeadm_metrics(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Return the plan with a last step that writes the address into kubeadm's configuration, if that was asked for."""
     config = desired.get(KubeadmConfig)
     if not config.gets_metrics:
@@ -101,7 +101,7 @@ def with_kubeadm_metrics(planned: Plan, desired: Desired, state: ClusterState) -
 def _config_diff(config: Maybe[str] | None, state: ClusterState) -> str | Fault:
     """Return what changes in kubeadm's configuration, or why it cannot get the address."""
     if config is None:  # The configuration is only read in a kubeadm cluster.
-        return NOT_KUBEADMS
+        return NOT_BUILT_BY_KUBEADM
     try:
         address = shared_metrics_address(member.settings for member in state.members)
     except ValueError as error:

@@ -11,7 +11,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.quorum import margin_without
 from nornir_etcd.plan.step import Step
@@ -32,7 +32,7 @@ def _move_fault(member: MemberState) -> Fault | None:
     if member.paths.foreign and "etcd_deploy_mode" not in member.set_variables:
         remedy = f"set it to {member.deploy_mode.other_mode} to keep that, or to {member.deploy_mode.mode} to move the member"
         return _mode_mismatch(member, "not set", remedy)
-    if is_roles(member):
+    if is_deployed_by_role(member):
         remedy = "set etcd_deploy_mode to manifest, and run `nornir-etcd deploy` first"
         return Fault("deployed by the Ansible role", remedy)
     if isinstance(member.written_flags, Unknown):
@@ -43,11 +43,13 @@ def _move_fault(member: MemberState) -> Fault | None:
     return None
 
 
-def before_upgrade(state: ClusterState, scope: Collection[str]) -> Iterator[Refusal]:
+def pending_move_refusals(state: ClusterState, scope: Collection[str]) -> Iterator[Refusal]:
     """Yield a refusal for each member in `scope` that must move to its expected deploy mode before an upgrade."""
     for member in _members_to_move(state, scope):
         fault = _mode_mismatch(
-            member, member.deploy_mode.mode, f"set it to {member.deploy_mode.other_mode}, or run `nornir-etcd deploy` first"
+            member,
+            member.deploy_mode.mode,
+            f"set it to {member.deploy_mode.other_mode}, or run `nornir-etcd deploy` first",
         )
         yield fault.refusal("move.pending", member.name)
 
@@ -83,7 +85,9 @@ def undo_move(state: ClusterState, host: str) -> Step | str:
     if len(state.members) > 1 and (refused := stop_refusal(member, state)):
         return f"not moved back: {refused}"
     margin = str(margin_without(member, state)) if state.member_list else ""
-    return Step(host, Action.MOVE_BACK, f"it did not come up: back to {member.paths.other.deploy_mode.title}", margin=margin)
+    return Step(
+        host, Action.MOVE_BACK, f"it did not come up: back to {member.paths.other.deploy_mode.title}", margin=margin
+    )
 
 
 def move_notes(state: ClusterState, scope: Collection[str]) -> Iterator[str]:

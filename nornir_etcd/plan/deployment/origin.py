@@ -20,7 +20,7 @@ from nornir_etcd.model.definition import trusted_ca
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.own_urls import PEER_URLS, lost_addresses
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
@@ -40,7 +40,9 @@ _FILE_VARIABLES = {
     "peer-trusted-ca-file": "etcd_peer_trusted_ca",
 }
 """The inventory variable for each etcd flag that names a certificate or key file."""
-REPLACE = "run `nornir-etcd backup create` now, then replace the members one at a time by others with a hostPath volume"
+REPLACE_MEMBERS_REMEDY = (
+    "run `nornir-etcd backup create` now, then replace the members one at a time by others with a hostPath volume"
+)
 _UNIT_PATTERN = r"(?<![\w@:.\\-])([\w@:\\-][\w@:.\\-]{0,255}\.service)"
 
 
@@ -110,10 +112,10 @@ def _is_foreign(listener: Listener, member: MemberState) -> bool:
         return not member.has_definition  # If there is a definition, the runtime may just not be answering.
     runs = any(container.running for container in containers)
     in_another = not member.deploy_mode.is_in_container and re.search(_CONTAINER_ID_PATTERN, listener.cgroup)
-    return not runs or bool(in_another) or is_of_a_unit(listener, member)
+    return not runs or bool(in_another) or belongs_to_other_unit(listener, member)
 
 
-def is_of_a_unit(listener: Listener, member: Member) -> bool:
+def belongs_to_other_unit(listener: Listener, member: Member) -> bool:
     """Whether a process certainly belongs to a systemd unit other than the member's, and not to a container."""
     unit = re.search(_UNIT_PATTERN, listener.cgroup)
     if unit is None or re.search(_CONTAINER_ID_PATTERN, listener.cgroup):
@@ -125,7 +127,7 @@ def _awaits_move(listener: Listener, member: MemberState) -> bool:
     """Whether a process is the member itself, still running in its previous deploy mode."""
     unit = posixpath.basename(member.paths.unit)
     return member.is_moving and (
-        not is_of_a_unit(listener, member) or unit in re.findall(_UNIT_PATTERN, listener.cgroup)
+        not belongs_to_other_unit(listener, member) or unit in re.findall(_UNIT_PATTERN, listener.cgroup)
     )
 
 
@@ -158,12 +160,14 @@ def _definition_refusal(member: MemberState) -> Refusal | None:
     certificate = member.flag("cert-file")
     if _is_definition_unreadable(member):
         return Refusal("file.unreadable", member.name, f"{path} could not be read", remedy="check it on the host")
-    if member.deploy_mode.can_start and (not text or (not member.paths.foreign and (trusted_ca(text) or is_roles(member)))):
+    if member.deploy_mode.can_start and (
+        not text or (not member.paths.foreign and (trusted_ca(text) or is_deployed_by_role(member)))
+    ):
         return None
     if isinstance(member.written_flags, Unknown) and not member.hidden_by:
         return Refusal("file.unreadable", member.name, member.written_flags.reason, remedy="correct it")
     if member.paths.foreign:
-        return mismatch(member)
+        return inventory_mismatch(member)
     if certificate.endswith("/etcd/server.crt"):
         return Refusal("origin.tool", member.name, f"{path} is kubeadm's", remedy=_adopt_remedy(member))
     files = f"--cert-file={certificate}" if certificate else "no certificate"
@@ -181,7 +185,7 @@ def _adopt_remedy(member: Member) -> str:
     return f"to operate this cluster as it is, run `{command}`, which writes a workspace for it"
 
 
-def mismatch(member: MemberState) -> Refusal | None:
+def inventory_mismatch(member: MemberState) -> Refusal | None:
     """Return a refusal for the first inventory variable that contradicts an adopted member; None if all match.
 
     Both the flags of the running process and the flags for its next start are compared.
@@ -244,7 +248,7 @@ def data_elsewhere(member: MemberState) -> Fault | None:
     if not directory:
         return Fault(
             f"the data directory in {member.starting_file} is not on the host, so the data is lost with the container",
-            REPLACE,
+            REPLACE_MEMBERS_REMEDY,
         )
     return Fault(f"etcd_data_dir is {expected}, but etcd keeps its data in {directory}", "correct the inventory")
 
@@ -259,12 +263,12 @@ def log_elsewhere(member: MemberState) -> Fault | None:
     return Fault(f"etcd keeps its WAL in {directory}, outside its data directory", f"{remedy}, {in_turn}")
 
 
-def unclaimed_among(state: ClusterState, hosts: Collection[str]) -> list[Refusal]:
+def unclaimed_data_refusals(state: ClusterState, hosts: Collection[str]) -> list[Refusal]:
     """Return a refusal for each of `hosts` that has data but no sign that nornir-etcd started its etcd."""
-    return list(filter(None, map(unclaimed, state.on(hosts))))
+    return list(filter(None, map(unclaimed_data_refusal, state.on(hosts))))
 
 
-def unclaimed(member: MemberState) -> Refusal | None:
+def unclaimed_data_refusal(member: MemberState) -> Refusal | None:
     """Return a refusal if a host has etcd data but none of the files that nornir-etcd writes; otherwise None.
 
     Matching IDs are not enough. Another tool may have stopped this etcd for a while, or the host was reinstalled.

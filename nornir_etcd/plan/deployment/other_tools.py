@@ -9,32 +9,32 @@ from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.model.definition import command_flags, definition_diff, image_of
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.in_place import replaced_by_packages
+from nornir_etcd.model.in_place import package_upgrade_warnings
 from nornir_etcd.model.kubeadm_config import NAME, with_image_tag
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.metrics_urls import FLAG as METRICS
 from nornir_etcd.model.observation import ApiServerState
-from nornir_etcd.model.paths import REMOVED
+from nornir_etcd.model.paths import REMOVED_INFIX
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.planner import NOT_KUBEADMS, KubeadmConfig, config_host, option_refusal
+from nornir_etcd.plan.apiserver.planner import NOT_BUILT_BY_KUBEADM, KubeadmConfig, config_host, option_refusal
 from nornir_etcd.plan.deployment.metrics import kubeadm_note
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.yaml_writer import single_quoted
 
-KUBESPRAYS = "/etc/etcd.env"
+KUBESPRAY_ENV_FILE = "/etc/etcd.env"
 """The file with the environment of kubespray's service (roles/etcd/templates/etcd.env.j2)."""
-RENAMED = ("feature-gates", "watch-progress-notify-interval")
+RENAMED_FLAGS = ("feature-gates", "watch-progress-notify-interval")
 """The flags that kubespray's environment file always sets under their etcd 3.5 names.
 
 etcd 3.6 does not start if it gets both the old and the new name.
 """
 
 
-def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, ...]:
+def tool_notes(members: Sequence[MemberState], desired: DesiredState) -> tuple[str, ...]:
     """Return notes on how to keep the tool that built the cluster from reverting a change.
 
     Args:
@@ -50,16 +50,16 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
     flags = {name: new.get(name, "") for name in {**old, **new} if new.get(name) != old.get(name)}
     if first.settings.etcd_preset == "kubeadm":
         return tuple(_kubeadm_notes(first, flags, text, desired.get(KubeadmConfig)))
-    is_kubesprays = KUBESPRAYS in first.deploy_mode.parts(first.definition or "", first.paths.definition)
+    is_kubesprays = KUBESPRAY_ENV_FILE in first.deploy_mode.parts(first.definition or "", first.paths.definition)
     lines = _kubespray_notes(first, flags, text) if is_kubesprays else ()
     return (
         *lines,
         *_shared_binary_notes(members, desired),
-        *replaced_by_packages(_packages_of_changed_files(members, desired)),
+        *package_upgrade_warnings(_packages_of_changed_files(members, desired)),
     )
 
 
-def _packages_of_changed_files(members: Iterable[MemberState], desired: Desired) -> dict[str, dict[str, str]]:
+def _packages_of_changed_files(members: Iterable[MemberState], desired: DesiredState) -> dict[str, dict[str, str]]:
     """Return the package of each file that changes, by host and path."""
     packages = {}
     for member in members:
@@ -70,7 +70,7 @@ def _packages_of_changed_files(members: Iterable[MemberState], desired: Desired)
     return packages
 
 
-def program_refusals(members: Iterable[MemberState], desired: Desired) -> Iterator[Refusal]:
+def shared_binary_refusals(members: Iterable[MemberState], desired: DesiredState) -> Iterator[Refusal]:
     """Yield refusals if another etcd service shares a member's binary, and could not start with the new release."""
     for member, expected in _members_with_new_binary(members, desired):
         for service, version in member.host.beside.items():
@@ -81,7 +81,7 @@ def program_refusals(members: Iterable[MemberState], desired: Desired) -> Iterat
                 yield Refusal("upgrade.shared_program", member.name, why, remedy=remedy)
 
 
-def _shared_binary_notes(members: Iterable[MemberState], desired: Desired) -> Iterator[str]:
+def _shared_binary_notes(members: Iterable[MemberState], desired: DesiredState) -> Iterator[str]:
     """Yield the advice to restart other services that share an etcd binary which the plan replaces."""
     hosts: dict[str, list[str]] = defaultdict(list)
     for member, _ in _members_with_new_binary(members, desired):
@@ -92,7 +92,9 @@ def _shared_binary_notes(members: Iterable[MemberState], desired: Desired) -> It
         yield f"{', '.join(names)}: {service} starts the same program, so it changes its release too: {restart}"
 
 
-def _members_with_new_binary(members: Iterable[MemberState], desired: Desired) -> Iterator[tuple[MemberState, str]]:
+def _members_with_new_binary(
+    members: Iterable[MemberState], desired: DesiredState
+) -> Iterator[tuple[MemberState, str]]:
     """Yield the members whose etcd binary is replaced, each with its new release."""
     for member in members:
         expected = release_of(desired.definitions[member.name])
@@ -100,7 +102,7 @@ def _members_with_new_binary(members: Iterable[MemberState], desired: Desired) -
             yield member, expected
 
 
-def former_files(member: MemberState) -> tuple[str, ...]:
+def unneeded_pki_files(member: MemberState) -> tuple[str, ...]:
     """Return the certificates and keys that a host does not need once it has left the cluster of another tool.
 
     A control plane host of kubeadm needs the CA's key to renew its client certificate. An API server, kubespray's
@@ -122,7 +124,7 @@ def notes_on_keys(members: Iterable[MemberState]) -> Iterator[str]:
     """Yield a warning for each leaving host that keeps the private key of etcd's CA."""
     for member in members:
         if any(map(member.host.has, member.paths.ca_keys.values())):
-            folder = f"{member.paths.etcd}{REMOVED}*" if former_files(member) else member.paths.etcd
+            folder = f"{member.paths.etcd}{REMOVED_INFIX}*" if unneeded_pki_files(member) else member.paths.etcd
             why = "anyone with root access there can still issue certificates for the cluster"
             yield f"{member.name}: the key of etcd's CA stays in {folder}: {why}"
 
@@ -163,15 +165,15 @@ def _kubespray_notes(member: MemberState, flags: Mapping[str, str], text: str) -
     if (expected := release_of(text)) != release_of(member.definition or ""):
         checksum = "and its etcd_binary_checksum, if kubespray does not know this release"
         variables.append(f"etcd_version: {expected} ({checksum})")
-    changed = {variable_name(name): value for name, value in flags.items() if value and name not in RENAMED}
+    changed = {variable_name(name): value for name, value in flags.items() if value and name not in RENAMED_FLAGS}
     if extra := [f"{name}: {single_quoted(value)}" for name, value in changed.items()]:
         variables.append(f"etcd_extra_vars: {{{', '.join(extra)}}}")
     if variables:
-        why = f"kubespray's playbooks write {KUBESPRAYS} and the unit again"
+        why = f"kubespray's playbooks write {KUBESPRAY_ENV_FILE} and the unit again"
         yield f"{why}: set this in its inventory too: {', '.join(variables)}"
 
 
-def with_kubeadm_config(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
+def with_kubeadm_config(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Return the plan with a last step that writes the version into kubeadm's configuration, if that was asked for."""
     config = desired.get(KubeadmConfig).text
     member = state.members[0]
@@ -179,7 +181,7 @@ def with_kubeadm_config(planned: Plan, desired: Desired, state: ClusterState) ->
         return planned
     tag = member.settings.etcd_version
     if member.settings.etcd_preset != "kubeadm":
-        return Plan(refusals=(option_refusal(state, NOT_KUBEADMS),))
+        return Plan(refusals=(option_refusal(state, NOT_BUILT_BY_KUBEADM),))
     if isinstance(config, Unknown):
         fault = Fault(config.reason, "leave it out, or make kubectl work there")
         return Plan(refusals=(option_refusal(state, fault),))

@@ -58,26 +58,28 @@ def with_present_releases(state: ClusterState, *, upgrades: bool) -> Cluster:
         (name, _, tag) = image_of(present.active_definition or "").rpartition(":")
         is_open = upgrades or not (state.cluster.managed or "etcd_version" in member.given)
         is_other = version_or_none(tag) not in {None, parse_version(settings.etcd_version)}
-        if is_open and is_other and not has_older_program(present):
+        if is_open and is_other and not has_older_binary(present):
             name = settings.etcd_image.rpartition(":")[0] if present.deploy_mode.uses_host_binaries else name
             settings = settings.model_copy(update={"etcd_version": tag, "etcd_image": f"{name}:{tag}"})
         members.append(replace(member, settings=settings))
     return replace(state.cluster, members=tuple(members))
 
 
-def has_older_program(member: MemberState) -> bool:
+def has_older_binary(member: MemberState) -> bool:
     """Whether another tool has put an older release on a member's disk than the one that still runs."""
     running = version_or_none(member.other_release)
     on_disk = version_or_none(release_of(member.definition or ""))
     return running is not None and (on_disk is None or on_disk < running)
 
 
-def former_release(member: MemberState) -> Version | None:
+def release_before_replacement(member: MemberState) -> Version | None:
     """Return the newest release that a service may have run before another tool installed an older binary.
 
     The binaries of that release are still on the host, beside the binaries that the service starts.
     """
-    if not (member.paths.foreign and member.deploy_mode.uses_host_binaries) or isinstance(images := member.host.images, Unknown):
+    if not (member.paths.foreign and member.deploy_mode.uses_host_binaries) or isinstance(
+        images := member.host.images, Unknown
+    ):
         return None
     newest = max(filter(None, (version_or_none(image.rpartition(":")[2]) for image in images)), default=None)
     return newest if newest and newest > (version_or_none(release_of(member.definition or "")) or newest) else None
@@ -163,7 +165,7 @@ def _may_start_with(expected: Version, newest: Version | None, member: MemberSta
     """
     if newest == expected:
         return version_or_none(present_version(member)) is not None and member.is_surely_down
-    previous = former_release(member)
+    previous = release_before_replacement(member)
     return state.phase == "down" and newest is not None and previous is not None and newest < expected <= previous
 
 
@@ -181,11 +183,11 @@ def tag_of(state: ClusterState, version: Version) -> str:
     """Return the image tag for a release: a tag found on the hosts, or else a tag in the inventory's style."""
     expected = state.members[0].settings.etcd_version
     alike = expected.replace(str(parse_version(expected)), str(version), 1)
-    present = tags(state).get(version, {alike})
+    present = tags_by_release(state).get(version, {alike})
     return alike if alike in present else max(present)
 
 
-def tags(state: ClusterState) -> dict[Version, set[str]]:
+def tags_by_release(state: ClusterState) -> dict[Version, set[str]]:
     """Return the releases whose images are on hosts under the expected image's name, with their tags."""
     expected = state.members[0].settings.etcd_image.rpartition(":")[0]
     by_release: dict[Version, set[str]] = defaultdict(set)

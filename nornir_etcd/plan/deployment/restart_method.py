@@ -13,7 +13,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoint_lists, failing_without
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, apiservers_failing_without, endpoint_lists
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
@@ -24,7 +24,7 @@ RestartMethod = Literal["take-out", "end-apiserver", "replace"]
 - end-apiserver: end the host's API server, and then replace the manifest.
 - replace: just replace the manifest.
 """
-BACK_OFF_ENDS = 600
+BACK_OFF_RESET_SECONDS = 600
 """Seconds after which a kubelet forgets that it has restarted a container."""
 
 
@@ -33,7 +33,7 @@ def restart_method(member: MemberState, state: ClusterState) -> RestartMethod:
     is_serving = member.name in state.healthy - state.restarting
     if not member.deploy_mode.is_run_by_kubelet or not member.has_definition or not is_serving:
         return "replace"
-    failing = failing_without(state, {member.name})
+    failing = apiservers_failing_without(state, {member.name})
     if member.name in failing:
         return "replace" if _is_backed_off(member) else "end-apiserver"
     # The kubelet may use an API server on any host.
@@ -68,10 +68,12 @@ def _is_backed_off(member: MemberState) -> bool:
     ):
         return False
     times = [member.host.clock, *(container.created_ns / 1e9 for container in apiserver.containers[:2])]
-    return apiserver.container.attempt > 1 and all(later - start < BACK_OFF_ENDS for later, start in pairwise(times))
+    return apiserver.container.attempt > 1 and all(
+        later - start < BACK_OFF_RESET_SECONDS for later, start in pairwise(times)
+    )
 
 
-def putting_back(state: ClusterState, scope: Collection[str]) -> tuple[Step, ...]:
+def put_back_steps(state: ClusterState, scope: Collection[str]) -> tuple[Step, ...]:
     """Return the steps that put back manifests which a restart left moved out, for example after a power failure."""
     return tuple(
         Step(

@@ -11,16 +11,16 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, is_healthy
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment import moves
-from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.plan.deployment.releases import present_version
 from nornir_etcd.plan.gate.steps import stop_refusal
-from nornir_etcd.plan.gate.voters import may_serve
+from nornir_etcd.plan.gate.voters import why_may_serve
 from nornir_etcd.plan.quorum import margin_without, runtime_refusal
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.plan.desired import DesiredState
 
 
 def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tuple[Step, ...]], list[Refusal]]:
@@ -45,7 +45,9 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
             action = Action.MOVE_MEMBER
             reason = moves.move_reason(member)
         elif member.has_data:
-            reason = f"the member is down and its {member.deploy_mode.noun} differs" if diff else "its service is stopped"
+            reason = (
+                f"the member is down and its {member.deploy_mode.noun} differs" if diff else "its service is stopped"
+            )
         step = Step(member.name, action, reason, diff=diff, creates_definition=member.definition is None)
         if state.phase == "live" and member.has_data:
             refused = refused or stop_refusal(member, state)
@@ -58,7 +60,7 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
     return [tuple(together), *alone], list(filter(None, refusals))
 
 
-def unprovable(state: ClusterState, hosts: frozenset[str]) -> list[Refusal]:
+def unverifiable_start_refusals(state: ClusterState, hosts: frozenset[str]) -> list[Refusal]:
     """Return a refusal for each of `hosts` whose health the controller could not check after a start.
 
     If the controller can reach a host, it gets an answer even if etcd does not run: the connection is refused.
@@ -75,10 +77,10 @@ def unprovable(state: ClusterState, hosts: frozenset[str]) -> list[Refusal]:
     ]
 
 
-def in_doubt(state: ClusterState, diffs: Mapping[str, str]) -> Iterator[Refusal]:
+def may_serve_refusals(state: ClusterState, diffs: Mapping[str, str]) -> Iterator[Refusal]:
     """Yield a refusal for each member that may be serving clients, although the controller sees no quorum."""
     for member in state.on(diffs) if state.member_list is None else ():
-        if doubt := may_serve(member, state):
+        if doubt := why_may_serve(member, state):
             yield Refusal("member.may_serve", member.name, doubt)
 
 
@@ -111,13 +113,15 @@ def restart_refusals(state: ClusterState, planned: frozenset[str]) -> Iterator[R
             )
 
 
-def awaits(state: ClusterState, hosts: frozenset[str]) -> Iterator[Step]:
+def await_steps(state: ClusterState, hosts: frozenset[str]) -> Iterator[Step]:
     """Plan to wait for members in `hosts` that were started earlier and do not answer yet, or that will still restart.
 
     This is how a run continues after an earlier one was interrupted right after it wrote a manifest.
     """
     for member in state.on(hosts):
-        has_time = not member.has_data or member.host.clock - member.definition_mtime < member.settings.etcd_health_timeout
+        has_time = (
+            not member.has_data or member.host.clock - member.definition_mtime < member.settings.etcd_health_timeout
+        )
         if member.is_moving:
             yield Step(member.name, Action.MOVE_MEMBER, f"the move to {member.deploy_mode.title} was interrupted")
         elif member.is_restarting:
@@ -127,8 +131,8 @@ def awaits(state: ClusterState, hosts: frozenset[str]) -> Iterator[Step]:
             yield Step(member.name, Action.AWAIT_MEMBER, "the member was started before and does not answer yet")
 
 
-def rolling(
-    desired: Desired, state: ClusterState, diffs: Mapping[str, str], action: Action = Action.REPLACE_MANIFEST
+def plan_rolling_restart(
+    desired: DesiredState, state: ClusterState, diffs: Mapping[str, str], action: Action = Action.REPLACE_MANIFEST
 ) -> tuple[list[tuple[Step, ...]], list[Refusal]]:
     """Plan to replace the definitions of serving members one at a time. The leader hands over, and comes last.
 
@@ -148,14 +152,16 @@ def rolling(
             role = "the leader, restarted last"
             if candidates := state_after_starts.healthy - {member.name}:
                 waves.append((move_leader_first(member.name, candidates),))
-        reason = f"the {member.deploy_mode.noun} differs" if diff else "the service has not restarted since it was changed"
+        reason = (
+            f"the {member.deploy_mode.noun} differs" if diff else "the service has not restarted since it was changed"
+        )
         if action == Action.UPGRADE_MEMBER:
             is_newer = (version_or_none(present_version(member)) or ()) > parse_version(member.settings.etcd_version)
             reason = f"{'downgrade ' if is_newer else ''}to {member.settings.etcd_version}"
         elif member.is_moving:
             reason = moves.move_reason(member)
             member_action = Action.MOVE_MEMBER
-        elif is_roles(member):
+        elif is_deployed_by_role(member):
             reason = "replaces the Ansible role's manifest"
         margin = str(margin_without(member, state_after_starts))
         reason = f"{reason} ({role})"

@@ -40,7 +40,7 @@ def _has_sibling(state: ClusterState) -> bool:
     return any(member.definition for member in state.members)
 
 
-def masking(member: MemberState) -> Fault | None:
+def masked_unit_fault(member: MemberState) -> Fault | None:
     """Return a fault with its remedy if the member's systemd unit is masked; otherwise None."""
     fault = mask_fault(member)
     return replace(fault, remedy=f"{fault.remedy}; then {DEPLOY}") if fault else None
@@ -50,7 +50,7 @@ def start_refusals(state: ClusterState, planned: Plan) -> Iterator[Refusal]:
     """Yield why the plan cannot start members whose unit is masked, or whose definition is missing."""
     started = state.on({step.host for step in planned.steps if step.action.starts})
     for member in started:
-        if fault := masking(member):
+        if fault := masked_unit_fault(member):
             yield fault.refusal("member.masked", member.name)
     # A restore keeps the manifests under another name.
     is_restoring = any(member.host.has(member.paths.stopped) for member in state.members)

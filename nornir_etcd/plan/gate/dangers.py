@@ -41,9 +41,9 @@ class Danger(NamedTuple):
 
 ALL: frozenset[Disturbance] = frozenset(get_args(Disturbance))
 MACHINE: frozenset[Disturbance] = frozenset({"machine"})
-RETURNS: frozenset[Disturbance] = MACHINE | {"restart", "offline"}
+RESTARTS: frozenset[Disturbance] = MACHINE | {"restart", "offline"}
 """The disturbances in which the member's process ends and has to start again."""
-INTERRUPTS: frozenset[Disturbance] = RETURNS | {"pause"}
+INTERRUPTS: frozenset[Disturbance] = RESTARTS | {"pause"}
 ABSENCE: frozenset[Disturbance] = INTERRUPTS | {"readdress", "wipe", "remove"}
 """The disturbances during which the cluster has to work without the member."""
 LEADERSHIP: frozenset[Disturbance] = frozenset({"hand-over", "take-over"})
@@ -52,7 +52,7 @@ BOOT = "the start at boot"
 API = "API servers"
 
 NO_QUORUM = Danger("quorum.none", voters.without_quorum, ALL)
-OF_A_CLUSTER = (
+CLUSTER_DANGERS = (
     Danger("cluster.differing_lists", voters.differing_lists, ALL),
     # A corrupt leader must hand over before its repair.
     Danger("data.corrupt", voters.corruption, ALL - {"hand-over"}),
@@ -60,21 +60,21 @@ OF_A_CLUSTER = (
     Danger("member.joining", voters.unfinished_join, INTERRUPTS),
     Danger("quorum.lost", voters.lost_quorum, ABSENCE),
     Danger("leader.unfit", links.unfit_leader, frozenset({"take-over"})),
-    Danger("links.parted", links.parted_voters, ABSENCE, LINKS),
+    Danger("links.parted", links.disconnected_voters, ABSENCE, LINKS),
     Danger("leader.cuts_off", links.cut_off_by_leader, LEADERSHIP, LINKS),
-    Danger("links.shut_out", links.shut_out, RETURNS),
+    Danger("links.shut_out", links.blocked_reconnection, RESTARTS),
     Danger("certificate.expired", machine.expired_peer, MACHINE | {"offline"}),
 )
 """The dangers that are checked while a quorum answers. If a machine stops, they apply to each cluster on it."""
-NO_RETURN = Danger("member.no_return", start.no_return, RETURNS - MACHINE)
-OF_A_START = (NO_RETURN, Danger("machine.no_return", start.no_return, MACHINE, BOOT))
+NO_RETURN = Danger("member.no_return", start.no_return, RESTARTS - MACHINE)
+START_DANGERS = (NO_RETURN, Danger("machine.no_return", start.no_return, MACHINE, BOOT))
 """The dangers of a member's next start, in each affected cluster. They apply even to a member that is down."""
-OF_A_MACHINE = (
+MACHINE_DANGERS = (
     Danger("machine.other_etcd", machine.other_etcds, MACHINE, "other etcds"),
     Danger("apiserver.last", machine.lost_api, MACHINE, API),
 )
 """The dangers to other services on a machine that stops. They apply even if the member itself is down."""
-DANGERS = (NO_QUORUM, *OF_A_CLUSTER, *OF_A_START, *OF_A_MACHINE)
+DANGERS = (NO_QUORUM, *CLUSTER_DANGERS, *START_DANGERS, *MACHINE_DANGERS)
 
 
 def objections(question: Question) -> list[Objection]:
@@ -96,13 +96,13 @@ def _all_objections(question: Question) -> Iterator[Objection]:
     for neighbour in question.neighbours:
         for objection in _cluster_objections(neighbour):
             yield objection.within(f"it also runs {neighbour.host} of cluster {neighbour.state.name}")
-    yield from _check_dangers(question, OF_A_MACHINE)
+    yield from _check_dangers(question, MACHINE_DANGERS)
 
 
 def _cluster_objections(question: Question) -> Iterator[Objection]:
     if not question.is_harmless:
-        yield from _check_dangers(question, OF_A_CLUSTER if question.state.member_list else (NO_QUORUM,))
-    yield from _check_dangers(question, OF_A_START)
+        yield from _check_dangers(question, CLUSTER_DANGERS if question.state.member_list else (NO_QUORUM,))
+    yield from _check_dangers(question, START_DANGERS)
 
 
 def _check_dangers(question: Question, dangers: tuple[Danger, ...]) -> Iterator[Objection]:

@@ -18,12 +18,12 @@ from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.state import ClusterState, is_healthy
 from nornir_etcd.plan import live
-from nornir_etcd.plan.gate.question import SEE, Objection, Question, main_objection
-from nornir_etcd.plan.gate.voters import staying
+from nornir_etcd.plan.gate.question import SEE_VERIFY, Objection, Question, main_objection
+from nornir_etcd.plan.gate.voters import remaining_voter_ids
 from nornir_etcd.plan.ports import is_blocked, reaches
 from nornir_etcd.unknown import Unknown
 
-OPEN_THE_PORT = f"allow TCP port {PEER_PORT} between all members, in both directions; {SEE}"
+OPEN_THE_PORT = f"allow TCP port {PEER_PORT} between all members, in both directions; {SEE_VERIFY}"
 SEE_THE_LOGS = "the logs of both members show why"
 
 
@@ -92,22 +92,22 @@ def _healthy_voters(question: Question, member_ids: Collection[int]) -> list[_Vo
     return [voter for voter in voters if voter.id in member_ids and is_healthy(voter.endpoint)]
 
 
-def parted_voters(question: Question) -> Objection | None:
+def disconnected_voters(question: Question) -> Objection | None:
     """Return an objection if two of the remaining voters do not reach each other."""
-    pairs = combinations(_healthy_voters(question, staying(question)), 2)
+    pairs = combinations(_healthy_voters(question, remaining_voter_ids(question)), 2)
     objection = main_objection([_broken_link(first, second, question) for first, second in pairs])
     if objection is None or objection.certainty != "certain":
         return objection
     return replace(objection, problem=f"the remaining voters must reach each other, but {objection.problem}")
 
 
-def shut_out(question: Question) -> Objection | None:
+def blocked_reconnection(question: Question) -> Objection | None:
     """Return an objection if the member depends on open peer connections that it could not open after a restart."""
     voter = _voters(question.state).get(question.entry.id) if question.entry else None
     if voter is None or not is_healthy(voter.endpoint):
         return None
     # If the leader stops, any remaining voter may be elected.
-    needed = staying(question) if question.leads else {question.leader_id}
+    needed = remaining_voter_ids(question) if question.leads else {question.leader_id}
     blocked = main_objection(
         [_blocked_port(voter, other, question.state) for other in _healthy_voters(question, needed)]
     )
@@ -129,7 +129,9 @@ def _unfit_to_lead(candidate: _Voter, question: Question) -> Objection | None:
 
 def successors(question: Question) -> dict[int, Objection | None]:
     """Return the candidates for the leadership by ID: the other healthy voters, each with an objection or None."""
-    return {voter.id: _unfit_to_lead(voter, question) for voter in _healthy_voters(question, staying(question))}
+    return {
+        voter.id: _unfit_to_lead(voter, question) for voter in _healthy_voters(question, remaining_voter_ids(question))
+    }
 
 
 def cut_off_by_leader(question: Question) -> Objection | None:
@@ -150,7 +152,7 @@ def unfit_leader(question: Question) -> Objection | None:
     """Return an objection if the chosen leader is not a healthy voter, or the current leader cannot hand over."""
     state = question.state
     if question.host not in state.healthy - state.restarting or question.entry is None or question.entry.is_learner:
-        return Objection("it is not a healthy voter", f"choose another, {SEE}")
+        return Objection("it is not a healthy voter", f"choose another, {SEE_VERIFY}")
     if state.leader not in state.healthy:
         return Objection("the present leader does not answer, or is not in the inventory")
     return None

@@ -11,8 +11,8 @@ from nornir_etcd.model.machine import OtherEtcd, OtherMember
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.pki.certificate import describe
-from nornir_etcd.plan.apiserver.owners import place_of
-from nornir_etcd.plan.apiserver.reliance import apiserver_on, failing_without
+from nornir_etcd.plan.apiserver.owners import parse_endpoint
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, apiservers_failing_without
 from nornir_etcd.plan.boot import starter_fault
 from nornir_etcd.plan.gate.links import SEE_THE_LOGS
 from nornir_etcd.plan.gate.question import Objection, Question, main_objection
@@ -21,8 +21,8 @@ from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
-BY_HAND = "check that cluster with `etcdctl endpoint health --cluster`"
-READABLE = "make the host reachable over SSH"
+ETCDCTL_REMEDY = "check that cluster with `etcdctl endpoint health --cluster`"
+SSH_REMEDY = "make the host reachable over SSH"
 
 
 def is_switched_off(member: MemberState) -> bool:
@@ -62,7 +62,7 @@ def other_etcds(question: Question) -> Objection | None:
         return None
     etcds = member.host.error or member.host.other_etcds
     if isinstance(etcds, Unknown):
-        return Objection(f"it is not known which other etcds run on it: {etcds.reason}", READABLE, "unseen")
+        return Objection(f"it is not known which other etcds run on it: {etcds.reason}", SSH_REMEDY, "unseen")
     return main_objection(
         objection.within(f"it also runs {etcd.label}, which is not in the inventory")
         for etcd in etcds
@@ -73,7 +73,7 @@ def other_etcds(question: Question) -> Objection | None:
 def _other_cluster_objection(etcd: OtherEtcd) -> Objection | None:
     """Return why a cluster outside the inventory cannot do without its members on this machine."""
     if isinstance(etcd.members, Unknown):
-        return Objection(f"its members are not known: {etcd.members.reason}", BY_HAND, "unseen")
+        return Objection(f"its members are not known: {etcd.members.reason}", ETCDCTL_REMEDY, "unseen")
     voters = [member for member in etcd.members if not member.info.is_learner]
     elsewhere = [member for member in voters if not member.is_here]
     if len(elsewhere) == len(voters):
@@ -91,7 +91,7 @@ def _other_cluster_objection(etcd: OtherEtcd) -> Objection | None:
 def _quorum_objection(elsewhere: Sequence[OtherMember], margin: Margin) -> Objection:
     unasked = [member.info.label for member in elsewhere if member.healthy is None]
     if margin.spare + len(unasked) >= 0:
-        return Objection(f"the health of {', '.join(unasked)} is not known", BY_HAND, "unseen")
+        return Objection(f"the health of {', '.join(unasked)} is not known", ETCDCTL_REMEDY, "unseen")
     reason = f"its quorum would be lost ({margin})"
     if down := [member.info.label for member in elsewhere if member.healthy is False]:
         return Objection(
@@ -116,7 +116,7 @@ def _independent_machines(question: Question) -> list[MemberState]:
     parts = (question, *question.neighbours)
     failing = []
     for part in parts:
-        failing += part.state.on(part.hosts | failing_without(part.state, part.hosts))
+        failing += part.state.on(part.hosts | apiservers_failing_without(part.state, part.hosts))
     addresses = question.member.host.addresses if question.member else Unknown("no host")
     independent: list[MemberState] = []
     for member in (member for part in parts for member in part.state.members):
@@ -139,7 +139,7 @@ def _only_uses(member: MemberState, addresses: frozenset[str]) -> bool:
         return False
     remote = {address for address in addresses if not is_loopback(address)}
     for servers in filter(None, apiserver.etcd_lists):
-        places = map(place_of, servers)
+        places = map(parse_endpoint, servers)
         if all(place is not None and place.host in remote for place in places):
             return True
     return False

@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Literal
 
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.own_urls import advertises, is_cut_off
+from nornir_etcd.model.own_urls import advertises_expected_url, is_cut_off
 from nornir_etcd.plan import live
 
 if TYPE_CHECKING:
@@ -16,10 +16,10 @@ if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.model.state import ClusterState
     from nornir_etcd.plan.actions import Disturbance
-    from nornir_etcd.plan.start.verdict import Trial
+    from nornir_etcd.plan.start.verdict import TrialResult
     from nornir_etcd.unknown import Maybe
 
-SEE = "see `nornir-etcd verify`"
+SEE_VERIFY = "see `nornir-etcd verify`"
 
 Certainty = Literal["certain", "unclear", "unseen"]
 """The certainty of an objection.
@@ -34,7 +34,7 @@ Certainty = Literal["certain", "unclear", "unseen"]
 class Objection(Fault):
     """A reason not to disturb a member, with its certainty. Commands turn it into an answer or a refusal."""
 
-    remedy: str = SEE
+    remedy: str = SEE_VERIFY
     certainty: Certainty = "certain"
     subject: str = ""  # the thing that was checked; the gate copies it from the `Danger`
     code: str = ""  # the refusal code; the gate copies it from the `Danger`
@@ -73,7 +73,7 @@ class Question:
     revives: bool = False
     neighbours: tuple[Question, ...] = ()
     planned: str = field(default="", repr=False)
-    trials: Mapping[str, Maybe[Trial]] = field(default_factory=dict)
+    trials: Mapping[str, Maybe[TrialResult]] = field(default_factory=dict)
     judges_start: bool = True
 
     @property
@@ -141,4 +141,4 @@ class Question:
         if member is None:
             return False
         is_listed_elsewhere = self.state.member_list is not None and member.entry is None
-        return (is_listed_elsewhere and advertises(member)) or is_cut_off(member)
+        return (is_listed_elsewhere and advertises_expected_url(member)) or is_cut_off(member)

@@ -1,7 +1,7 @@
 """Checks for the danger that a stopped member does not start again."""
 
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.plan.gate.machine import READABLE, is_switched_off
+from nornir_etcd.plan.gate.machine import SSH_REMEDY, is_switched_off
 from nornir_etcd.plan.gate.question import Objection, Question, main_objection
 from nornir_etcd.plan.start.next_start import NextStart
 from nornir_etcd.plan.start.verdict import needed_trial, start_fault
@@ -33,6 +33,6 @@ def _start_objection(question: Question, member: MemberState) -> Objection | Non
     )
     if isinstance(fault, Unknown):
         when = "at boot" if question.disturbance == "machine" else "again"
-        remedy = READABLE if member.host.error else "check that on the host"
+        remedy = SSH_REMEDY if member.host.error else "check that on the host"
         return Objection(f"it is not known whether it starts {when}: {fault.reason}", remedy, "unseen")
     return Objection(f"it would not come back: {fault.reason}", fault.remedy) if fault else None

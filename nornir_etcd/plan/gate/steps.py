@@ -9,7 +9,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action, Disturbance
 from nornir_etcd.plan.gate.dangers import NO_RETURN, objections
 from nornir_etcd.plan.gate.question import Objection, Question
-from nornir_etcd.plan.start.rules import forced_cluster
+from nornir_etcd.plan.start.rules import force_new_cluster_fault
 from nornir_etcd.plan.step import Plan, Step
 
 NOT_DONE: dict[Disturbance, str] = {
@@ -53,10 +53,10 @@ def wave_questions(
 
 def wave_refusal(wave: Sequence[Step], state: ClusterState, *, accept_downtime: bool = False) -> Refusal | None:
     """Return why a wave that writes no definition must not begin in this state; None if it may."""
-    return answer(wave_questions(wave, state, {}, accept_downtime=accept_downtime))[0]
+    return ask_gate(wave_questions(wave, state, {}, accept_downtime=accept_downtime))[0]
 
 
-def answer(questions: Sequence[Question]) -> tuple[Refusal | None, list[str]]:
+def ask_gate(questions: Sequence[Question]) -> tuple[Refusal | None, list[str]]:
     """Return why a wave must not begin, or else notes about the members whose next start could not be tried."""
     notes = []
     for question in questions:
@@ -80,7 +80,7 @@ def stop_refusal(member: MemberState, state: ClusterState, *, accept_downtime: b
     )
 
 
-def gated(planned: Plan, state: ClusterState, definitions: Mapping[str, str], *, accept_downtime: bool) -> Plan:
+def gate_plan(planned: Plan, state: ClusterState, definitions: Mapping[str, str], *, accept_downtime: bool) -> Plan:
     """Return the plan, or refusals if the gate would stop one of its waves. Waves past the horizon are not checked."""
     refusals: list[Refusal | None] = []
     with_new_files: set[str] = set()
@@ -102,8 +102,10 @@ def _forced_starts(planned: Plan, state: ClusterState, definitions: Mapping[str,
     """Return refusals for members that would start with --force-new-cluster, even in a restore or a first start."""
     steps = [step for step in planned.steps if step.action.touches == "manifest" or step.action is Action.ADD_LEARNER]
     starting = state.on({step.host for step in steps if step.action not in ROLLBACKS})
-    faults = {member.name: forced_cluster(member, state, definitions.get(member.name, "")) for member in starting}
+    faults = {
+        member.name: force_new_cluster_fault(member, state, definitions.get(member.name, "")) for member in starting
+    }
     # A new member's definition is copied from another member, so the flag has to be removed from the original.
-    sources = {member.name: forced_cluster(member, state) for member in state.members if any(faults.values())}
+    sources = {member.name: force_new_cluster_fault(member, state) for member in state.members if any(faults.values())}
     faults = sources if any(sources.values()) else faults
     return [fault.refusal(NO_RETURN.code, host) for host, fault in faults.items() if fault]

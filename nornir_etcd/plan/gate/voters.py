@@ -17,11 +17,18 @@ A removal also lowers the number of voters. So one of two healthy voters may be 
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import ClusterState, hiding_refusal, is_blind, list_disagreement, no_quorum, quorum_answers
-from nornir_etcd.plan.corruption import corrupt_alarms, damages
-from nornir_etcd.plan.gate.question import SEE, Certainty, Objection, Question
+from nornir_etcd.model.state import (
+    ClusterState,
+    denial_hiding_quorum,
+    is_blind,
+    list_disagreement,
+    no_quorum_refusal,
+    quorum_answers,
+)
+from nornir_etcd.plan.corruption import corrupt_alarms, corruption_evidence
+from nornir_etcd.plan.gate.question import SEE_VERIFY, Certainty, Objection, Question
 from nornir_etcd.plan.quorum import Margin, runtime_fault
-from nornir_etcd.plan.unlisted import is_joining, unlisted
+from nornir_etcd.plan.unlisted import is_joining, unlisted_fault
 from nornir_etcd.unknown import Unknown
 
 
@@ -32,18 +39,18 @@ def without_quorum(question: Question) -> Objection | None:
     if state.member_list is not None:
         return None
     if question.revives and member is not None:
-        doubt = "" if question.accept_downtime else may_serve(member, state)
+        doubt = "" if question.accept_downtime else why_may_serve(member, state)
         return Objection(doubt, certainty="unclear") if doubt else None
     if state.healthy:
         return Objection("no member returns the member list", certainty="unclear")
     is_unseen = all(endpoint.blind is not None for endpoint in state.observation.endpoints.values())
-    is_unseen |= hiding_refusal(state) is not None or quorum_answers(state)
-    refusal = no_quorum(state, SEE)
+    is_unseen |= denial_hiding_quorum(state) is not None or quorum_answers(state)
+    refusal = no_quorum_refusal(state, SEE_VERIFY)
     certainty: Certainty = "unclear" if is_unseen else "certain"
     return Objection(refusal.problem, refusal.remedy, certainty, expected=refusal.expected, found=refusal.found)
 
 
-def may_serve(member: MemberState, state: ClusterState) -> str:
+def why_may_serve(member: MemberState, state: ClusterState) -> str:
     """Return why a member may be serving clients although no quorum answers; empty if it certainly is not.
 
     A cluster that did not answer the controller may still serve other clients. The controller may lack a valid
@@ -85,7 +92,7 @@ def corruption(question: Question) -> Objection | None:
         return None
     if question.disturbance in {"wipe", "remove"}:
         is_named = question.entry is not None and question.entry.id in raised
-        if is_named or question.host in damages(state):
+        if is_named or question.host in corruption_evidence(state):
             return None
     remedy = "run `nornir-etcd members apply` first, which repairs the corrupt member"
     return Objection("etcd has raised a CORRUPT alarm", remedy)
@@ -108,9 +115,9 @@ def _join_remedy(info: MemberInfo, state: ClusterState) -> str:
     """Return what to do with a member that does not vote yet, or has never started."""
     member = state.by_id.get(info.id)
     if not state.cluster.declared:
-        return SEE
+        return SEE_VERIFY
     if member is None:
-        return unlisted(info, state.cluster).remedy
+        return unlisted_fault(info, state.cluster).remedy
     command = f"deploy --hosts {member.name}" if member.is_prepared and not info.is_learner else "members apply"
     return f"run `nornir-etcd {command}` first"
 
@@ -121,7 +128,7 @@ def silent_runtime(question: Question) -> Objection | None:
     return Objection(fault.reason, fault.remedy) if fault else None
 
 
-def staying(question: Question) -> set[int]:
+def remaining_voter_ids(question: Question) -> set[int]:
     """Return the IDs of the voters that certainly keep serving during the disturbance."""
     state = question.state
     stopping = state.restarting | question.hosts
@@ -143,13 +150,18 @@ def _is_being_stopped(member: MemberState) -> bool:
     """Whether somebody has taken the manifest of a running Pod away, and its kubelet has yet to act."""
     container = member.host.container
     is_running = container is not None and container.running
-    return is_running and member.deploy_mode.is_run_by_kubelet and member.lacks_definition and member.active_definition is None
+    return (
+        is_running
+        and member.deploy_mode.is_run_by_kubelet
+        and member.lacks_definition
+        and member.active_definition is None
+    )
 
 
 def margin(question: Question) -> Margin:
     """Return how many voters keep serving during the disturbance, and how many voters the cluster then has."""
     leaves = question.disturbance == "remove" and question.entry is not None and not question.entry.is_learner
-    return Margin(staying=len(staying(question)), voters=len(question.state.voters) - leaves)
+    return Margin(staying=len(remaining_voter_ids(question)), voters=len(question.state.voters) - leaves)
 
 
 def needs_downtime(question: Question) -> bool:
@@ -181,7 +193,11 @@ def lost_quorum(question: Question) -> Objection | None:
 def _missing_voters(question: Question, remaining: Margin) -> Objection:
     """Return an objection that names the voters missing for a quorum. It is unclear if a voter was not asked."""
     state = question.state
-    absent = {info.id for info in state.voters} - staying(question) - {question.entry.id if question.entry else 0}
+    absent = (
+        {info.id for info in state.voters}
+        - remaining_voter_ids(question)
+        - {question.entry.id if question.entry else 0}
+    )
     causes = []
     is_unclear = False
     for entry in question.entries:
@@ -199,7 +215,7 @@ def _missing_voters(question: Question, remaining: Margin) -> Objection:
     reason = f"quorum would be lost ({remaining})"
     if not causes:
         return Objection(reason, "add another member first")
-    remedy = f"make the other members healthy first, {SEE}"
+    remedy = f"make the other members healthy first, {SEE_VERIFY}"
     return Objection(f"{reason}: {', '.join(causes)}", remedy, "unclear" if is_unclear else "certain")
 
 

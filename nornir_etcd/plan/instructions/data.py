@@ -4,23 +4,31 @@ import posixpath
 
 from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version, version_or_none
 from nornir_etcd.model.backup_manifest import DATABASE
-from nornir_etcd.model.commands import command_line, numbered, quoted, run_on, set_data_aside, start, stop
+from nornir_etcd.model.commands import (
+    command_line,
+    numbered_steps,
+    quote_word,
+    run_instruction,
+    set_data_aside_instruction,
+    start_instruction,
+    stop_instruction,
+)
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.state import ClusterState, list_disagreement
-from nornir_etcd.plan.data.recovery import RESTORE, Recovery, recovery_refusals, source_of
+from nornir_etcd.plan.data.recovery import RESTORE_REMEDY, Recovery, newest_disk, recovery_refusals
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.origin import origin_refusals
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.instructions.members import edit_stopped
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.instructions.members import edit_instruction
 from nornir_etcd.settings import Settings
 
-SNAPSHOT = f"/root/{DATABASE}"
+SNAPSHOT_PATH = f"/root/{DATABASE}"
 """The path where the operator puts the snapshot on each host. Other users must not be able to read it."""
-DANGER = "with it, each start removes all other members"
+FORCE_FLAG_WARNING = "with it, each start removes all other members"
 
 
-def restore_data(desired: Desired, state: ClusterState) -> str:
+def restore_instructions(desired: DesiredState, state: ClusterState) -> str:
     """Return the manual steps that restore a backup. No member stops until every host has the restored data."""
     restoration = desired.find(Restoration)
     members = state.members
@@ -33,51 +41,54 @@ def restore_data(desired: Desired, state: ClusterState) -> str:
         return f"first set up etcd on {', '.join(without_definition)} without starting it"
     steps = _copy_steps(restoration, members[0].settings)
     steps += [_restore_step(member, restoration, state) for member in members]
-    steps += ["stop etcd's clients", *map(stop, members), *map(set_data_aside, members)]
+    steps += ["stop etcd's clients", *map(stop_instruction, members), *map(set_data_aside_instruction, members)]
     steps += [_move_step(member, restoration) for member in members]
-    steps += [*map(start, members), "run `nornir-etcd verify`, and start the clients"]
-    return f"only if all writes since {restoration.name} may be lost: {numbered(steps)}"
+    steps += [*map(start_instruction, members), "run `nornir-etcd verify`, and start the clients"]
+    return f"only if all writes since {restoration.name} may be lost: {numbered_steps(steps)}"
 
 
-def recover_quorum(desired: Desired, state: ClusterState) -> str:
+def recovery_instructions(desired: DesiredState, state: ClusterState) -> str:
     """Return the manual steps that restart the cluster from the member with the newest data, as `recover` would."""
     if state.member_list is not None:
         return "a quorum answers, so there is nothing to recover; to replace a member, run `nornir-etcd members apply`"
     if refusal := next(recovery_refusals(desired, state), None):
         return f"first correct this: {refusal}"
-    source = source_of(state, desired.get(Recovery))
+    source = newest_disk(state, desired.get(Recovery))
     if source is None or source.disk.log.damage:
-        return f"no member can start with the newest data: {RESTORE}"
+        return f"no member can start with the newest data: {RESTORE_REMEDY}"
     member = source.member
     readable = [host for host in state.hosts if host.host.error is None]
     steps = [f"make sure that etcd on {host.name} never starts again" for host in state.hosts if host not in readable]
-    steps += [*map(stop, readable), *(set_data_aside(host) for host in readable if host is not member)]
     steps += [
-        run_on(member, command_line("cp", "-aT", member.paths.guard, f"{member.paths.data}.{source.token}")),
-        edit_stopped(member, {"force-new-cluster": "true"}),
-        start(member),
-        f"when `nornir-etcd members status` shows {member.name} as healthy, undo that edit: {DANGER}",
-        stop(member),
-        start(member),
+        *map(stop_instruction, readable),
+        *(set_data_aside_instruction(host) for host in readable if host is not member),
+    ]
+    steps += [
+        run_instruction(member, command_line("cp", "-aT", member.paths.guard, f"{member.paths.data}.{source.token}")),
+        edit_instruction(member, {"force-new-cluster": "true"}),
+        start_instruction(member),
+        f"when `nornir-etcd members status` shows {member.name} as healthy, undo that edit: {FORCE_FLAG_WARNING}",
+        stop_instruction(member),
+        start_instruction(member),
         "restart etcd's clients, and run `nornir-etcd members apply`, which prints the steps for the other hosts",
     ]
-    return f"only if the writes that {member.name} has not committed may be lost: {numbered(steps)}"
+    return f"only if the writes that {member.name} has not committed may be lost: {numbered_steps(steps)}"
 
 
 def _copy_steps(restoration: Restoration, settings: Settings) -> list[str]:
     manifest = restoration.manifest
     if manifest is None:
-        return [f"copy {restoration.name}, unpacked, to {SNAPSHOT} on each host"]
+        return [f"copy {restoration.name}, unpacked, to {SNAPSHOT_PATH} on each host"]
     archive = manifest.path_in(settings.etcd_backup_store.rstrip("/"))
     steps = []
     if "://" in archive:
-        steps.append(f"download {quoted(archive)} into the workspace")
+        steps.append(f"download {quote_word(archive)} into the workspace")
         archive = posixpath.basename(archive)
     unpack = command_line("tar", "--zstd", "-xf", archive, DATABASE)
     if manifest.recipients:
         decrypt = command_line("age", "-d", "-i", settings.etcd_backup_identity or "PRIVATE_KEY_FILE", archive)
         unpack = f"{decrypt} | tar --zstd -xf - {DATABASE}"
-    return [*steps, f"in the workspace, run `{unpack}`", f"copy {DATABASE} to {SNAPSHOT} on each host"]
+    return [*steps, f"in the workspace, run `{unpack}`", f"copy {DATABASE} to {SNAPSHOT_PATH} on each host"]
 
 
 def _staging_directory(member: MemberState, restoration: Restoration) -> str:
@@ -88,7 +99,7 @@ def _restore_step(member: MemberState, restoration: Restoration, state: ClusterS
     running = version_or_none(member.status.version) if member.status else None
     release = running or parse_version(member.settings.etcd_version)
     members = ",".join(f"{host.etcd_name}={url}" for host in state.members for url in peer_urls(host))
-    words = ["etcdutl" if has_feature(release, ETCDUTL) else "etcdctl", "snapshot", "restore", SNAPSHOT]
+    words = ["etcdutl" if has_feature(release, ETCDUTL) else "etcdctl", "snapshot", "restore", SNAPSHOT_PATH]
     words += [f"--data-dir={_staging_directory(member, restoration)}", f"--name={member.etcd_name}"]
     words += [f"--initial-cluster={members}", f"--initial-cluster-token={restoration.token}"]
     words.append(f"--initial-advertise-peer-urls={','.join(peer_urls(member))}")
@@ -96,7 +107,7 @@ def _restore_step(member: MemberState, restoration: Restoration, state: ClusterS
         words.append("--skip-hash-check")
     if has_feature(release, BUMP_REVISION):
         words += [f"--bump-revision={restoration.bump}", "--mark-compacted"]
-    return run_on(member, command_line(*words))
+    return run_instruction(member, command_line(*words))
 
 
 def _move_step(member: MemberState, restoration: Restoration) -> str:
@@ -113,4 +124,4 @@ def _move_step(member: MemberState, restoration: Restoration) -> str:
     ]
     if log := member.written_flag("wal-dir"):
         commands.append(command_line("mv", "-T", f"{paths.guard}/wal", log))
-    return run_on(member, *commands, command_line("rmdir", staging), command_line("rm", SNAPSHOT))
+    return run_instruction(member, *commands, command_line("rmdir", staging), command_line("rm", SNAPSHOT_PATH))

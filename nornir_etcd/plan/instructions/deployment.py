@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 
 from nornir_etcd.etcd.flags import translate_flags
 from nornir_etcd.etcd.versions import parse_version, version_or_none
-from nornir_etcd.model.commands import numbered, quoted, run_on, start, stop
+from nornir_etcd.model.commands import numbered_steps, quote_word, run_instruction, start_instruction, stop_instruction
 from nornir_etcd.model.in_place import differing_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
@@ -12,29 +12,29 @@ from nornir_etcd.model.state import ClusterState, list_disagreement
 from nornir_etcd.model.uneditable import Uneditable, flag_changes
 from nornir_etcd.plan.apiserver import endpoints
 from nornir_etcd.plan.deployment.releases import version_refusals
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.instructions.members import change_members
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.instructions.members import membership_instructions
 from nornir_etcd.plan.members.data_directory import data_refusals
 from nornir_etcd.plan.start.service import mask_fault
-from nornir_etcd.plan.upgrade.planner import judge_upgrade, unasked_downgrade
+from nornir_etcd.plan.upgrade.planner import evaluate_upgrade, implicit_downgrade_refusals
 from nornir_etcd.unknown import Unknown
 
-DOWNGRADES = "https://etcd.io/docs/v3.6/downgrades/"
+DOWNGRADES_URL = "https://etcd.io/docs/v3.6/downgrades/"
 
 
-def change_flags(desired: Desired, state: ClusterState) -> str:
+def flag_instructions(desired: DesiredState, state: ClusterState) -> str:
     """Return the manual steps that start stopped members, and give all members the flags of the inventory."""
     members = _restart_order(desired, state)
     if unread := [member for member in members if member.host.error is not None]:
         return f"first correct this: {unread[0].host.unreadable}"
     without_valid_data = [member for member in members if not member.has_data or any(data_refusals(member, state))]
     if list_disagreement(state) or (without_valid_data and state.member_list):
-        return change_members(desired, state)
+        return membership_instructions(desired, state)
     if state.phase == "new":
         return "install etcd with the tool that has built the cluster"
     members = [member for member in members if member not in without_valid_data]
     if without_valid_data and not any(member.is_surely_down for member in members):
-        return change_members(desired, state)
+        return membership_instructions(desired, state)
     shows_release = all(member.deploy_mode.can_start for member in members)
     other_release = version_refusals(state) if shows_release else ()
     if refusals := [*other_release, *_edit_refusals(members)]:
@@ -46,17 +46,21 @@ def change_flags(desired: Desired, state: ClusterState) -> str:
             steps.append(f"on {member.name}, put {member.paths.definition} back")
         if changes or member.is_surely_down or member.awaits_start:
             steps += _restart_steps(member, changes)
-    return numbered(steps) or "no flag differs from the inventory, and no member waits for a start"
+    return numbered_steps(steps) or "no flag differs from the inventory, and no member waits for a start"
 
 
-def change_release(desired: Desired, state: ClusterState) -> str:
+def upgrade_instructions(desired: DesiredState, state: ClusterState) -> str:
     """Return the manual steps of an upgrade, or why the rules of `upgrade` do not allow it."""
-    verdict = judge_upgrade(desired, state)
-    refusals = [*unasked_downgrade(desired, state), *verdict.refusals, *_edit_refusals(state.on(desired.scope))]
+    verdict = evaluate_upgrade(desired, state)
+    refusals = [
+        *implicit_downgrade_refusals(desired, state),
+        *verdict.refusals,
+        *_edit_refusals(state.on(desired.scope)),
+    ]
     if fault := list_disagreement(state) or next(iter(refusals), None):
         return f"first correct this: {fault}"
     if verdict.kind == "downgrade-minor":
-        return f"the whole cluster must be prepared for an older minor release: follow {DOWNGRADES}"
+        return f"the whole cluster must be prepared for an older minor release: follow {DOWNGRADES_URL}"
     steps: list[str] = []
     for member in _restart_order(desired, state):
         expected = parse_version(member.settings.etcd_version)
@@ -68,32 +72,34 @@ def change_release(desired: Desired, state: ClusterState) -> str:
             flags |= translate_flags(member.flags, expected)[0]
         changes = (member.deploy_mode.release_remedy(member.definition or ""), flag_changes(member, flags))
         steps += _restart_steps(member, ", ".join(filter(None, changes)))
-    return numbered(["run `nornir-etcd backup create`", *steps]) if steps else "all members already run this release"
+    return (
+        numbered_steps(["run `nornir-etcd backup create`", *steps]) if steps else "all members already run this release"
+    )
 
 
-def replace_certificates(desired: Desired, state: ClusterState) -> str:
+def certificate_instructions(desired: DesiredState, state: ClusterState) -> str:
     """Return the manual steps that replace the members' certificates, which only their issuer can renew."""
     steps = []
     for member in state.on(desired.scope):
         paths = dict.fromkeys(map(member.flag, ("key-file", "cert-file", "peer-key-file", "peer-cert-file")))
-        if files := ", ".join(map(quoted, filter(None, paths))):
+        if files := ", ".join(map(quote_word, filter(None, paths))):
             steps.append(f"on {member.name}, replace {files} by new ones for {member.address} from the same issuer")
     if not steps:
         return "no member is known to have a certificate file, so there is none to replace"
-    return numbered([*steps, "run `nornir-etcd certs status`: etcd reads the files without a restart"])
+    return numbered_steps([*steps, "run `nornir-etcd certs status`: etcd reads the files without a restart"])
 
 
-def change_apiservers(desired: Desired, state: ClusterState) -> str:
+def apiserver_instructions(desired: DesiredState, state: ClusterState) -> str:
     """Return the manual steps that list all members in each API server's --etcd-servers."""
     if state.member_list is None or list_disagreement(state):
         return "first make the cluster healthy: see `nornir-etcd verify`"
     steps = []
     for stale in endpoints.stale_clients(state, all_members=True):
         if stale.host in desired.scope:
-            flag = quoted(f"--{endpoints.FLAG}={','.join(stale.expected)}")
+            flag = quote_word(f"--{endpoints.FLAG}={','.join(stale.expected)}")
             manifest = state.member(stale.host).paths.apiserver_manifest
             steps.append(f"on {stale.host}, set `{flag}` in {manifest}, and wait until the API server is ready again")
-    return numbered(steps) or "no API server on the hosts lacks a member"
+    return numbered_steps(steps) or "no API server on the hosts lacks a member"
 
 
 def _edit_refusals(members: Iterable[MemberState]) -> Iterator[Refusal]:
@@ -106,7 +112,7 @@ def _edit_refusals(members: Iterable[MemberState]) -> Iterator[Refusal]:
             yield error.fault.refusal("file.uneditable", member.name)
 
 
-def _restart_order(desired: Desired, state: ClusterState) -> list[MemberState]:
+def _restart_order(desired: DesiredState, state: ClusterState) -> list[MemberState]:
     """Return the selected members in restart order: stopped members first, which risk no quorum, the leader last."""
     return sorted(state.on(desired.scope), key=lambda member: (not member.is_surely_down, member.name == state.leader))
 
@@ -117,9 +123,9 @@ def _restart_steps(member: MemberState, changes: str) -> Iterator[str]:
     if changes:
         yield f"on {member.name}, {changes}"
     if not member.deploy_mode.can_start:
-        yield "" if member.is_surely_down else stop(member)
-        yield start(member)
+        yield "" if member.is_surely_down else stop_instruction(member)
+        yield start_instruction(member)
     elif command := member.deploy_mode.restart_command:
-        yield run_on(member, command)
+        yield run_instruction(member, command)
     elif not changes and member.has_definition:
         yield f"on {member.name}, read why etcd does not start: `{member.deploy_mode.start_log}`"

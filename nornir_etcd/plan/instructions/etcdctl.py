@@ -8,7 +8,7 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.commands import command_line
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.pki.certificate import describe, trust_anchors
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 
 
 class ControllerFiles(NamedTuple):
@@ -32,18 +32,20 @@ class Etcdctl(NamedTuple):
         return f"on {self.machine}, run `{self.command(*words)}`"
 
 
-def on_controller(members: Sequence[MemberState], desired: Desired) -> Etcdctl:
+def etcdctl_on_controller(members: Sequence[MemberState], desired: DesiredState) -> Etcdctl:
     """Return an `Etcdctl` that reaches the members from the controller, with the controller's TLS files."""
     return Etcdctl("the controller", _options(members, desired.get(ControllerFiles).paths.get(members[0].name, {})))
 
 
-def on_host(member: MemberState, desired: Desired) -> Etcdctl:
+def etcdctl_on_host(member: MemberState, desired: DesiredState) -> Etcdctl:
     """Return an `Etcdctl` for a member's host, or for the controller if the host lacks suitable TLS files.
 
     The host is preferred because no firewall is in the way there.
     """
     files = _host_files(member) if member.host.error is None else None
-    return on_controller([member], desired) if files is None else Etcdctl(member.name, _options([member], files))
+    return (
+        etcdctl_on_controller([member], desired) if files is None else Etcdctl(member.name, _options([member], files))
+    )
 
 
 def _options(members: Sequence[MemberState], files: Mapping[str, str]) -> str:

@@ -6,7 +6,7 @@ This module plans no membership changes. A mismatch gets a refusal that names th
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
-from nornir_etcd.deployment.files.pod import capabilities, container, pod, user_of
+from nornir_etcd.deployment.files.pod import capabilities, find_container, parse_pod, user_of
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.model.definition import TEMPLATE, advertised_address
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
@@ -15,18 +15,22 @@ from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.own_urls import lost_addresses as new_addresses
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed
+from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed_data_refusal
 from nornir_etcd.plan.deployment.stopped import unwritable_definitions
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
-from nornir_etcd.plan.mounts import may_be_unmounted, mount_first, unmounted_data
-from nornir_etcd.plan.unlisted import never_started, unlisted
+from nornir_etcd.plan.mounts import may_be_unmounted, unmounted_data, with_mount_advice
+from nornir_etcd.plan.unlisted import never_started, unlisted_fault
 from nornir_etcd.unknown import Unknown
 
 MOVE_AWAY = "if nobody needs it and no etcd runs on it, move it away"
 MIXED_UP_REMEDY = "check whether the hosts' addresses or their disks are mixed up"
-UNPROVEN = "without a quorum, nothing shows which data is right: find that out, and only then move the other aside"
-MEMBERS = "run `nornir-etcd members apply`"
-REMOVED = f"if others have removed it, remove it from the inventory too; otherwise {MEMBERS} to add it"
+NO_QUORUM_REMEDY = (
+    "without a quorum, nothing shows which data is right: find that out, and only then move the other aside"
+)
+RUN_MEMBERS_APPLY = "run `nornir-etcd members apply`"
+NOT_LISTED_REMEDY = (
+    f"if others have removed it, remove it from the inventory too; otherwise {RUN_MEMBERS_APPLY} to add it"
+)
 
 
 def member_refusals(state: ClusterState, new: frozenset[str] = frozenset()) -> Iterator[Refusal]:
@@ -38,7 +42,7 @@ def member_refusals(state: ClusterState, new: frozenset[str] = frozenset()) -> I
             yield from _moved_without_quorum_refusals(member, state) or data_refusals(member, state)
 
 
-def moved_members(state: ClusterState) -> list[Refusal]:
+def moved_member_refusals(state: ClusterState) -> list[Refusal]:
     """Return a refusal for each member whose address in the member list differs from the inventory.
 
     If the listed address belongs to another host, the member has not moved: this host has the other host's data.
@@ -47,7 +51,7 @@ def moved_members(state: ClusterState) -> list[Refusal]:
     for member in state.members:
         if (entry := _moved_entry(member, state)) is not None:
             problem = f"etcd_address is {member.address}, but the member list has it at {', '.join(entry.peer_urls)}"
-            remedy = f"{MEMBERS} to move the member to {member.address}"
+            remedy = f"{RUN_MEMBERS_APPLY} to move the member to {member.address}"
             refusals.append(Refusal("member.moved", member.name, problem, remedy=remedy))
     return refusals
 
@@ -74,7 +78,7 @@ def _moved_without_quorum_refusals(member: MemberState, state: ClusterState) -> 
                 "member.moved",
                 member.name,
                 f"its host no longer has the address {previous}, which is in {path}",
-                remedy=MEMBERS,
+                remedy=RUN_MEMBERS_APPLY,
             )
         ]
     return [
@@ -87,7 +91,7 @@ def _moved_without_quorum_refusals(member: MemberState, state: ClusterState) -> 
     ]
 
 
-def contents(data: DataDirectory) -> str:
+def describe_contents(data: DataDirectory) -> str:
     """Return a short description of a data directory's content."""
     if data.state == "member":
         return f"member {hexadecimal(data.node_id)} of cluster {hexadecimal(data.cluster_id)}"
@@ -109,18 +113,18 @@ def _list_refusals(state: ClusterState, new: frozenset[str]) -> Iterator[Refusal
     hosts = {member.peer_url: member.name for member in state.members}
     live_urls = {url for info in state.listed for url in info.peer_urls}
     for url in sorted(url for url in hosts.keys() - live_urls if hosts[url] not in new):
-        remedy = MEMBERS if state.cluster.managed else REMOVED
+        remedy = RUN_MEMBERS_APPLY if state.cluster.managed else NOT_LISTED_REMEDY
         yield Refusal(
             "member.not_listed", hosts[url], f"{url} is not in the live member list of {state.name}", remedy=remedy
         )
     for info in state.listed:
         name = info.name or hexadecimal(info.id)
         if not hosts.keys() & set(info.peer_urls):
-            fault = unlisted(info, state.cluster)
+            fault = unlisted_fault(info, state.cluster)
             problem = f"member {name} ({', '.join(info.peer_urls)}) {fault.reason}"
             yield Refusal("member.unlisted", state.name, problem, remedy=fault.remedy)
         elif info.is_learner and not new & {hosts.get(url, "") for url in info.peer_urls}:
-            yield Refusal("member.learner", name, "is still a learner", remedy=MEMBERS)
+            yield Refusal("member.learner", name, "is still a learner", remedy=RUN_MEMBERS_APPLY)
 
 
 def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
@@ -144,22 +148,25 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
         # The kubelet restarts such a member endlessly.
         if member.entry is not None and not never_started(member.entry):
             why = "its data is missing" if may_be_unmounted(member) else "it has lost its data"
-            remedy = mount_first(member, returning(member.name))
+            remedy = with_mount_advice(member, rejoin_remedy(member.name))
         yield Refusal("data.lost", member.name, f"{directory} has member/snap but no member/wal: {why}", remedy=remedy)
     elif data.state == "other":
         remedy = "find out what needs it, and empty the directory or set etcd_data_dir to another one"
         yield Refusal(
-            "data.foreign", member.name, f"{directory} holds files that are not etcd's: {contents(data)}", remedy=remedy
+            "data.foreign",
+            member.name,
+            f"{directory} holds files that are not etcd's: {describe_contents(data)}",
+            remedy=remedy,
         )
     elif _moved_entry(member, state) is not None:
         return  # The data is the member's own; only its address in the member list differs.
     elif data.state == "member":
-        yield from list(_foreign_data(member, data, state)) or filter(None, [unclaimed(member)])
+        yield from list(_foreign_data(member, data, state)) or filter(None, [unclaimed_data_refusal(member)])
     else:
         yield from _lost_data(member, state)
 
 
-def returning(*names: str) -> str:
+def rejoin_remedy(*names: str) -> str:
     """Return the advice on how to rejoin hosts whose data is lost or obsolete."""
     command = f"nornir-etcd members apply --hosts {','.join(names)} --accept-no-margin --yes"
     return f"run `{command}`: it renames any data there and adds a new member"
@@ -184,7 +191,7 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
     if not is_member and (obsolete := obsolete_data(member, state.cluster_id)):
         remedy = "run `nornir-etcd deploy` to start the cluster that replaced it"
         if state.member_list:
-            remedy = returning(member.name)
+            remedy = rejoin_remedy(member.name)
         if not member.replaced_cluster:
             remedy = f"remove this host from the inventory, or {remedy}"
         yield Refusal("data.obsolete", member.name, obsolete, remedy=remedy)
@@ -204,7 +211,7 @@ def _foreign_refusal(member: MemberState, data: DataDirectory, expected: str, re
     return Refusal(
         "data.foreign",
         member.name,
-        f"{member.settings.etcd_data_dir} holds foreign data ({contents(data)}): this host {expected}",
+        f"{member.settings.etcd_data_dir} holds foreign data ({describe_contents(data)}): this host {expected}",
         remedy=f"it is left untouched; {remedy}",
     )
 
@@ -226,7 +233,7 @@ def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState
     disks = {host.name: host.data for host in hosts if not isinstance(host.data, Unknown)}
     if disagreement := _disagreement(member, disks, state):
         return disagreement
-    if all(map(unclaimed, hosts)):
+    if all(map(unclaimed_data_refusal, hosts)):
         claim = f"if it is this cluster's, hand it over: run `touch {member.paths.former}` on the host"
         remedy = f"{claim}; for a new cluster, set etcd_data_dir to another directory"
         return _foreign_refusal(member, data, f"{bootstrapped}, and has no file of nornir-etcd", remedy)
@@ -245,16 +252,16 @@ def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state
         by_cluster[disk.cluster_id].append(name)
     same_cluster = by_cluster.pop(data.cluster_id)
     if twins := [name for name in same_cluster if disks[name].node_id == data.node_id and name != member.name]:
-        fault = f"{directory} holds foreign data here or on {twins[0]}: both have {contents(data)}"
-        return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {UNPROVEN}")
+        fault = f"{directory} holds foreign data here or on {twins[0]}: both have {describe_contents(data)}"
+        return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {NO_QUORUM_REMEDY}")
     if not by_cluster or len(same_cluster) >= state.cluster.quorum:
         return None
     other_id, names = max(by_cluster.items(), key=lambda item: len(item[1]))
     other = f"of cluster {hexadecimal(other_id)}"
     if len(names) >= state.cluster.quorum:
-        return _foreign_refusal(member, data, f"should have data {other}, as on {', '.join(names)}", UNPROVEN)
-    fault = f"{directory} holds {contents(data)}, but {', '.join(names)} {'have' if names[1:] else 'has'} data {other}"
-    return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {UNPROVEN}")
+        return _foreign_refusal(member, data, f"should have data {other}, as on {', '.join(names)}", NO_QUORUM_REMEDY)
+    fault = f"{directory} holds {describe_contents(data)}, but {', '.join(names)} {'have' if names[1:] else 'has'} data {other}"
+    return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {NO_QUORUM_REMEDY}")
 
 
 def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
@@ -267,15 +274,15 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
     # An entry without client URLs does not prove that the member has never voted, but the guard directory does.
     if entry is not None and not (member.is_prepared and never_started(entry)):
         fault = f"{absent}, but {entry.name} ({hexadecimal(entry.id)}) has been a member: {lost}"
-        yield Refusal("data.lost", member.name, fault, remedy=mount_first(member, returning(member.name)))
+        yield Refusal("data.lost", member.name, fault, remedy=with_mount_advice(member, rejoin_remedy(member.name)))
     elif member.is_prepared:
         return
     elif member.has_definition:
-        remedy = MEMBERS if state.member_list else quorum_remedy(state)
+        remedy = RUN_MEMBERS_APPLY if state.member_list else quorum_remedy(state)
         if all(host.host.error is None and not host.has_data for host in state.members):
             new = f"to create a new cluster, move {member.paths.definition} away on all hosts"
             remedy = f"restore a backup with `nornir-etcd restore`; {new}"
-        remedy = mount_first(member, remedy)
+        remedy = with_mount_advice(member, remedy)
         yield Refusal(
             "data.lost", member.name, f"{absent}, but the member has a {member.deploy_mode.noun}: {lost}", remedy=remedy
         )
@@ -305,8 +312,8 @@ def ownership_refusals(state: ClusterState, definitions: Mapping[str, str]) -> I
 
 def _etcd_user(manifest: str) -> tuple[int, bool]:
     """Return the user ID for etcd in a manifest, and whether that user can read the files of all users."""
-    content = pod(manifest)
-    etcd = container(content, "etcd")
+    content = parse_pod(manifest)
+    etcd = find_container(content, "etcd")
     user = user_of(content["spec"], etcd)
     keeps_all = {"ALL", "DAC_OVERRIDE"}.isdisjoint(capabilities(etcd, "drop"))
     return user, user == 0 and (keeps_all or "DAC_OVERRIDE" in capabilities(etcd, "add"))

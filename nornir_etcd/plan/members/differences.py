@@ -28,21 +28,21 @@ from nornir_etcd.model.own_urls import (
     LISTEN_PEER_URLS,
     absent_addresses,
     addresses_in,
-    advertises,
+    advertises_expected_url,
+    advertises_other_urls,
     has_only_listed_urls,
     lost_addresses,
-    own_flags,
+    own_url_flags,
     peer_urls,
-    runs_elsewhere,
 )
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.live import LiveMember
-from nornir_etcd.plan.members.data_directory import MOVE_AWAY, contents, lacks_log, obsolete_data
+from nornir_etcd.plan.members.data_directory import MOVE_AWAY, describe_contents, lacks_log, obsolete_data
 from nornir_etcd.plan.mounts import unmounted_data
-from nornir_etcd.plan.unlisted import LEAVES, UNLISTED, is_joining, never_started, unlisted_remedy
+from nornir_etcd.plan.unlisted import REMOVE_MEMBER_REMEDY, UNLISTED, is_joining, never_started, unlisted_remedy
 from nornir_etcd.unknown import Unknown
 
-LOST = "it counts as down for the quorum"
+COUNTS_AS_DOWN = "it counts as down for the quorum"
 
 Kind = Literal["remove", "add", "resume", "update", "settle", "clear"]
 """The kind of a membership change.
@@ -62,7 +62,7 @@ The exception is "failed join", for which the operator names the member.
 """
 
 
-class Change(NamedTuple):
+class MembershipChange(NamedTuple):
     """A membership change.
 
     Attributes:
@@ -104,7 +104,7 @@ class Change(NamedTuple):
 class Differences:
     """The unordered membership changes, with refusals and notes. If there are refusals, nothing is changed."""
 
-    changes: list[Change] = field(default_factory=list)
+    changes: list[MembershipChange] = field(default_factory=list)
     refusals: list[Refusal] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
 
@@ -137,7 +137,7 @@ def member_differences(
         if host.settings.etcd_member == "absent":
             _evaluate_leaving(host, entry, cluster_id, differences)
         elif entry is None and obsolete_data(host, cluster_id):
-            aside = Change("clear", "repair", host.name, 0, host.peer_url, votes=False)
+            aside = MembershipChange("clear", "repair", host.name, 0, host.peer_url, votes=False)
             differences.changes += aside, _add_change(host, "add")
         elif entry is None and (unfit := _new_member_refusal(host)):
             differences.refusals.append(unfit)
@@ -160,7 +160,7 @@ def member_differences(
     return differences
 
 
-def _name_conflicts(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator[Refusal]:
+def _name_conflicts(changes: Sequence[MembershipChange], entries: Sequence[LiveMember]) -> Iterator[Refusal]:
     """Yield a refusal for each host that needs the name or peer URL of a member that stays.
 
     In --initial-cluster, two members with the same name count as one member with two peer URLs. etcd refuses to start
@@ -170,7 +170,7 @@ def _name_conflicts(changes: Sequence[Change], entries: Sequence[LiveMember]) ->
     for change in changes:
         for entry in entries:
             if taken := ({entry.name, *entry.peer_urls} & change.takes) - freed:
-                remedy = f"give this host another name or address; to remove that member, {LEAVES}"
+                remedy = f"give this host another name or address; to remove that member, {REMOVE_MEMBER_REMEDY}"
                 yield Refusal(
                     "member.taken",
                     change.name,
@@ -179,11 +179,11 @@ def _name_conflicts(changes: Sequence[Change], entries: Sequence[LiveMember]) ->
                 )
 
 
-def _missing_address_refusals(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[Refusal]:
+def _missing_address_refusals(changes: Sequence[MembershipChange], hosts: Sequence[MemberState]) -> Iterator[Refusal]:
     """Yield a refusal for each joining host that lacks one of its additional peer addresses: etcd would not start."""
     joining = {change.name for change in changes if change.kind == "add"}
     for host in hosts:
-        further = set(addresses_in(own_flags(host), [LISTEN_PEER_URLS])) - {host.address}
+        further = set(addresses_in(own_url_flags(host), [LISTEN_PEER_URLS])) - {host.address}
         if host.name in joining and host.paths.foreign and (missing := absent_addresses(sorted(further), host)):
             source = "etcd's flags" if host.has_definition else host.paths.former
             fault = f"etcd is to listen at {', '.join(missing)}, which its host does not have"
@@ -195,7 +195,7 @@ def _missing_address_refusals(changes: Sequence[Change], hosts: Sequence[MemberS
             )
 
 
-def _lost_address_notes(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[str]:
+def _lost_address_notes(changes: Sequence[MembershipChange], hosts: Sequence[MemberState]) -> Iterator[str]:
     """Yield a note for each member that moves from several addresses to a single address."""
     moving = {change.name for change in changes if change.kind == "update"}
     for host in hosts:
@@ -241,22 +241,24 @@ def _evaluate_with_data(host: MemberState, entry: LiveMember, differences: Diffe
     elif has_moved:
         frees = frozenset(entry.peer_urls)
         takes = _expected_urls(host) - frees
-        runs = advertises(host)  # The member may have been started at its new address while no quorum answered.
+        runs = advertises_expected_url(
+            host
+        )  # The member may have been started at its new address while no quorum answered.
         change = _settle_change(host, entry, "re-address")
         differences.changes.append(change._replace(kind="update", takes=takes, frees=frees, runs=runs))
-    elif runs_elsewhere(host):
+    elif advertises_other_urls(host):
         differences.changes.append(_settle_change(host, entry, "re-address"))
     elif entry.healthy is False and host.lacks_definition:
         # If a repair was interrupted after it removed the manifest and before it renamed the data, the damage may
         # become visible only when the member runs again.
         differences.changes.append(_settle_change(host, entry, "start"))
     elif entry.healthy is False:
-        note = f"{member} has its data, but is not healthy: {LOST}; `nornir-etcd verify` shows why, and what to do"
+        note = f"{member} has its data, but is not healthy: {COUNTS_AS_DOWN}; `nornir-etcd verify` shows why, and what to do"
         differences.notes.append(f"{host.name}: {note}")
 
 
-def _settle_change(host: MemberState, entry: LiveMember, purpose: Purpose) -> Change:
-    return Change("settle", purpose, host.name, entry.id, ",".join(peer_urls(host)), healthy=entry.healthy)
+def _settle_change(host: MemberState, entry: LiveMember, purpose: Purpose) -> MembershipChange:
+    return MembershipChange("settle", purpose, host.name, entry.id, ",".join(peer_urls(host)), healthy=entry.healthy)
 
 
 def _evaluate_leaving(host: MemberState, entry: LiveMember | None, cluster_id: int, differences: Differences) -> None:
@@ -277,12 +279,12 @@ def _evaluate_leaving(host: MemberState, entry: LiveMember | None, cluster_id: i
             Refusal(
                 "data.foreign",
                 host.name,
-                f"its data directory holds data that is not this cluster's: {contents(data)}",
+                f"its data directory holds data that is not this cluster's: {describe_contents(data)}",
                 remedy=MOVE_AWAY,
             )
         )
     elif entry is None and (has_files or data.state not in {"absent", "empty"}):
-        clear = Change("clear", "remove", host.name, data.node_id, host.peer_url, votes=False, clears=True)
+        clear = MembershipChange("clear", "remove", host.name, data.node_id, host.peer_url, votes=False, clears=True)
         differences.changes.append(clear)
 
 
@@ -315,22 +317,22 @@ def _evaluate_unlisted(entries: Sequence[LiveMember], differences: Differences, 
             differences.notes.append(f"{member}; it is left unchanged; {unlisted_remedy(entry)}")
 
 
-def _resume_change(host: MemberState, entry: LiveMember) -> Change:
+def _resume_change(host: MemberState, entry: LiveMember) -> MembershipChange:
     # A learner that runs without its own manifest is about to stop, as after a failed join. It must not be promoted.
-    stays = not host.lacks_definition and not runs_elsewhere(host)
+    stays = not host.lacks_definition and not advertises_other_urls(host)
     runs = stays and entry.runs and not never_started(entry) and not host.has_just_crashed
-    return Change("resume", "add", host.name, entry.id, host.peer_url, healthy=entry.healthy, runs=runs)
+    return MembershipChange("resume", "add", host.name, entry.id, host.peer_url, healthy=entry.healthy, runs=runs)
 
 
 def _lists_other_urls(host: MemberState, entry: LiveMember) -> bool:
     """Whether a learner's listed peer URLs differ from those in its definition. etcd needs an exact match to start."""
-    if not host.paths.foreign or not own_flags(host):
+    if not host.paths.foreign or not own_url_flags(host):
         return has_only_listed_urls(host)
     return set(entry.spelled_peer_urls) != set(peer_urls(host))
 
 
-def _add_change(host: MemberState, purpose: Purpose) -> Change:
-    return Change(
+def _add_change(host: MemberState, purpose: Purpose) -> MembershipChange:
+    return MembershipChange(
         "add", purpose, host.name, 0, ",".join(peer_urls(host)), takes=_expected_urls(host) | {host.etcd_name}
     )
 
@@ -339,7 +341,9 @@ def _expected_urls(host: MemberState) -> frozenset[str]:
     return frozenset(map(normal_url, peer_urls(host)))
 
 
-def _repair_changes(host: MemberState, entry: LiveMember, damage: str = "") -> tuple[Change, Change]:
+def _repair_changes(
+    host: MemberState, entry: LiveMember, damage: str = ""
+) -> tuple[MembershipChange, MembershipChange]:
     """Return the changes that remove a member and add it again. Its data is renamed first.
 
     Otherwise, an interrupted run would leave the data of a removed member, which looks like another cluster's.
@@ -353,10 +357,10 @@ def _repair_changes(host: MemberState, entry: LiveMember, damage: str = "") -> t
     return removal, addition._replace(damage=damage, takes=addition.takes | {hexadecimal(entry.id)})
 
 
-def _remove_change(entry: LiveMember, purpose: Purpose, name: str) -> Change:
+def _remove_change(entry: LiveMember, purpose: Purpose, name: str) -> MembershipChange:
     frees = frozenset({entry.label, hexadecimal(entry.id), *entry.peer_urls})
     urls = ",".join(entry.peer_urls)
-    return Change(
+    return MembershipChange(
         "remove", purpose, name, entry.id, urls, votes=not entry.is_learner, healthy=entry.healthy, frees=frees
     )
 
@@ -376,7 +380,7 @@ def _new_member_refusal(host: MemberState) -> Refusal | None:
         return Refusal("data.unreadable", host.name, problem)
     if data.state in {"member", "other"}:
         return Refusal(
-            "data.foreign", host.name, f"its data directory is not empty: {contents(data)}", remedy=MOVE_AWAY
+            "data.foreign", host.name, f"its data directory is not empty: {describe_contents(data)}", remedy=MOVE_AWAY
         )
     return None
 
@@ -395,7 +399,7 @@ def _evaluate_without_data(host: MemberState, entry: LiveMember, differences: Di
         replace = "set `etcd_member: absent` on this host, and add another one to the inventory"
         remedy = f"make its host readable; only if it is lost for good, {replace}"
         fault = f"is not known to be healthy, and its host could not be read: {_unread_reason(host, data)}"
-        differences.notes.append(f"{host.name}: {member} {fault}; {LOST}; {remedy}")
+        differences.notes.append(f"{host.name}: {member} {fault}; {COUNTS_AS_DOWN}; {remedy}")
     elif not entry.healthy and has_started and not isinstance(data, Unknown) and lacks_log(data) and is_mounted:
         differences.changes += _repair_changes(host, entry)
     elif unfit := _new_member_refusal(host):

@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Hashable, Mapping
 from typing import NamedTuple
 
-from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.model.state import ClusterState, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.quorum import HEALTHY_FIRST
 from nornir_etcd.plan.step import Plan, Step
 
@@ -18,7 +18,7 @@ class Leaders(NamedTuple):
     reasons: Mapping[str, str] = {}
 
 
-def spread(candidates: Mapping[str, list[str]], machines: Mapping[str, Hashable]) -> list[str]:
+def balance_leaders(candidates: Mapping[str, list[str]], machines: Mapping[str, Hashable]) -> list[str]:
     """Return a leader for each cluster, chosen to spread the leaders evenly over the machines.
 
     A leader does the most work: it sends every write to the followers, and takes part in every linearizable read. A
@@ -42,7 +42,7 @@ def spread(candidates: Mapping[str, list[str]], machines: Mapping[str, Hashable]
     return list(leaders.values())
 
 
-def leader_steps(desired: Desired, state: ClusterState, *, is_moved: bool = False) -> list[Step]:
+def leader_steps(desired: DesiredState, state: ClusterState, *, is_moved: bool = False) -> list[Step]:
     """Return the step that makes the chosen member the leader; none if no member is chosen, or it leads already.
 
     Args:
@@ -58,8 +58,8 @@ def leader_steps(desired: Desired, state: ClusterState, *, is_moved: bool = Fals
     ]
 
 
-def plan_leader(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
+def plan_leader(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
     """Plan a leadership transfer. It only needs a quorum, because its purpose may be to relieve an unhealthy host."""
     if state.member_list is None:
-        return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
+        return Plan(refusals=(no_quorum_refusal(state, HEALTHY_FIRST),), final=True)
     return Plan(tuple((step,) for step in leader_steps(desired, state)))

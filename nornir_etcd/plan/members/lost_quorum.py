@@ -3,9 +3,9 @@
 A recovery may lose writes, so it is only advised if too few members are known to have their data.
 """
 
-from nornir_etcd.etcd.log import damage
+from nornir_etcd.etcd.log import find_damage
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import ClusterState, hiding_refusal
+from nornir_etcd.model.state import ClusterState, denial_hiding_quorum
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.unknown import Unknown
 
@@ -14,7 +14,7 @@ RECOVER = "too few members have their data; if the others have lost theirs for g
 
 def quorum_remedy(state: ClusterState) -> str:
     """Return what to do about a cluster that does not answer with a quorum."""
-    if refusal := hiding_refusal(state):
+    if refusal := denial_hiding_quorum(state):
         return str(refusal.fault)
     needed = state.cluster.quorum
     intact = [member for member in state.members if _is_intact(member, state)]
@@ -52,7 +52,7 @@ def _start_remedy(intact: list[MemberState], needed: int) -> str:
 def _is_intact(member: MemberState, state: ClusterState) -> bool:
     """Whether a member has its data, and its etcd has not found it damaged."""
     lines = state.observation.crash_logs.get(member.name, ())
-    return member.has_data and not member.replaced_cluster and (isinstance(lines, Unknown) or not damage(lines))
+    return member.has_data and not member.replaced_cluster and (isinstance(lines, Unknown) or not find_damage(lines))
 
 
 def _lost_member_count(state: ClusterState) -> int:

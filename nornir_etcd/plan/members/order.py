@@ -10,10 +10,10 @@ follow when it is largest: move healthy members to a new peer URL, and finally r
 
 For example, d replaces c. A healthy c leaves after d has joined, but a dead c leaves first:
 
->>> from nornir_etcd.plan.members.differences import Change
+>>> from nornir_etcd.plan.members.differences import MembershipChange
 >>> from nornir_etcd.plan.members.order import in_safe_order
->>> add = Change("add", "add", "d", 0, "https://d:2380")
->>> remove = Change("remove", "remove", "c", 3, "https://c:2380", healthy=True)
+>>> add = MembershipChange("add", "add", "d", 0, "https://d:2380")
+>>> remove = MembershipChange("remove", "remove", "c", 3, "https://c:2380", healthy=True)
 >>> [change.kind for change in in_safe_order([remove, add])[0]]
 ['add', 'remove']
 >>> [change.kind for change in in_safe_order([add, remove._replace(healthy=False)])[0]]
@@ -26,11 +26,11 @@ from typing import NamedTuple
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.members.differences import Change, Kind
+from nornir_etcd.plan.members.differences import Kind, MembershipChange
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.step import Step
 
-ON_ONE_HOST = (Action.START_LEARNER, Action.CLEAR_MEMBER)
+LOCAL_ACTIONS = (Action.START_LEARNER, Action.CLEAR_MEMBER)
 """Actions that do not affect other members."""
 ACTIONS: Mapping[Kind, tuple[Action, ...]] = {
     "remove": (Action.REMOVE_MEMBER,),
@@ -43,7 +43,7 @@ ACTIONS: Mapping[Kind, tuple[Action, ...]] = {
 """The actions for each kind of change, in order."""
 
 
-def actions(change: Change) -> tuple[Action, ...]:
+def actions(change: MembershipChange) -> tuple[Action, ...]:
     """Return the actions of a change, in order."""
     if change.purpose == "repair" and change.kind == "clear":
         return (Action.SET_DATA_ASIDE,)
@@ -60,7 +60,7 @@ class Stage(NamedTuple):
     """One simulated action of a membership change, with the quorum margin before, during and after it."""
 
     action: Action
-    change: Change
+    change: MembershipChange
     before: Margin
     during: Margin
     after: Margin
@@ -77,7 +77,7 @@ class Stage(NamedTuple):
         Steps that affect only one host, or that bring a member back, add no risk and need no confirmation.
         """
         helps = self.change.kind in {"update", "settle"} and (self.change.healthy is False or self.change.runs)
-        alone = self.action in ON_ONE_HOST or self.change.kind == "clear"
+        alone = self.action in LOCAL_ACTIONS or self.change.kind == "clear"
         return self.min_margin.spare == 0 and not alone and not helps
 
     @property
@@ -92,7 +92,7 @@ class Stage(NamedTuple):
     @property
     def refusal(self) -> Refusal | None:
         """The refusal if this step lacks a quorum, loses the quorum or removes the last member; otherwise None."""
-        if self.action in ON_ONE_HOST:
+        if self.action in LOCAL_ACTIONS:
             return None
         if not self.after.voters:
             return Refusal(
@@ -112,7 +112,9 @@ class Stage(NamedTuple):
         return None
 
 
-def in_safe_order(changes: Sequence[Change]) -> tuple[tuple[Change, ...], tuple[Change, ...]]:
+def in_safe_order(
+    changes: Sequence[MembershipChange],
+) -> tuple[tuple[MembershipChange, ...], tuple[MembershipChange, ...]]:
     """Return the changes in the safest order, and those that cannot be ordered because they wait for each other."""
     pending = list(changes)
     in_order = []
@@ -123,12 +125,12 @@ def in_safe_order(changes: Sequence[Change]) -> tuple[tuple[Change, ...], tuple[
     return tuple(in_order), tuple(pending)
 
 
-def _must_wait(change: Change, pending: Collection[Change]) -> bool:
+def _must_wait(change: MembershipChange, pending: Collection[MembershipChange]) -> bool:
     """Whether another change must come first, because it frees a name or a peer URL that this one needs."""
     return any(change.takes & other.frees for other in pending if other is not change)
 
 
-def _rank(change: Change) -> int:
+def _rank(change: MembershipChange) -> int:
     """Return a change's rank; lower ranks come first. Members that may be healthy change after new ones have joined."""
     fixed = {"resume": 1, "settle": 2, "clear": 3, "add": 4}
     if change.kind in fixed:
@@ -145,7 +147,7 @@ def _rank(change: Change) -> int:
     return 0 if widens else 2
 
 
-def _unblocking_rank(change: Change, pending: Collection[Change]) -> int:
+def _unblocking_rank(change: MembershipChange, pending: Collection[MembershipChange]) -> int:
     """Return a tie-breaking rank: 0 if the change unblocks an addition, 1 if it unblocks another change, else 2."""
     waiting = {other.kind for other in pending if other is not change and other.takes & change.frees}
     if "add" in waiting:
@@ -153,7 +155,7 @@ def _unblocking_rank(change: Change, pending: Collection[Change]) -> int:
     return 1 if waiting else 2
 
 
-def stages(changes: Sequence[Change], start: Margin) -> tuple[Stage, ...]:
+def stages(changes: Sequence[MembershipChange], start: Margin) -> tuple[Stage, ...]:
     """Simulate the changes in order, and return each action with its quorum margins.
 
     Args:
@@ -170,12 +172,12 @@ def stages(changes: Sequence[Change], start: Margin) -> tuple[Stage, ...]:
     return tuple(sequence)
 
 
-def _effect(action: Action, change: Change, before: Margin) -> tuple[Margin, Margin]:
+def _effect(action: Action, change: MembershipChange, before: Margin) -> tuple[Margin, Margin]:
     """Return the voters during and after a step. A member counts as healthy only if that is certain."""
     if action == Action.PROMOTE_MEMBER:
         after = Margin(before.staying + 1, before.voters + 1)
         return after, after
-    if not change.votes or change.runs or action in {Action.ADD_LEARNER, *ON_ONE_HOST}:
+    if not change.votes or change.runs or action in {Action.ADD_LEARNER, *LOCAL_ACTIONS}:
         return before, before
     without = Margin(before.staying - (change.healthy is True), before.voters)
     if action == Action.REMOVE_MEMBER:
@@ -197,7 +199,7 @@ PURPOSES = {
     "failed join": "it is not in the inventory, and has not joined",
     "start": "its data is on the host, but nothing starts etcd",
 }
-LATER = {
+FOLLOW_UP_REASONS = {
     Action.START_LEARNER: "it gets the data of the others",
     Action.PROMOTE_MEMBER: "it votes when it has caught up",
 }
@@ -224,10 +226,10 @@ def steps_of(stage: Stage, leader: int) -> Iterator[Step]:
         yield Step(change.name, Action.AWAIT_MEMBER, "it votes from now on")
 
 
-def _reason_details(change: Change, action: Action) -> str:
+def _reason_details(change: MembershipChange, action: Action) -> str:
     """Return the end of a step's reason: the member's ID and URL if needed, and why the step runs."""
-    if action in LATER:
-        return f": {LATER[action]}"
+    if action in FOLLOW_UP_REASONS:
+        return f": {FOLLOW_UP_REASONS[action]}"
     if change.purpose == "repair" and action != Action.SET_DATA_ASIDE:
         lost = "its data is gone, so it cannot come back under its old ID"
         return f": {lost if action == Action.REMOVE_MEMBER else 'it joins again under a new ID'}"

@@ -11,16 +11,16 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import ClusterState, is_blind, no_quorum
+from nornir_etcd.model.state import ClusterState, is_blind, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan import corruption, hashes, live
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, followers, plan_clients
+from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, hosts_to_update, plan_endpoint_updates
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import images, origin, releases, rolling_restart
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.members import data_directory
-from nornir_etcd.plan.members.differences import Change, Differences, member_differences
+from nornir_etcd.plan.members.differences import Differences, MembershipChange, member_differences
 from nornir_etcd.plan.members.order import in_safe_order, stages, steps_of
 from nornir_etcd.plan.mounts import may_be_unmounted
 from nornir_etcd.plan.quorum import login_refusal
@@ -28,7 +28,7 @@ from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves
 from nornir_etcd.unknown import Unknown
 
 REMEDY = "start its members first, see `nornir-etcd verify`"
-UNDONE = "the learner did not come up as a voter"
+LEARNER_FAILED = "the learner did not come up as a voter"
 
 
 class Removal(NamedTuple):
@@ -43,7 +43,7 @@ class Removal(NamedTuple):
     purge: bool = False
 
 
-def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan the changes that turn the live members into the inventory's, and simulate their effect on the quorum.
 
     Steps that can fail without affecting the membership come first, for all new hosts: certificates, image, files.
@@ -60,7 +60,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     order, stuck = in_safe_order(selected.changes)
     # After an interrupted run, a kubelet may still have to act on a member's new manifest.
     voters = {member.name for member in state.members if member.has_data and member.entry in state.voters}
-    awaiting = tuple(rolling_restart.awaits(state, desired.scope & voters - {change.name for change in order}))
+    awaiting = tuple(rolling_restart.await_steps(state, desired.scope & voters - {change.name for change in order}))
     awaited = {step.host for step in awaiting}
     margin = live.margin(entries, [member_id for member_id, host in state.by_id.items() if host.name in awaited])
     sequence = stages(order, margin)
@@ -78,8 +78,8 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     preparing, unprepared = _preparation_waves(desired, state, store, order)
     changed = {change.name for change in order if change.kind != "remove" or change.clears}
     refusals += [*unprepared, *filter(None, (login_refusal(host) for host in state.hosts if host.name in changed))]
-    refusals += origin.unclaimed_among(state, {change.name for change in order if change.purpose == "start"})
-    notes = [f"{state.name}: {note}" for note in (*selected.notes, *live.unasked(entries, state))]
+    refusals += origin.unclaimed_data_refusals(state, {change.name for change in order if change.purpose == "start"})
+    notes = [f"{state.name}: {note}" for note in (*selected.notes, *live.unknown_health_notes(entries, state))]
     if refusals:
         return Plan(refusals=tuple(dict.fromkeys(refusals)), notes=tuple(notes))
     narrow = ", ".join(f"{stage.action} on {stage.change.name}" for stage in sequence if stage.needs_acknowledgement)
@@ -88,7 +88,9 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     first = [wave for wave in (_disarm_steps(state), awaiting) if wave]
     leader = live.leader_of(state)
     steps = [tuple(steps_of(stage, leader)) for stage in sequence]
-    clients = plan_clients(state, followers(desired, state), all_members=desired.get(EndpointOptions).all_members)
+    clients = plan_endpoint_updates(
+        state, hosts_to_update(desired, state), all_members=desired.get(EndpointOptions).all_members
+    )
     return Plan(
         waves=(*first, *preparing, *((step,) for stage in steps for step in stage), *clients),
         notes=tuple(notes),
@@ -99,7 +101,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     )
 
 
-def _plan_at_new_addresses(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+def _plan_at_new_addresses(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to regain a quorum by starting members whose hosts have new addresses. Peer URLs are updated later.
 
     A starting member connects to its peers itself, and they answer over these connections (rafthttp in etcd's server).
@@ -109,7 +111,7 @@ def _plan_at_new_addresses(desired: Desired, state: ClusterState, store: StoreCo
     moving = [member for member in state.members if member.has_data and lost_addresses(member)]
     staying = [member for member in state.members if member not in moving]
     if not moving or any(member.host.error is not None or is_blind(member.endpoint) for member in staying):
-        return Plan(refusals=(no_quorum(state, REMEDY),))
+        return Plan(refusals=(no_quorum_refusal(state, REMEDY),))
     if not staying and len(moving) > 1:
         (previous, *_) = lost_addresses(moving[0])
         first = moving[0].name
@@ -144,7 +146,7 @@ def _plan_at_new_addresses(desired: Desired, state: ClusterState, store: StoreCo
     return Plan(ordered_waves(certificates.issue, [tuple(start)]), again=True)
 
 
-def joins(state: ClusterState, scope: frozenset[str] | None = None) -> frozenset[str]:
+def hosts_to_join(state: ClusterState, scope: frozenset[str] | None = None) -> frozenset[str]:
     """Return the hosts that are new to a live cluster; none if there are other membership differences in the scope."""
     if state.member_list is None:
         return frozenset()
@@ -163,8 +165,10 @@ def _find_differences(
     state: ClusterState, entries: Sequence[live.LiveMember], given_up: Collection[str] = ()
 ) -> Differences:
     """Return the differences between the inventory's members and the live ones, which are in `entries`."""
-    differences = member_differences(state.hosts, entries, state.cluster_id, corruption.damages(state), given_up)
-    differences.notes += corruption.doubts(state)
+    differences = member_differences(
+        state.hosts, entries, state.cluster_id, corruption.corruption_evidence(state), given_up
+    )
+    differences.notes += corruption.corruption_doubts(state)
     return differences
 
 
@@ -181,7 +185,9 @@ def in_scope(state: ClusterState, differences: Differences, scope: frozenset[str
     return Differences(chosen, refusals, notes)
 
 
-def _unselected_dependencies(chosen: Sequence[Change], skipped: Sequence[Change]) -> Iterator[Refusal]:
+def _unselected_dependencies(
+    chosen: Sequence[MembershipChange], skipped: Sequence[MembershipChange]
+) -> Iterator[Refusal]:
     """Yield a refusal for each selected change that depends on a change that is not selected."""
     learner = next((change for change in skipped if change.kind == "resume" or change.removes_learner), None)
     for change in chosen:
@@ -203,7 +209,7 @@ def _disarm_steps(state: ClusterState) -> tuple[Step, ...]:
     alarms = {alarm for answer in answers if not isinstance(answer, Unknown) for alarm in answer}
     listed = {info.id for info in state.listed}
     stray = [alarm for alarm in alarms if alarm.member_id not in listed]
-    if not hashes.agree(state):
+    if not hashes.hashes_agree(state):
         stray = [alarm for alarm in stray if alarm != (0, "CORRUPT")]
     if not stray:
         return ()
@@ -217,7 +223,7 @@ def _disarm_steps(state: ClusterState) -> tuple[Step, ...]:
 
 
 def _preparation_waves(
-    desired: Desired, state: ClusterState, store: StoreContent, changes: Sequence[Change]
+    desired: DesiredState, state: ClusterState, store: StoreContent, changes: Sequence[MembershipChange]
 ) -> tuple[Waves, list[Refusal]]:
     """Return the waves that prepare hosts before the first membership change, and any refusals that prevent them."""
     moves = frozenset(change.name for change in changes if change.kind in {"update", "settle"})
@@ -229,10 +235,10 @@ def _preparation_waves(
     placing = tuple(step for step in certificates.place if step.host not in moves)
     issuing = tuple(step for step in certificates.issue if step.action != Action.ISSUE_APISERVER)
     refusals = [*certificates.refusals, *releases.version_refusals(state, joining=True)]
-    return ordered_waves(issuing, [images.pulls(state, joining), placing]), refusals
+    return ordered_waves(issuing, [images.pull_steps(state, joining), placing]), refusals
 
 
-def _consents(state: ClusterState, changes: Sequence[Change], narrow: str) -> Iterator[Consent]:
+def _consents(state: ClusterState, changes: Sequence[MembershipChange], narrow: str) -> Iterator[Consent]:
     """Yield what the operator must confirm. `narrow` has the steps during which one more failure stops the cluster."""
     if narrow:
         yield Consent("no-margin", state.name, f"one more failure would stop the cluster during {narrow}")
@@ -253,7 +259,7 @@ def _consents(state: ClusterState, changes: Sequence[Change], narrow: str) -> It
 def member_lines(state: ClusterState) -> Iterator[str]:
     """Yield lines with the live members, the expected members, the margin and the differences."""
     if state.member_list is None:
-        yield str(no_quorum(state, REMEDY))
+        yield str(no_quorum_refusal(state, REMEDY))
         return
     entries = live.entries_of(state)
     for entry in entries:
@@ -267,14 +273,14 @@ def member_lines(state: ClusterState) -> Iterator[str]:
             yield f"expected: {member.name}, {member.peer_url}: not in the live list"
     yield f"margin: {live.margin(entries)}"
     differences = _find_differences(state, entries)
-    lines = (*differences.refusals, *differences.notes, *live.unasked(entries, state))
+    lines = (*differences.refusals, *differences.notes, *live.unknown_health_notes(entries, state))
     yield from (f"{state.name}: {line}" for line in lines)
     order, stuck = in_safe_order(differences.changes)
     changes = dict.fromkeys(f"{change.purpose} {change.name}" for change in (*order, *stuck))
     yield f"differs: {', '.join(changes) or 'nothing'}"
 
 
-def withdrawal(state: ClusterState, failed: Step) -> tuple[Step, ...] | str:
+def undo_join(state: ClusterState, failed: Step) -> tuple[Step, ...] | str:
     """Return the steps that remove a learner that did not start, or why they are not possible.
 
     A learner has no vote (https://etcd.io/docs/v3.5/learning/design-learner/), so its removal does not affect the
@@ -293,7 +299,9 @@ def withdrawal(state: ClusterState, failed: Step) -> tuple[Step, ...] | str:
         return f"it was promoted after all; {again}"
     steps = []
     if member.host.error is None:
-        steps.append(Step(member.name, Action.SET_DATA_ASIDE, f"{UNDONE}: its host is cleared"))
+        steps.append(Step(member.name, Action.SET_DATA_ASIDE, f"{LEARNER_FAILED}: its host is cleared"))
     if entry is not None:
-        steps.append(Step(member.name, Action.REMOVE_MEMBER, UNDONE, member_id=entry.id, peer_url=member.peer_url))
+        steps.append(
+            Step(member.name, Action.REMOVE_MEMBER, LEARNER_FAILED, member_id=entry.id, peer_url=member.peer_url)
+        )
     return tuple(steps)

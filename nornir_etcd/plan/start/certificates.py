@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.pki.certificate import describe, issued_by, load_all
+from nornir_etcd.pki.certificate import describe, is_issued_by, load_all
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -93,7 +93,9 @@ def _allowed_name_faults(start: NextStart, peers: Sequence[MemberState]) -> Iter
         names = start.flags[flag].split(",")
         readable = [peer for peer in peers if _certificates_at(peer, peer.paths.peer_certificate)]
         leaves = [describe(peer.host.texts[peer.paths.peer_certificate].encode()) for peer in readable]
-        allowed = [leaf.subject in names if flag.endswith("cn") else any(map(leaf.is_valid_for, names)) for leaf in leaves]
+        allowed = [
+            leaf.subject in names if flag.endswith("cn") else any(map(leaf.is_valid_for, names)) for leaf in leaves
+        ]
         if allowed and not any(allowed):
             yield Fault(f"--{flag} allows the certificate of none of its peers", "correct that flag")
 
@@ -103,7 +105,7 @@ def _flag_path(start: NextStart, flag: str) -> str:
 
 
 def _is_signed(chain: Sequence[x509.Certificate], trusted: Sequence[x509.Certificate]) -> bool:
-    return any(certificate == ca or issued_by(certificate, ca) for certificate in chain for ca in trusted)
+    return any(certificate == ca or is_issued_by(certificate, ca) for certificate in chain for ca in trusted)
 
 
 def _certificates_at(member: MemberState, path: str) -> list[x509.Certificate]:

@@ -6,13 +6,13 @@ from typing import NamedTuple
 from nornir_etcd.etcd.urls import host_in
 from nornir_etcd.plan.start import certificates, pod, service
 from nornir_etcd.plan.start.next_start import NextStart
-from nornir_etcd.settings.addresses import ip
+from nornir_etcd.settings.addresses import parse_ip
 from nornir_etcd.unknown import Unknown
 
 LISTEN_FLAGS = ("listen-peer-urls", "listen-client-urls", "listen-client-http-urls", "listen-metrics-urls")
 
 
-class Difference(NamedTuple):
+class StartDifference(NamedTuple):
     """One way in which a member's next start differs from its last start.
 
     Attributes:
@@ -24,24 +24,26 @@ class Difference(NamedTuple):
     needs_trial: bool = True
 
 
-def differences(start: NextStart) -> list[Difference]:
+def differences(start: NextStart) -> list[StartDifference]:
     """Return how a member's next start differs from the start of its running process."""
-    changes = [Difference(text) for text in (*_definition_differences(start), *_host_differences(start))]
+    changes = [StartDifference(text) for text in (*_definition_differences(start), *_host_differences(start))]
     for file in start.files:
         if not file.stamped_as:
-            changes.append(Difference(f"{file.path} could not be inspected"))
+            changes.append(StartDifference(f"{file.path} could not be inspected"))
         elif start.last.has_changed(file.stamped_as) and not certificates.is_served(start, file.path):
-            changes.append(Difference(_change_message(file.path), not certificates.has_valid_cas(start, file.path)))
+            changes.append(
+                StartDifference(_change_message(file.path), not certificates.has_valid_cas(start, file.path))
+            )
     return changes
 
 
 def can_listen_at(start: NextStart, host: str) -> bool:
     """Whether etcd could bind to this name or address on the member's host; true if that is not known."""
     addresses = start.member.host.addresses
-    address = ip(host)
+    address = parse_ip(host)
     if address is None or isinstance(addresses, Unknown) or start.last.rows.first("nonlocal") == "1":
         return True
-    return address.is_loopback or address.is_unspecified or address in set(map(ip, addresses))
+    return address.is_loopback or address.is_unspecified or address in set(map(parse_ip, addresses))
 
 
 def _change_message(path: str) -> str:
@@ -49,13 +51,13 @@ def _change_message(path: str) -> str:
 
 
 def _definition_differences(start: NextStart) -> Iterator[str]:
-    form = start.member.deploy_mode
+    deploy_mode = start.member.deploy_mode
     if start.planned:
-        yield f"it gets a new {form.noun}"
+        yield f"it gets a new {deploy_mode.noun}"
     yield from map(_change_message, start.changed_sources)
-    if form.is_run_by_kubelet:
+    if deploy_mode.is_run_by_kubelet:
         yield from pod.differences(start)
-    elif form.unit:
+    elif deploy_mode.unit:
         yield from service.differences(start)
 
 

@@ -8,8 +8,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.deployment.files import unit
-from nornir_etcd.deployment.files.invocation import Invocation, named_files, pod_invocation, service_invocation
-from nornir_etcd.deployment.files.pod import Mount, on_host
+from nornir_etcd.deployment.files.invocation import Invocation, files_read_at_start, pod_invocation, service_invocation
+from nornir_etcd.deployment.files.pod import Mount, to_host_path
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.host_paths import known_mounts
 from nornir_etcd.unknown import Maybe, Unknown
@@ -52,12 +52,12 @@ class NextStart:
         if not (self.planned and unit.has_parts(present)):
             return self.planned or present
         *files, binary = unit.parts(self.planned).items()
-        merged = unit.joined(dict([*files, *unit.parts(present).items(), *files]))
+        merged = unit.join_parts(dict([*files, *unit.parts(present).items(), *files]))
         try:
             kept = [(path, unit.parts(merged)[path]) for path in unit.environment_files(merged)]
         except ValueError:
             return self.planned
-        return unit.joined(dict([*files, *kept, binary]))
+        return unit.join_parts(dict([*files, *kept, binary]))
 
     @cached_property
     def changed_sources(self) -> list[str]:
@@ -133,7 +133,7 @@ class NextStart:
     def files(self) -> list[NamedFile]:
         """The certificates, keys and configuration file that etcd would read."""
         invocation = self.last.invocation if isinstance(self.invocation, Unknown) else self.invocation
-        paths = named_files(self.flags or {"config-file": invocation.config_path})
+        paths = files_read_at_start(self.flags or {"config-file": invocation.config_path})
         return [self.file(invocation.full_path(path)) for path in paths]
 
     def file(self, path: str) -> NamedFile:
@@ -142,7 +142,7 @@ class NextStart:
         A running container keeps a mounted file or folder even if the host has replaced it, so the host's path is
         preferred. A service may have mounts of its own, so there the path under /proc/PID/root is preferred.
         """
-        host_path = on_host(self.mounts, path)
+        host_path = to_host_path(self.mounts, path)
         proc_path = f"/proc/{self.last.pid}/root{path}"
         candidates = (host_path, proc_path) if self.last.is_contained else (proc_path, host_path)
         return NamedFile(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 from typing import TYPE_CHECKING
 
-from nornir_etcd.deployment.files.pod import container, mappings_in, pod
+from nornir_etcd.deployment.files.pod import find_container, mappings_in, parse_pod
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.unknown import Maybe, Unknown
@@ -35,7 +35,7 @@ def faults(start: NextStart) -> Iterator[Maybe[Fault]]:
     image = image_of(start.definition)
     if not image:  # The manifest is invalid, which another rule reports.
         return
-    for volume in mappings_in(pod(start.definition)["spec"], "volumes"):
+    for volume in mappings_in(parse_pod(start.definition)["spec"], "volumes"):
         source = volume["hostPath"] if isinstance(volume.get("hostPath"), dict) else {}
         path = posixpath.normpath(str(source.get("path")))
         if source.get("type") in ("Directory", "File") and start.last.lacks(path):
@@ -68,14 +68,14 @@ def kubelet_faults(member: MemberState) -> Iterator[Maybe[Fault]]:
         yield Fault("its etcd does not run in a container of the kubelet", "let the kubelet run it")
 
 
-def needed_registry(member: MemberState) -> Fault | None:
+def pull_policy_fault(member: MemberState) -> Fault | None:
     """Return a fault if the kubelet pulls the image at every start, because the registry may be down then."""
     manifest = member.definition or ""
     image = image_of(manifest)
     if not image:
         return None
     is_latest = "@" not in image and (image.endswith(":latest") or ":" not in image.rpartition("/")[2])
-    if container(pod(manifest), "etcd").get("imagePullPolicy", "Always" if is_latest else "") != "Always":
+    if find_container(parse_pod(manifest), "etcd").get("imagePullPolicy", "Always" if is_latest else "") != "Always":
         return None
     problem = f"the kubelet pulls {image} at every start, and the registry may not answer"
     return Fault(problem, f"set imagePullPolicy: IfNotPresent in {member.paths.definition}, on one host at a time")

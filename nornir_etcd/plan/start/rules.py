@@ -6,7 +6,7 @@ import posixpath
 import re
 from typing import TYPE_CHECKING
 
-from nornir_etcd.deployment.files.arguments import Hidden
+from nornir_etcd.deployment.files.arguments import HiddenFlagsError
 from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.etcd.urls import host_in, urls_in
 from nornir_etcd.etcd.versions import version_or_none
@@ -24,12 +24,12 @@ if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.model.state import ClusterState
 
-FORCE = "force-new-cluster"
-KEPT_LOGS = 5  # the default of --max-wals
-_FORCED_IN_A_SCRIPT = rf"""(?m)^[^#\n]*(?:-{FORCE}(?!=["']?[0fF$])|ETCD_FORCE_NEW_CLUSTER=["']?[1tT])"""
+FORCE_FLAG = "force-new-cluster"
+KEPT_WAL_FILES = 5  # the default of --max-wals
+_FORCED_IN_A_SCRIPT = rf"""(?m)^[^#\n]*(?:-{FORCE_FLAG}(?!=["']?[0fF$])|ETCD_FORCE_NEW_CLUSTER=["']?[1tT])"""
 
 
-def forced_cluster(member: MemberState, state: ClusterState, planned: str = "") -> Fault | None:
+def force_new_cluster_fault(member: MemberState, state: ClusterState, planned: str = "") -> Fault | None:
     """Return a fault if a member would start with --force-new-cluster, even if it is down now.
 
     The flag acts at every start, and not only at the first one after a rescue (etcd#8169, etcd#14009).
@@ -38,7 +38,7 @@ def forced_cluster(member: MemberState, state: ClusterState, planned: str = "") 
         return None
     last = member.host.last_start
     reload = ", and run `systemctl daemon-reload`" if member.deploy_mode.unit else ""
-    problem = f"it would start with --{FORCE}, which removes all other members"
+    problem = f"it would start with --{FORCE_FLAG}, which removes all other members"
     if _is_forced(member, planned):
         parts = member.deploy_mode.parts(planned or member.active_definition or "", member.starting_file)
         paths = [path for path, content in parts.items() if re.search("(?im)^[^#\n]*force.new.cluster", content)]
@@ -57,14 +57,14 @@ def forced_cluster(member: MemberState, state: ClusterState, planned: str = "") 
 def _is_forced(member: MemberState, planned: str) -> bool:
     text = planned or member.active_definition or ""
     try:
-        return is_on(command_flags(text), FORCE)
+        return is_on(command_flags(text), FORCE_FLAG)
     except ValueError:
         last = member.host.last_start
         flags = NextStart(member, last, planned).flags if isinstance(last, LastStart) else {}
-    return is_on(flags, FORCE) if flags else bool(re.search(_FORCED_IN_A_SCRIPT, text))
+    return is_on(flags, FORCE_FLAG) if flags else bool(re.search(_FORCED_IN_A_SCRIPT, text))
 
 
-def unfit_release(member: MemberState, release: str) -> Fault | None:
+def incompatible_release_fault(member: MemberState, release: str) -> Fault | None:
     """Return a fault if `release` may not start on the data that the running release has written.
 
     See mustDetectDowngrade in server/etcdserver/api/membership/downgrade.go. An older patch release may lack a fix that
@@ -117,7 +117,7 @@ def _definition_faults(start: NextStart) -> Iterator[Fault]:
     An unchanged file needs no check, because the running process was started from it.
     """
     error = start.parsed_invocation
-    is_invalid = isinstance(error, ValueError) and not isinstance(error, Hidden)
+    is_invalid = isinstance(error, ValueError) and not isinstance(error, HiddenFlagsError)
     if is_invalid and start.changed_sources:
         yield Fault(f"{start.member.paths.definition}: {error}", "correct it")
     elif not isinstance(start.invocation, Unknown) and (path := start.invocation.config_path):
@@ -156,7 +156,7 @@ def _has_deleted_wal_file(logs: Sequence[str]) -> bool:
     """Whether a recent WAL file that etcd has open was deleted. Older files do not count: etcd may be purging them."""
     names = filter(None, (re.search(r"/([0-9a-f]{16})-[0-9a-f]{16}\.wal( \(deleted\))?$", path) for path in logs))
     is_deleted = {int(name[1], 16): bool(name[2]) for name in names}
-    return any(is_deleted[number] for number in is_deleted if number > max(is_deleted) - KEPT_LOGS)
+    return any(is_deleted[number] for number in is_deleted if number > max(is_deleted) - KEPT_WAL_FILES)
 
 
 def _listens_for_peers(start: NextStart) -> bool:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from nornir_etcd.plan.start.next_start import NextStart
 
 # The groups of settings are from systemd.unit(5), systemd.service(5), systemd.exec(5) and systemd.resource-control(5).
-CONFINING = (
+SANDBOX_SETTINGS = (
     r"User|Group|SupplementaryGroups|WorkingDirectory|UMask|Limit[A-Z]+|TasksMax|Protect\w+|Private(?!Network)\w+"
     r"|Restrict(?!NetworkInterfaces)\w+|SystemCall\w+|NoNewPrivileges|CapabilityBoundingSet|AmbientCapabilities"
     r"|SecureBits|LockPersonality|MemoryDenyWriteExecute|ProcSubset|KeyringMode|Device(?:Allow|Policy)"
@@ -43,7 +43,7 @@ _HARMLESS = (
 )
 """The settings that cannot prevent a start, or that are already covered as part of etcd's invocation."""
 _COVERED = (
-    rf"(?:{CONFINING}|{PRECONDITIONS}|{REQUIREMENTS}|{MEMORY_LIMITS}|ExecStart)=.*|(?:{HOOKS})=-.*"
+    rf"(?:{SANDBOX_SETTINGS}|{PRECONDITIONS}|{REQUIREMENTS}|{MEMORY_LIMITS}|ExecStart)=.*|(?:{HOOKS})=-.*"
     r"|Type=(?:simple|exec|notify|idle)|Standard\w+=[a-z+]+|\w+=(?:no|false)"
 )
 _NEEDED_PATHS = r"WorkingDirectory|EnvironmentFile|(?:Condition|Assert)(?:Path|File|Directory)\w+|\w+Paths"

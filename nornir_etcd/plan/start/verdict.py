@@ -24,10 +24,10 @@ if TYPE_CHECKING:
     from nornir_etcd.model.state import ClusterState
     from nornir_etcd.plan.actions import Disturbance
 
-SEE = "see `nornir-etcd verify`"
+VERIFY_REMEDY = "see `nornir-etcd verify`"
 
 
-class Trial(NamedTuple):
+class TrialResult(NamedTuple):
     """The result of a trial start.
 
     Attributes:
@@ -40,7 +40,11 @@ class Trial(NamedTuple):
 
 
 def start_fault(
-    member: MemberState, state: ClusterState, stop: Disturbance, planned: str = "", trial: Maybe[Trial] | None = None
+    member: MemberState,
+    state: ClusterState,
+    stop: Disturbance,
+    planned: str = "",
+    trial: Maybe[TrialResult] | None = None,
 ) -> Maybe[Fault | None]:
     """Return why a member would not come back after a stop; None if it would.
 
@@ -92,9 +96,9 @@ def _next_start(member: MemberState, planned: str) -> NextStart | None:
 
 
 def _findings(
-    member: MemberState, state: ClusterState, stop: Disturbance, planned: str, trial: Maybe[Trial] | None
+    member: MemberState, state: ClusterState, stop: Disturbance, planned: str, trial: Maybe[TrialResult] | None
 ) -> Iterator[Maybe[Fault | None]]:
-    yield rules.forced_cluster(member, state, planned)
+    yield rules.force_new_cluster_fault(member, state, planned)
     if not _has_something_to_lose(member, state, planned):
         return
     if member.host.error is not None:
@@ -116,7 +120,7 @@ def _findings(
         yield member.host.last_start
     has_lost_data = not isinstance(member.host.data, Unknown) and not member.has_data
     if has_lost_data and member.flag("data-dir") == member.paths.data and not member.flag("wal-dir"):
-        yield Fault(f"its data is no longer in {member.paths.data}", SEE)
+        yield Fault(f"its data is no longer in {member.paths.data}", VERIFY_REMEDY)
 
 
 def _current_file_faults(member: MemberState) -> Iterator[Maybe[Fault | None]]:
@@ -131,29 +135,32 @@ def _current_file_faults(member: MemberState) -> Iterator[Maybe[Fault | None]]:
         yield Unknown(missing) if member.host.is_idle else Fault(missing, "put that file back")
     if member.other_release:
         on_disk = release_of(member.definition or "")
-        yield rules.unfit_release(member, on_disk)
+        yield rules.incompatible_release_fault(member, on_disk)
         if version_or_none(on_disk) is None:
-            yield Fault(f"its program was replaced by an unknown release, {on_disk}", SEE)
+            yield Fault(f"its program was replaced by an unknown release, {on_disk}", VERIFY_REMEDY)
 
 
 def _stop_faults(member: MemberState, stop: Disturbance, start: NextStart | None) -> Iterator[Maybe[Fault | None]]:
     """Yield the faults that depend on how the member stops: by a restart, for offline work, or with its machine."""
-    form = member.deploy_mode
+    deploy_mode = member.deploy_mode
     if stop == "machine":
         yield boot_fault(member)
-        if form.is_run_by_kubelet and (registry := pod.needed_registry(member)):
+        if deploy_mode.is_run_by_kubelet and (registry := pod.pull_policy_fault(member)):
             yield Unknown(registry.reason)
     elif start is not None and (start.planned or stop == "offline") and not member.is_moving:
         yield sandbox_fault(member)  # The kubelet creates a new sandbox.
     if stop != "offline":
         return
-    if not form.can_start:
-        yield Fault(f"it was started by {form.starter}", _manual_defragmentation(member))
+    if not deploy_mode.can_start:
+        yield Fault(f"it was started by {deploy_mode.starter}", _manual_defragmentation(member))
     if member.is_moving or member.starts_twice:
-        yield Fault(f"{member.paths.other_mode_definition} also starts etcd, or a change of etcd_deploy_mode is unfinished", SEE)
-    if form.is_run_by_kubelet:
+        yield Fault(
+            f"{member.paths.other_mode_definition} also starts etcd, or a change of etcd_deploy_mode is unfinished",
+            VERIFY_REMEDY,
+        )
+    if deploy_mode.is_run_by_kubelet:
         yield from pod.kubelet_faults(member)
-        yield pod.needed_registry(member)
+        yield pod.pull_policy_fault(member)
     elif start is not None:
         yield from service.systemctl_faults(start)
 
@@ -165,15 +172,15 @@ def _manual_defragmentation(member: MemberState) -> str:
     """
     tool = "etcdctl" if member.status and member.status.version.startswith("3.4.") else "etcdutl"
     defragment = shlex.join([tool, "defrag", "--data-dir", member.paths.data])
-    stop = f"when `nornir-etcd safe-to-stop {member.name}` allows it: {commands.stop(member)}"
-    return f"{stop}; run `{defragment}` as etcd's user; {commands.start(member)}"
+    stop = f"when `nornir-etcd safe-to-stop {member.name}` allows it: {commands.stop_instruction(member)}"
+    return f"{stop}; run `{defragment}` as etcd's user; {commands.start_instruction(member)}"
 
 
-def _trial_fault(start: NextStart, trial: Maybe[Trial] | None) -> Maybe[Fault | None]:
+def _trial_fault(start: NextStart, trial: Maybe[TrialResult] | None) -> Maybe[Fault | None]:
     changes = differences(start)
-    if changes and isinstance(trial, Trial):
+    if changes and isinstance(trial, TrialResult):
         if not trial.failure:  # The upgrade policy has already checked a planned release.
-            return None if start.planned else rules.unfit_release(start.member, trial.release)
+            return None if start.planned else rules.incompatible_release_fault(start.member, trial.release)
         remedy = "correct that in the inventory or on the host" if start.planned else "correct that on the host"
         return Fault(f"{changes[0].text}, and a trial start failed: {trial.failure}", remedy)
     untried = next((difference.text for difference in changes if difference.needs_trial), "")

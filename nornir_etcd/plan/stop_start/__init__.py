@@ -7,11 +7,11 @@ Begin with the interface in `base.py`. `static_pod.py` implements it for the kub
 """
 
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.plan.stop_start.base import Offline
-from nornir_etcd.plan.stop_start.service import OfflineService
-from nornir_etcd.plan.stop_start.static_pod import OfflinePod
+from nornir_etcd.plan.stop_start.base import StopStart
+from nornir_etcd.plan.stop_start.service import ServiceStopStart
+from nornir_etcd.plan.stop_start.static_pod import PodStopStart
 
 
-def offline_of(member: MemberState) -> Offline:
+def stop_start_for(member: MemberState) -> StopStart:
     """Return the builder of a member's stop and start scripts. Its deploy mode must have `can_start`."""
-    return OfflinePod() if member.deploy_mode.is_run_by_kubelet else OfflineService()
+    return PodStopStart() if member.deploy_mode.is_run_by_kubelet else ServiceStopStart()

@@ -9,10 +9,10 @@ from nornir_etcd.model.fault import Fault
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.rows import Rows
+    from nornir_etcd.model.rows import ScriptRows
 
 
-class Offline(Protocol):
+class StopStart(Protocol):
     """A builder of POSIX sh scripts that stop a member, run etcd's tool (etcdutl or etcdctl), and start the member."""
 
     def reading(self, member: MemberState, release: Version) -> str:
@@ -24,7 +24,7 @@ class Offline(Protocol):
     def can_get_tool(self, member: MemberState) -> bool:
         """Whether the controller can install etcd's tool on the host."""
 
-    def tool(self, member: MemberState, reading: Rows, name: str, folder: str, *arguments: str) -> str:
+    def tool(self, member: MemberState, reading: ScriptRows, name: str, folder: str, *arguments: str) -> str:
         """Return the command that runs the tool from `reading` on `folder`. `name` names its container, if any."""
 
     def stop(self, member: MemberState) -> str:

@@ -5,19 +5,19 @@ from __future__ import annotations
 import secrets
 from typing import TYPE_CHECKING
 
-from nornir_etcd.deployment.modes import form_of
+from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.plan.stop_start.base import Offline, tools_of
+from nornir_etcd.plan.stop_start.base import StopStart, tools_of
 from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
     from nornir_etcd.etcd.versions import Version
     from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.rows import Rows
+    from nornir_etcd.model.rows import ScriptRows
 
 
-class OfflinePod(Offline):
+class PodStopStart(StopStart):
     """The stop and start scripts for a static Pod. etcd's tool comes from the Pod's image."""
 
     def reading(self, member: MemberState, release: Version) -> str:  # noqa: ARG002 - as in Offline
@@ -39,7 +39,7 @@ class OfflinePod(Offline):
         """Return False, because a static Pod only uses the tool in its image."""
         return False
 
-    def tool(self, member: MemberState, reading: Rows, name: str, folder: str, *arguments: str) -> str:
+    def tool(self, member: MemberState, reading: ScriptRows, name: str, folder: str, *arguments: str) -> str:
         """Return the command that runs etcd's tool from the image."""
         words = (reading.first("tool"), *arguments)
         return member.deploy_mode.runtime.run(reading.first("image"), name, [folder], *words, isolated=True)
@@ -54,7 +54,7 @@ class OfflinePod(Offline):
             out=member.paths.taken_out,
             port=member.client_port,
             pause=f"{settings.etcd_restart_pause_ms / 1000:g}",
-            await_stop=form_of(settings).runtime.await_stop(settings.etcd_start_timeout),
+            await_stop=deploy_mode_of(settings).runtime.await_stop(settings.etcd_start_timeout),
         )
 
     def start(self, member: MemberState) -> str:

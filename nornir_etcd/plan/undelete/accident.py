@@ -10,10 +10,10 @@ For example, a Secret is deleted at 9:00, a pipeline creates it again, and it is
 Secret is restored. A RoleBinding that was deleted at 7:00 is skipped:
 
 >>> from datetime import datetime
->>> from nornir_etcd.model.objects import ObjectId, Stored
+>>> from nornir_etcd.model.objects import ObjectId, StoredObject
 >>> def deletion(name, create_revision, hour, minute):
-...     times = Times(deleted_at=datetime(2027, 1, 2, hour, minute))
-...     return Deleted(Stored(name, "history"), create_revision, times)
+...     times = DeletionTimes(deleted_at=datetime(2027, 1, 2, hour, minute))
+...     return DeletedObject(StoredObject(name, "history"), create_revision, times)
 >>> secret = ObjectId("secrets", "shop", "db")
 >>> binding = ObjectId("rolebindings", "shop", "intern")
 >>> deletions = [deletion(secret, 30, 9, 20), deletion(secret, 20, 9, 0), deletion(binding, 10, 7, 0)]
@@ -29,10 +29,10 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import NamedTuple
 
-from nornir_etcd.model.objects import ObjectId, Stored
+from nornir_etcd.model.objects import ObjectId, StoredObject
 from nornir_etcd.plan.undelete.differences import differences
 
-ACCIDENT = timedelta(hours=1)
+ACCIDENT_WINDOW = timedelta(hours=1)
 """An object that was deleted more than this long before the last deletion is reported, but not restored."""
 LOOK_BACK = timedelta(days=1)
 """Backups are searched until they reach this far back before the last deletion."""
@@ -40,13 +40,13 @@ SAME_MOMENT = timedelta(minutes=1)
 """The report also lists other deletions that are this close in time to the accident."""
 SAME_COMMAND = timedelta(seconds=10)
 """Deletions that follow each other this quickly are attributed to one command, such as `kubectl delete -f`."""
-GRANTS = ("rolebindings", "clusterrolebindings")
+ROLE_BINDING_RESOURCES = ("rolebindings", "clusterrolebindings")
 _CLOCK_ERROR = timedelta(seconds=3)
 BEFORE_CONTAINER = "it was deleted before its namespace or definition"
 LONG_BEFORE = "it was deleted more than an hour before the others"
 
 
-class Times(NamedTuple):
+class DeletionTimes(NamedTuple):
     """The times of an object's deletion and of its recovered content. A time that no source shows is None.
 
     Attributes:
@@ -75,7 +75,7 @@ class Times(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Deleted:
+class DeletedObject:
     """A deleted Kubernetes object, as found in etcd's history or in one backup.
 
     Attributes:
@@ -91,28 +91,28 @@ class Deleted:
         earlier_states: earlier objects with the same name and different content, the newest first.
     """
 
-    stored: Stored
+    stored: StoredObject
     created: int = 0
-    times: Times = Times()  # noqa: RUF009 - a tuple cannot be changed
+    times: DeletionTimes = DeletionTimes()  # noqa: RUF009 - a tuple cannot be changed
     revision: int = 0
     created_at: datetime | None = None
     is_routine: bool = False
     is_stale: bool = False
     is_terminating: bool = False
     is_late: bool = False
-    earlier_states: tuple["Deleted", ...] = ()
+    earlier_states: tuple["DeletedObject", ...] = ()
 
     @property
     def is_provisional(self) -> bool:
         """Whether an older backup may have a better state: one from before the deletion began, or the chosen time."""
         return self.is_terminating or self.is_late
 
-    def skip(self, reason: str) -> "Deleted":
+    def skip(self, reason: str) -> "DeletedObject":
         """Return a copy that is marked as not to be restored, for this reason."""
         return replace(self, stored=replace(self.stored, skipped=reason))
 
 
-def accident_in(deletions: Iterable[Deleted], at: datetime | None) -> dict[ObjectId, Deleted]:
+def accident_in(deletions: Iterable[DeletedObject], at: datetime | None) -> dict[ObjectId, DeletedObject]:
     """Return the newest state of each deleted object. Objects deleted long before the rest are marked as skipped.
 
     Args:
@@ -124,7 +124,7 @@ def accident_in(deletions: Iterable[Deleted], at: datetime | None) -> dict[Objec
     chosen = {}
     for deleted in newest:
         time = deleted.times.latest
-        is_old = bool(last and time and time < last - ACCIDENT)
+        is_old = bool(last and time and time < last - ACCIDENT_WINDOW)
         if at and last and time and last >= at - _CLOCK_ERROR:
             if time < at - _CLOCK_ERROR:
                 continue
@@ -135,12 +135,12 @@ def accident_in(deletions: Iterable[Deleted], at: datetime | None) -> dict[Objec
     return chosen
 
 
-def _states_by_name(deletions: Iterable[Deleted]) -> list[list[Deleted]]:
+def _states_by_name(deletions: Iterable[DeletedObject]) -> list[list[DeletedObject]]:
     """Group the deletions by name, with one state for each time that the name was created.
 
     The state from the newest source wins, unless it is provisional and an older source has one that is not terminating.
     """
-    by_name: dict[ObjectId, dict[int, Deleted]] = {}
+    by_name: dict[ObjectId, dict[int, DeletedObject]] = {}
     for deleted in deletions:
         states = by_name.setdefault(deleted.stored.id, {})
         first = states.setdefault(deleted.created, deleted)
@@ -152,7 +152,7 @@ def _states_by_name(deletions: Iterable[Deleted]) -> list[list[Deleted]]:
     return [list(states.values()) for states in by_name.values()]
 
 
-def _newest_state(states: Sequence[Deleted]) -> Deleted:
+def _newest_state(states: Sequence[DeletedObject]) -> DeletedObject:
     distinct = [states[0]]
     for state in () if states[0].is_routine else states[1:]:
         earlier = state.stored
@@ -175,7 +175,7 @@ def command_start(end: datetime, earlier: Iterable[datetime]) -> datetime:
     return start - SAME_COMMAND
 
 
-def shared_times(states: Iterable[Deleted]) -> dict[ObjectId, datetime]:
+def shared_times(states: Iterable[DeletedObject]) -> dict[ObjectId, datetime]:
     """Return a value of `--at` that selects each of these states. States from the same moment share one value."""
     times = {}
     first_time = None
@@ -191,18 +191,18 @@ def shared_times(states: Iterable[Deleted]) -> dict[ObjectId, datetime]:
     return times
 
 
-def significant_deletions(deletions: Iterable[Deleted]) -> list[Deleted]:
+def significant_deletions(deletions: Iterable[DeletedObject]) -> list[DeletedObject]:
     """Return the deletions that indicate an accident: not skipped, and not routine unless the operator named them."""
     wanted = (deleted for deleted in deletions if not deleted.stored.skipped)
     return [deleted for deleted in wanted if deleted.stored.is_named or not deleted.is_routine]
 
 
-def last_deletion(deletions: Iterable[Deleted]) -> datetime | None:
+def last_deletion(deletions: Iterable[DeletedObject]) -> datetime | None:
     """Return the time of the accident's last deletion."""
     return max(filter(None, (deleted.times.latest for deleted in significant_deletions(deletions))), default=None)
 
 
-def needs_older_source(target: ObjectId, accident: dict[ObjectId, Deleted], reach: datetime | None) -> bool:
+def needs_older_source(target: ObjectId, accident: dict[ObjectId, DeletedObject], reach: datetime | None) -> bool:
     """Whether an older backup must be searched for a target, if the sources so far reach back to the time `reach`."""
     last = last_deletion(accident.values())
     if (
@@ -218,7 +218,7 @@ def needs_older_source(target: ObjectId, accident: dict[ObjectId, Deleted], reac
     return reach > last - LOOK_BACK
 
 
-def periods_of(accident: Iterable[Deleted]) -> list[tuple[datetime, datetime]]:
+def accident_periods(accident: Iterable[DeletedObject]) -> list[tuple[datetime, datetime]]:
     """Return the sorted periods in which other deletions may be part of the same accident.
 
     Some deletions are only known to lie between two sources. That gap can be a day, with many intended deletions. So

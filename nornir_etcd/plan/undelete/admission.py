@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId
 from nornir_etcd.plan.undelete.commands import undelete_command
-from nornir_etcd.plan.undelete.item import AGAIN, BINDINGS, WEBHOOKS, Item, field_at, kubectl
+from nornir_etcd.plan.undelete.item import BINDINGS, RUN_AGAIN, WEBHOOKS, UndeleteItem, field_at, kubectl
 from nornir_etcd.plan.undelete.versions import definition_of
-from nornir_etcd.plan.undelete.webhook_rules import is_asked, selects
+from nornir_etcd.plan.undelete.webhook_rules import matches_request, selects
 
 _Bodies = Mapping[ObjectId, Body]
 
@@ -28,7 +28,7 @@ class Webhook(NamedTuple):
         """The Service that the API server calls for this webhook; None if it calls a URL."""
         return _service(self.fields)
 
-    def bypass_advice(self, then: str = AGAIN) -> str:
+    def bypass_advice(self, then: str = RUN_AGAIN) -> str:
         """Return advice on setting the webhook's failurePolicy to Ignore while the operator does `then`."""
         patch = {"webhooks": [{"name": self.fields["name"], "failurePolicy": "Ignore"}]}
         command = kubectl("patch", self.configuration, "-p", json.dumps(patch, separators=(",", ":")))
@@ -36,7 +36,7 @@ class Webhook(NamedTuple):
 
     def remedy(self) -> str:
         """Return the remedy for an object that is rejected because this webhook does not answer."""
-        return f"when it answers, {AGAIN}; if it cannot start, {self.bypass_advice()}"
+        return f"when it answers, {RUN_AGAIN}; if it cannot start, {self.bypass_advice()}"
 
     def blocks_own_pods(self, bodies: _Bodies) -> bool:
         """Whether the webhook must admit the Pods behind its own Service, so that they can never start."""
@@ -50,7 +50,7 @@ class Webhook(NamedTuple):
         pods = (field_at(body, "spec", "template") or {} for body in workloads)
         name = service._replace(resource="pods")
         return any(
-            selects({"matchLabels": selector}, pod) and is_asked(self.fields, {"CREATE"}, name, pod, bodies)
+            selects({"matchLabels": selector}, pod) and matches_request(self.fields, {"CREATE"}, name, pod, bodies)
             for pod in pods
         )
 
@@ -72,14 +72,16 @@ def conversion_remedy(definition: Body, *, has_service: bool) -> str:
     """Return the remedy for a failing conversion webhook. Bypassing it would store objects unconverted."""
     service = conversion_service(definition)
     if service is None:
-        return f"when that webhook answers, {AGAIN}"
-    wait = f"when the Pods of the Service {service.namespace}/{service.name} are ready, {AGAIN}"
+        return f"when that webhook answers, {RUN_AGAIN}"
+    wait = f"when the Pods of the Service {service.namespace}/{service.name} are ready, {RUN_AGAIN}"
     if has_service:
         return wait
     return f"bring it back with {undelete_command([ObjectId(NAMESPACES, '', service.namespace)])}; {wait}"
 
 
-def with_warnings(items: Sequence[Item], webhooks: Sequence[Webhook], existing: _Bodies) -> list[Item]:
+def with_webhook_warnings(
+    items: Sequence[UndeleteItem], webhooks: Sequence[Webhook], existing: _Bodies
+) -> list[UndeleteItem]:
     """Return the items, with a warning for each that needs a webhook whose Service does not exist.
 
     Such items stay planned, because the Service may be restored and answer in time. matchConditions are not evaluated,
@@ -89,15 +91,17 @@ def with_warnings(items: Sequence[Item], webhooks: Sequence[Webhook], existing: 
     unavailable = [hook for hook in webhooks if hook.service and hook.service not in existing]
     unavailable = [hook for hook in unavailable if not hook.fields.get("matchConditions")]
 
-    def with_item_warnings(item: Item) -> Item:
+    def with_item_warnings(item: UndeleteItem) -> UndeleteItem:
         for hook in unavailable:
             if hook.service == item.id and hook.blocks_own_pods(bodies):
                 reason = f"the webhook {hook.fields['name']} calls it, and so blocks its Pods"
                 item = item.with_note(reason, hook.bypass_advice("wait for these Pods"))
         accepted = item
         for hook in unavailable:
-            if is_asked(hook.fields, {"CREATE"}, item.id, item.body, bodies):
-                item = item.with_note(f"it needs the webhook {hook.fields['name']}, whose Service is gone", hook.remedy())
+            if matches_request(hook.fields, {"CREATE"}, item.id, item.body, bodies):
+                item = item.with_note(
+                    f"it needs the webhook {hook.fields['name']}, whose Service is gone", hook.remedy()
+                )
         definition = bodies.get(definition_of(item.id), {})
         service = conversion_service(definition)
         if service and service not in existing and _is_converted(item, definition):
@@ -108,7 +112,7 @@ def with_warnings(items: Sequence[Item], webhooks: Sequence[Webhook], existing: 
     return [with_item_warnings(item) if item.state == "planned" else item for item in items]
 
 
-def would_block(guard: Item, missing: Item, bodies: _Bodies) -> bool:
+def would_block(guard: UndeleteItem, missing: UndeleteItem, bodies: _Bodies) -> bool:
     """Whether `guard`, a webhook configuration or policy binding, could reject `missing` in a later run."""
     matchers = []
     if guard.id.resource in WEBHOOKS:
@@ -119,10 +123,10 @@ def would_block(guard: Item, missing: Item, bodies: _Bodies) -> bool:
         matcher = {**constraints, **(guard.body["spec"].get("matchResources") or {})}
         anything = [{"operations": ["*"], "apiGroups": ["*"], "resources": ["*"]}]
         matchers = [{**matcher, "rules": matcher.get("resourceRules") or anything}]
-    return any(is_asked(matcher, {"CREATE", "UPDATE"}, missing.id, missing.body, bodies) for matcher in matchers)
+    return any(matches_request(matcher, {"CREATE", "UPDATE"}, missing.id, missing.body, bodies) for matcher in matchers)
 
 
-def _is_converted(item: Item, definition: Body) -> bool:
+def _is_converted(item: UndeleteItem, definition: Body) -> bool:
     version = item.body["apiVersion"].rpartition("/")[2]
     return any(entry.get("storage") and entry["name"] != version for entry in definition["spec"]["versions"])
 

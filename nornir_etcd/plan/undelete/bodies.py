@@ -3,14 +3,14 @@
 from collections.abc import Callable, Iterable
 from copy import deepcopy
 
-from nornir_etcd.model.objects import Body, Stored, metadata
-from nornir_etcd.plan.undelete.finished import has_finished, is_run
+from nornir_etcd.model.objects import Body, StoredObject, metadata
+from nornir_etcd.plan.undelete.finished import has_finished, runs_once
 from nornir_etcd.plan.undelete.item import field_at
 from nornir_etcd.plan.undelete.managers import managers_at, managers_of
 
 PENDING_OWNERS = "nornir-etcd/owners"
 """The annotation that lists the owners of an object created before them, so that an interrupted run can continue."""
-TOKEN = "kubernetes.io/service-account-token"  # noqa: S105 - the type of a Secret
+TOKEN_SECRET_TYPE = "kubernetes.io/service-account-token"  # noqa: S105 - the type of a Secret
 _SET_BY_SERVER = (
     "uid",
     "resourceVersion",
@@ -31,7 +31,7 @@ _PROVISIONING_ANNOTATIONS = (
 )
 
 
-def as_new(stored: Stored) -> Body:
+def creation_body(stored: StoredObject) -> Body:
     """Return the body that creates an object again, without its owners."""
     body = deepcopy(stored.body)
     _remove(metadata(body), _SET_BY_SERVER)
@@ -44,11 +44,11 @@ def as_new(stored: Stored) -> Body:
     return body
 
 
-def side_effect(stored: Stored) -> tuple[str, str]:
+def side_effect(stored: StoredObject) -> tuple[str, str]:
     """Return the side effect of creating an object again, such as a new token, and the remedy. Both may be empty."""
     resource = stored.id.resource
     body = stored.body
-    if resource == "secrets" and body.get("type") == TOKEN:
+    if resource == "secrets" and body.get("type") == TOKEN_SECRET_TYPE:
         return "it gets a new token", "give the new token to those who used the former one"
     if resource == "persistentvolumes" and field_at(body, "spec", "persistentVolumeReclaimPolicy") != "Retain":
         return "its reclaim policy was not Retain", "check that its storage still exists"
@@ -57,7 +57,7 @@ def side_effect(stored: Stored) -> tuple[str, str]:
     return _effect_on_runs(stored)
 
 
-def _effect_on_runs(stored: Stored) -> tuple[str, str]:
+def _effect_on_runs(stored: StoredObject) -> tuple[str, str]:
     """Return what a controller does again, or skips, because an object comes back without its status."""
     resource = stored.id.resource
     body = stored.body
@@ -68,7 +68,7 @@ def _effect_on_runs(stored: Stored) -> tuple[str, str]:
         # Without a status, its controller counts from the new creationTimestamp. So no run is repeated either.
         return "it skips the runs that were due while it was deleted", ""
     has_status = any(entry.get("subresource") == "status" for entry in managers_of(body))
-    if is_active and (resource == "jobs" or (stored.id.is_custom and has_status and is_run(stored))):
+    if is_active and (resource == "jobs" or (stored.id.is_custom and has_status and runs_once(stored))):
         return "it had not finished, and runs from its beginning", ""
     # The previous status would report as ready what does not run yet, and refer to an old generation and old UIDs.
     return "its status is left to its operator" if stored.id.is_custom and has_status else "", ""
@@ -120,7 +120,7 @@ def _clean_volume(body: Body, _previous: Body) -> None:
 
 
 def _clean_secret(body: Body, _previous: Body) -> None:
-    if body.get("type") != TOKEN:
+    if body.get("type") != TOKEN_SECRET_TYPE:
         return
     # The token controller removes a Secret that names the previous UID of its account.
     _remove(metadata(body).get("annotations"), ("kubernetes.io/service-account.uid",))

@@ -5,46 +5,46 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId, Stored, metadata
-from nornir_etcd.plan.undelete.bodies import as_new, side_effect, without_cluster_ip
+from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId, StoredObject, metadata
+from nornir_etcd.plan.undelete.bodies import creation_body, side_effect, without_cluster_ip
 from nornir_etcd.plan.undelete.commands import undelete_command
 from nornir_etcd.plan.undelete.existing import (
     changed_fields,
+    explain_terminating,
     is_blank_account,
     is_default_account,
     is_incomplete,
-    still_deleted,
     with_remedy,
 )
-from nornir_etcd.plan.undelete.finished import is_run
+from nornir_etcd.plan.undelete.finished import runs_once
 from nornir_etcd.plan.undelete.item import (
-    AGAIN,
     CLAIMS,
-    DATA,
+    DATA_RESOURCES,
     FOLDER,
     REVISIONS,
-    Item,
-    Present,
+    RUN_AGAIN,
+    LiveObjects,
+    UndeleteItem,
     field_at,
     kubectl,
     stage_of,
 )
-from nornir_etcd.plan.undelete.left_out import (
+from nornir_etcd.plan.undelete.managers import managers_of
+from nornir_etcd.plan.undelete.owners import owners_of, with_controller, with_owners
+from nornir_etcd.plan.undelete.rollouts import is_superseded, pods_to_keep, with_rollout
+from nornir_etcd.plan.undelete.skipping import (
     CONTROLLED,
     FINISHED,
     UNFINISHED,
     is_controlled,
+    skip_reason,
     snapshot_content,
-    why_left_out,
 )
-from nornir_etcd.plan.undelete.managers import managers_of
-from nornir_etcd.plan.undelete.owners import owners_of, with_controller, with_owners
-from nornir_etcd.plan.undelete.rollouts import is_superseded, pods_to_keep, with_rollout
 from nornir_etcd.plan.undelete.versions import definition_of, in_served_version
 from nornir_etcd.plan.undelete.volumes import with_volume
 
 
-def choose(objects: Iterable[Stored], present: Present, *, creates: bool = True) -> list[Item]:
+def choose(objects: Iterable[StoredObject], present: LiveObjects, *, creates: bool = True) -> list[UndeleteItem]:
     """Return an item with the decision for each object, in the order in which the objects are created.
 
     Args:
@@ -71,11 +71,18 @@ def choose(objects: Iterable[Stored], present: Present, *, creates: bool = True)
 
 
 def _initial_item(
-    stored: Stored, objects: Mapping[ObjectId, Stored], present: Present, pods: set[ObjectId], *, creates: bool
-) -> Item:
+    stored: StoredObject,
+    objects: Mapping[ObjectId, StoredObject],
+    present: LiveObjects,
+    pods: set[ObjectId],
+    *,
+    creates: bool,
+) -> UndeleteItem:
     """Return the decision for an object before its owners are considered. `pods` are the Pods that rollouts need."""
     name = stored.id
-    item = Item(name, stored.source, "planned", stage=(stage_of(name.resource), 0), managers=managers_of(stored.body))
+    item = UndeleteItem(
+        name, stored.source, "planned", stage=(stage_of(name.resource), 0), managers=managers_of(stored.body)
+    )
     if stored.skipped:
         return item.as_skipped(stored.skipped)
     if stored.problem:
@@ -83,19 +90,19 @@ def _initial_item(
     is_terminating = bool(field_at(present.objects.get(name), "metadata", "deletionTimestamp"))
     if stored.exists and not is_terminating:
         return _item_for_existing(item, stored, objects, present, creates=creates)
-    reason = why_left_out(stored, objects)
+    reason = skip_reason(stored, objects)
     is_in_rollout = reason == CONTROLLED and (name.resource in REVISIONS or name in pods)
     if reason and not is_in_rollout and (creates or not stored.is_named):
         return item.as_skipped(reason, _skip_remedy(stored, reason))
     if is_terminating and (creates or not stored.body):
-        return item.as_refused(*still_deleted(name, present))
-    item = replace(item, body=as_new(stored), is_early=name.resource in DATA or is_controlled(stored))
+        return item.as_refused(*explain_terminating(name, present))
+    item = replace(item, body=creation_body(stored), is_early=name.resource in DATA_RESOURCES or is_controlled(stored))
     if is_superseded(stored, objects):
         item.body["spec"]["replicas"] = 0
     return item.with_note("it keeps its revision") if name in pods else item.with_note(*side_effect(stored))
 
 
-def _skip_remedy(stored: Stored, reason: str) -> str:
+def _skip_remedy(stored: StoredObject, reason: str) -> str:
     """Return how the operator can get a skipped volume snapshot or one-off workload; empty for other objects.
 
     Naming a finished workload does not start it again, because one target may match hundreds of them.
@@ -106,7 +113,7 @@ def _skip_remedy(stored: Stored, reason: str) -> str:
         )
     if reason == UNFINISHED:
         return f"to start it again, run {undelete_command([stored.id])}"
-    if reason == FINISHED and (stored.is_named or not is_run(stored)):
+    if reason == FINISHED and (stored.is_named or not runs_once(stored)):
         return file_remedy(stored.id)
     return ""
 
@@ -117,28 +124,39 @@ def file_remedy(name: ObjectId) -> str:
 
 
 def _item_for_existing(
-    item: Item, stored: Stored, objects: Mapping[ObjectId, Stored], present: Present, *, creates: bool
-) -> Item:
+    item: UndeleteItem,
+    stored: StoredObject,
+    objects: Mapping[ObjectId, StoredObject],
+    present: LiveObjects,
+    *,
+    creates: bool,
+) -> UndeleteItem:
     body = present.objects.get(item.id, {})
     if creates and is_incomplete(body):
         reason = "an earlier run has created it, and this one completes it"
-        return replace(item, reason=reason, body=as_new(replace(stored, body=body)), is_begun=True, is_early=True)
+        return replace(
+            item, reason=reason, body=creation_body(replace(stored, body=body)), is_begun=True, is_early=True
+        )
     paths = changed_fields(stored, objects, present) if body else ()
     is_named = stored.is_named and item.id.resource != NAMESPACES  # Naming a namespace selects its content.
     if not creates and stored.body and (paths or is_named):
-        previous = as_new(stored)
+        previous = creation_body(stored)
         if body and item.id.resource == "services" and "spec.clusterIP" not in paths:
             previous = previous if previous["spec"].get("clusterIP") == "None" else without_cluster_ip(previous)
         return replace(item, reason="it exists, and its file has the former state", body=previous, differences=paths)
     namespace = present.objects.get(ObjectId(NAMESPACES, "", item.id.namespace), {})
     if paths and is_blank_account(item.id, body) and is_incomplete(namespace):
-        return replace(item, reason="it gets its former settings", body=as_new(stored))
+        return replace(item, reason="it gets its former settings", body=creation_body(stored))
     if item.id in present.unread:
-        item = item.with_note("it cannot be read, and was not compared", f"when {kubectl('get', item.id)} works, {AGAIN}")
+        item = item.with_note(
+            "it cannot be read, and was not compared", f"when {kubectl('get', item.id)} works, {RUN_AGAIN}"
+        )
     return replace(item, state="exists", differences=paths)
 
 
-def _adapt_for_creation(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *, creates: bool) -> Item:
+def _adapt_for_creation(
+    item: UndeleteItem, stored: StoredObject, bodies: Mapping[ObjectId, Body], *, creates: bool
+) -> UndeleteItem:
     name = definition_of(item.id)
     if not creates and is_default_account(item.id) and not (stored.exists or is_blank_account(item.id, item.body)):
         return item.with_note("Kubernetes creates it first, without its settings", "pass its file to kubectl replace")
@@ -150,11 +168,15 @@ def _adapt_for_creation(item: Item, stored: Stored, bodies: Mapping[ObjectId, Bo
 
 
 def _resolve_owners(
-    items: Mapping[ObjectId, Item], objects: Mapping[ObjectId, Stored], present: Present, *, creates: bool
-) -> dict[ObjectId, Item]:
-    decided: dict[ObjectId, Item] = {}
+    items: Mapping[ObjectId, UndeleteItem],
+    objects: Mapping[ObjectId, StoredObject],
+    present: LiveObjects,
+    *,
+    creates: bool,
+) -> dict[ObjectId, UndeleteItem]:
+    decided: dict[ObjectId, UndeleteItem] = {}
 
-    def decide(name: ObjectId, dependents: tuple[ObjectId, ...]) -> Item:
+    def decide(name: ObjectId, dependents: tuple[ObjectId, ...]) -> UndeleteItem:
         if name not in decided:
             stored = objects[name]
             chain = (*dependents, name)
@@ -167,7 +189,9 @@ def _resolve_owners(
     return {name: decide(name, ()) for name in items}
 
 
-def _with_needs(items: Mapping[ObjectId, Item], objects: Mapping[ObjectId, Stored], present: Present) -> list[Item]:
+def _with_needs(
+    items: Mapping[ObjectId, UndeleteItem], objects: Mapping[ObjectId, StoredObject], present: LiveObjects
+) -> list[UndeleteItem]:
     """Return the items with `needs` set: the objects that must exist first, or a controller would create new ones."""
     claimants = {
         (item.id.namespace, f"{metadata(template).get('name')}-{item.id.name}"): item.id
@@ -178,7 +202,7 @@ def _with_needs(items: Mapping[ObjectId, Item], objects: Mapping[ObjectId, Store
     needs = defaultdict(list)
     for name, item in items.items():
         stored = objects[name]
-        is_early = item.is_early or name.resource in DATA or is_controlled(stored)
+        is_early = item.is_early or name.resource in DATA_RESOURCES or is_controlled(stored)
         is_idle = name.resource == "replicasets" and not field_at(stored.body, "spec", "replicas")
         if not is_early or is_idle or item.state in {"exists", "left-out"}:
             continue

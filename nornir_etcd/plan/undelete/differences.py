@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from nornir_etcd.model.objects import DEFINITIONS, Body, ObjectId, Stored, metadata
-from nornir_etcd.plan.undelete.bodies import TOKEN, as_new
+from nornir_etcd.model.objects import DEFINITIONS, Body, ObjectId, StoredObject, metadata
+from nornir_etcd.plan.undelete.bodies import TOKEN_SECRET_TYPE, creation_body
 from nornir_etcd.plan.undelete.item import API_SERVICES, WEBHOOKS, field_at
 from nornir_etcd.plan.undelete.managers import managers_at
 
@@ -49,7 +49,7 @@ def _computed_paths(name: ObjectId, body: Body) -> set[str]:
     paths = set(_COMPUTED.get(name.resource, ()))
     if name.resource == "clusterroles" and body.get("aggregationRule"):
         paths.add("rules")
-    if name.resource == "secrets" and body.get("type") == TOKEN:
+    if name.resource == "secrets" and body.get("type") == TOKEN_SECRET_TYPE:
         paths |= {"data", "data.ca.crt", "data.namespace"}
     if any(entry.get("manager") == "kube-controller-manager" for entry in managers_at(body, "spec", "replicas")):
         paths.add("spec.replicas")  # An autoscaler has set it.
@@ -57,7 +57,7 @@ def _computed_paths(name: ObjectId, body: Body) -> set[str]:
 
 
 def _comparable_body(name: ObjectId, body: Body) -> Body:
-    body = as_new(Stored(name, "", body))
+    body = creation_body(StoredObject(name, "", body))
     marks = {
         kind: {
             key: value

@@ -2,26 +2,26 @@
 
 from collections.abc import Mapping, Sequence
 
-from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, ObjectId, Stored, metadata, owner_references
+from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, ObjectId, StoredObject, metadata, owner_references
 from nornir_etcd.plan.undelete.bodies import PENDING_OWNERS
 from nornir_etcd.plan.undelete.differences import differences
 from nornir_etcd.plan.undelete.item import (
-    AGAIN,
     CLAIMS,
     FOLDER,
+    RUN_AGAIN,
     TO_FOLDER,
     VOLUMES,
-    Item,
-    Present,
+    LiveObjects,
+    UndeleteItem,
     field_at,
     file_name,
     kubectl,
 )
-from nornir_etcd.plan.undelete.left_out import why_left_out
 from nornir_etcd.plan.undelete.managers import has_own_manager
 from nornir_etcd.plan.undelete.rollouts import PENDING_ROLLOUT, has_lost_revision
+from nornir_etcd.plan.undelete.skipping import skip_reason
 from nornir_etcd.plan.undelete.versions import definition_of, has_conversion
-from nornir_etcd.plan.undelete.volumes import is_retained, retain_command, volume_of, where_data_is
+from nornir_etcd.plan.undelete.volumes import explain_recreated_claim, is_retained, retain_command, volume_of
 
 _OWNERS = "metadata.ownerReferences"
 _REVISION = "status.currentRevision"
@@ -62,14 +62,16 @@ def is_blank_account(name: ObjectId, body: Body) -> bool:
     return is_default_account(name) and not differences(name, {"metadata": {}}, body)
 
 
-def changed_fields(stored: Stored, objects: Mapping[ObjectId, Stored], present: Present) -> tuple[str, ...]:
+def changed_fields(
+    stored: StoredObject, objects: Mapping[ObjectId, StoredObject], present: LiveObjects
+) -> tuple[str, ...]:
     """Return the paths of the fields in which an existing object differs as the result of a deletion.
 
     The object was then recreated, or has lost an owner. Ordinary edits of the same object do not count.
     """
     previous = stored.body
     body = present.objects[stored.id]
-    if not previous or why_left_out(stored, objects):
+    if not previous or skip_reason(stored, objects):
         return ()
     paths: tuple[str, ...] = ()
     if metadata(previous).get("uid") != metadata(body).get("uid"):
@@ -87,17 +89,19 @@ def changed_fields(stored: Stored, objects: Mapping[ObjectId, Stored], present: 
     )
     for owner in filter(None, before - now):
         other = objects.get(owner)
-        if owner in present.uids or (other and other.body and not other.skipped and not why_left_out(other, objects)):
+        if owner in present.uids or (other and other.body and not other.skipped and not skip_reason(other, objects)):
             return (*paths, _OWNERS)
     return paths
 
 
-def with_remedy(item: Item, previous: Body, items: Mapping[ObjectId, Item], present: Present) -> Item:
+def with_remedy(
+    item: UndeleteItem, previous: Body, items: Mapping[ObjectId, UndeleteItem], present: LiveObjects
+) -> UndeleteItem:
     """Return the item of an existing object that differs, with advice on how to get its previous state back."""
     paths = item.differences
     volume = volume_of(item.id, previous)
     if volume and "spec.volumeName" in paths:
-        return item.with_note(*where_data_is(item.id, volume, items, present))
+        return item.with_note(*explain_recreated_claim(item.id, volume, items, present))
     if _REVISION in paths:
         remedy = f"check that their data suits it; {kubectl('rollout history', item.id)} shows the revisions"
         return item.with_note("it was made again, and the Pods below its partition have another revision", remedy)
@@ -107,7 +111,7 @@ def with_remedy(item: Item, previous: Body, items: Mapping[ObjectId, Item], pres
     )
 
 
-def _replace_advice(item: Item, body: Body) -> str:
+def _replace_advice(item: UndeleteItem, body: Body) -> str:
     file = f"{FOLDER}/{file_name(item.id)}"
     content = [path for path in item.differences if not path.startswith("metadata.")]
     # Replacing these objects would unbind a volume, drop a stored version, or change a generated selector.
@@ -119,14 +123,14 @@ def _replace_advice(item: Item, body: Body) -> str:
     return f"`kubectl replace -f {file}`"
 
 
-def still_deleted(name: ObjectId, present: Present) -> tuple[str, str]:
+def explain_terminating(name: ObjectId, present: LiveObjects) -> tuple[str, str]:
     """Return why an object is still terminating, and the remedy. A deletion that has begun cannot be cancelled."""
     body = present.objects[name]
     blocker, remedy = _deletion_blocker(name, body, present.users.get(name, ()))
     volume = name if name.resource == VOLUMES else volume_of(name, body)
     if volume and volume in present.objects and not is_retained(present.objects[volume]):
         remedy = f"first keep its data with {retain_command(volume)}; {remedy}"
-    return ": ".join(filter(None, ("it is still being deleted", blocker))), f"{remedy}, then {AGAIN}"
+    return ": ".join(filter(None, ("it is still being deleted", blocker))), f"{remedy}, then {RUN_AGAIN}"
 
 
 def _deletion_blocker(name: ObjectId, body: Body, users: Sequence[str]) -> tuple[str, str]:

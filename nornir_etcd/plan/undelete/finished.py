@@ -4,7 +4,7 @@ Custom resources have no common way to show that they have finished. The phase a
 ClusterServiceVersion of OLM stays in Succeeded while its operator runs, and a database may be in Failed.
 """
 
-from nornir_etcd.model.objects import Body, Stored
+from nornir_etcd.model.objects import Body, StoredObject
 from nornir_etcd.plan.undelete.item import field_at
 
 _ONE_OFF_KIND_SUFFIXES = (
@@ -33,14 +33,14 @@ _END_TIMES = frozenset(
 )
 
 
-def is_run(stored: Stored) -> bool:
+def runs_once(stored: StoredObject) -> bool:
     """Whether the kind of an object shows that it runs once."""
     if not stored.id.is_custom:
         return stored.id.resource in {"jobs", "pods"}
     return str(stored.body.get("kind")).endswith(_ONE_OFF_KIND_SUFFIXES) and not _is_recurring(stored.body)
 
 
-def has_finished(stored: Stored) -> bool:
+def has_finished(stored: StoredObject) -> bool:
     """Whether an object is a one-off workload that has ended, with or without success."""
     status = stored.body.get("status")
     if not isinstance(status, dict):
@@ -58,7 +58,7 @@ def has_finished(stored: Stored) -> bool:
     has_failed = conditions.get("Succeeded") == "False" and "Running" not in true_conditions
     has_result = bool(has_failed or true_conditions & _END_CONDITIONS or phases & _END_PHASES)
     has_end_time = any(isinstance(status.get(name), str) and status[name] for name in _END_TIMES)
-    if is_run(stored):
+    if runs_once(stored):
         return has_result or has_end_time
     has_replicas = any(field_at(stored.body, "spec", name) for name in ("replicas", "instances"))
     is_long_lived = has_replicas or conditions.keys() & {"Ready", "Available"}

@@ -8,12 +8,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from nornir_etcd.model.objects import Body, ObjectId, metadata
-from nornir_etcd.plan.undelete.item import Item
+from nornir_etcd.plan.undelete.item import UndeleteItem
 
 _Release = tuple[str, str]
 
 
-def releases_of(bodies: Iterable[Body]) -> set[_Release]:
+def helm_releases(bodies: Iterable[Body]) -> set[_Release]:
     """Return the namespace and name of each Helm release to which the objects belong."""
     releases = set()
     for fields in map(metadata, bodies):
@@ -25,7 +25,9 @@ def releases_of(bodies: Iterable[Body]) -> set[_Release]:
     return {(namespace, name) for namespace, name in releases if namespace and name}
 
 
-def with_releases(items: Sequence[Item], releases: set[_Release], secrets: Mapping[ObjectId, Body]) -> list[Item]:
+def with_helm_remedies(
+    items: Sequence[UndeleteItem], releases: set[_Release], secrets: Mapping[ObjectId, Body]
+) -> list[UndeleteItem]:
     """Return the items with `helm rollback` as the remedy for each of the releases that Helm lists as uninstalled.
 
     `secrets` are Helm's release Secrets that exist in the cluster.
@@ -42,7 +44,7 @@ def with_releases(items: Sequence[Item], releases: set[_Release], secrets: Mappi
         if release in releases and labels.get("status") in {"uninstalled", "uninstalling"}:
             rollback = ["helm", "rollback", labels["name"], labels["version"], "-n", name.namespace, "--no-hooks"]
             reason = f"Helm lists the release {labels['name']} as {labels['status']}"
-            item = by_id.get(name, Item(name, "the cluster", "exists"))
+            item = by_id.get(name, UndeleteItem(name, "the cluster", "exists"))
             by_id[name] = replace(
                 item, reason=reason, remedy=f"when its objects are back, run `{shlex.join(rollback)}`"
             )

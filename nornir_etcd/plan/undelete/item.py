@@ -11,7 +11,7 @@ from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, 
 
 CLAIMS = "persistentvolumeclaims"
 VOLUMES = "persistentvolumes"
-DATA = ("secrets", "configmaps", CLAIMS)
+DATA_RESOURCES = ("secrets", "configmaps", CLAIMS)
 """Resources that are created before their owners, which would otherwise generate a new password or an empty volume."""
 REVISIONS = ("replicasets", "controllerrevisions")
 """Resources that are created before their owners, which would otherwise know only their newest template."""
@@ -21,7 +21,7 @@ WEBHOOKS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
 _STAGES = (
     (DEFINITIONS, NAMESPACES, "storageclasses", "priorityclasses", "runtimeclasses", "ingressclasses"),
     ("serviceaccounts", "roles", "clusterroles", VOLUMES),
-    (*DATA, "rolebindings", "clusterrolebindings", "networkpolicies", "services"),
+    (*DATA_RESOURCES, "rolebindings", "clusterrolebindings", "networkpolicies", "services"),
     ("limitranges",),  # A LimitRange could reject older claims, but Pods need its defaults.
     (*REVISIONS, "pods"),
     (),  # All other resources are created at this stage.
@@ -32,13 +32,13 @@ _STAGES = (
     BINDINGS,
     WEBHOOKS,
 )
-AGAIN = "run this command again"
+RUN_AGAIN = "run this command again"
 FOLDER = "former"
 TO_FOLDER = f"run this command with `--to-folder {FOLDER}` (not as a dry run)"
 """The advice to write files. Only the same command is sure to find the same state, as it may name a backup or time."""
 
 
-class Present(NamedTuple):
+class LiveObjects(NamedTuple):
     """The objects that the cluster has now under the deleted objects' names, and the objects that these refer to.
 
     Attributes:
@@ -57,7 +57,7 @@ class Present(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Item:
+class UndeleteItem:
     """A Kubernetes object, with what `undelete` plans for it or has done with it.
 
     Attributes:
@@ -92,19 +92,19 @@ class Item:
     is_early: bool = False
     is_begun: bool = False
     needs: tuple[ObjectId, ...] = ()
-    if_accepted: "Item | None" = field(default=None, repr=False)
+    if_accepted: "UndeleteItem | None" = field(default=None, repr=False)
 
-    def with_note(self, reason: str, remedy: str = "") -> "Item":
+    def with_note(self, reason: str, remedy: str = "") -> "UndeleteItem":
         """Return a copy with this reason and remedy appended to the existing ones."""
         reasons = filter(None, (self.reason, reason))
         remedies = filter(None, (self.remedy, remedy))
         return replace(self, reason="; ".join(reasons), remedy="; ".join(remedies))
 
-    def as_refused(self, reason: str, remedy: str = "") -> "Item":
+    def as_refused(self, reason: str, remedy: str = "") -> "UndeleteItem":
         """Return a copy in the state "refused": the object was requested, but cannot be restored."""
         return replace(self, state="refused", reason=reason, remedy=remedy)
 
-    def as_skipped(self, reason: str, remedy: str = "") -> "Item":
+    def as_skipped(self, reason: str, remedy: str = "") -> "UndeleteItem":
         """Return a copy in the state "left-out": the object is skipped on purpose."""
         return replace(self, state="left-out", reason=reason, remedy=remedy, body={})
 

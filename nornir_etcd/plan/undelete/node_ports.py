@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from nornir_etcd.model.objects import Body, ObjectId, metadata
-from nornir_etcd.plan.undelete.item import AGAIN, TO_FOLDER, Item, kubectl
+from nornir_etcd.plan.undelete.item import RUN_AGAIN, TO_FOLDER, UndeleteItem, kubectl
 
 _HEALTH = "healthCheckNodePort"
 
@@ -17,7 +17,7 @@ def node_ports(service: Body) -> dict[int, str]:
     return ports
 
 
-def with_free_ports(item: Item, services: Iterable[Body]) -> Item:
+def with_free_ports(item: UndeleteItem, services: Iterable[Body]) -> UndeleteItem:
     """Return a Service's item, refused if another Service has taken one of its node ports.
 
     The Service does not get another port, because clients outside the cluster depend on the number.
@@ -36,4 +36,4 @@ def with_free_ports(item: Item, services: Iterable[Body]) -> Item:
     if not reasons:
         return item
     other_port = f"{TO_FOLDER}, remove the port from its file, and create it with kubectl"
-    return item.as_refused("; ".join(reasons), f"{', '.join(edits.values())} and {AGAIN}; or {other_port}")
+    return item.as_refused("; ".join(reasons), f"{', '.join(edits.values())} and {RUN_AGAIN}; or {other_port}")

@@ -4,12 +4,12 @@ import json
 from collections.abc import Mapping
 from dataclasses import replace
 
-from nornir_etcd.model.objects import Body, Catalogue, ObjectId, Stored, metadata, owner_references
+from nornir_etcd.model.objects import Body, Catalogue, ObjectId, StoredObject, metadata, owner_references
 from nornir_etcd.plan.undelete.bodies import PENDING_OWNERS
 from nornir_etcd.plan.undelete.commands import undelete_command
-from nornir_etcd.plan.undelete.item import CLAIMS, DATA, REVISIONS, Item, Present
-from nornir_etcd.plan.undelete.left_out import CONTROLLED, FINISHED, REMADE, controller_of, is_controlled
+from nornir_etcd.plan.undelete.item import CLAIMS, DATA_RESOURCES, REVISIONS, LiveObjects, UndeleteItem
 from nornir_etcd.plan.undelete.rollouts import is_needed_by
+from nornir_etcd.plan.undelete.skipping import CONTROLLED, FINISHED, REMADE, controller_of, is_controlled
 
 _BY_HAND = "delete it yourself when you no longer need it"
 
@@ -24,7 +24,9 @@ def owners_of(body: Body, namespace: str, catalogue: Catalogue) -> list[tuple[Ob
     return [(catalogue.owner(entry, namespace), entry) for entry in references if isinstance(entry, dict)]
 
 
-def with_controller(item: Item, stored: Stored, owners: Mapping[ObjectId, Item], present: Present) -> Item:
+def with_controller(
+    item: UndeleteItem, stored: StoredObject, owners: Mapping[ObjectId, UndeleteItem], present: LiveObjects
+) -> UndeleteItem:
     """Return the item of a Pod, revision or EndpointSlice, adjusted to whether its controller exists or is restored.
 
     `owners` has the items of the object's owners.
@@ -48,7 +50,7 @@ def with_controller(item: Item, stored: Stored, owners: Mapping[ObjectId, Item],
     return item.as_skipped(f"its owner, {_kind_and_name(reference)}, does not come back", remedy)
 
 
-def _item_with_existing_owner(item: Item, revision: Stored, owner: Body) -> Item:
+def _item_with_existing_owner(item: UndeleteItem, revision: StoredObject, owner: Body) -> UndeleteItem:
     item = replace(item, is_early=False)
     if is_needed_by(revision, owner):
         return item
@@ -65,8 +67,13 @@ def _item_with_existing_owner(item: Item, revision: Stored, owner: Body) -> Item
 
 
 def with_owners(
-    item: Item, stored: Stored, owners: Mapping[ObjectId, Item], present: Present, *, creates: bool
-) -> Item:
+    item: UndeleteItem,
+    stored: StoredObject,
+    owners: Mapping[ObjectId, UndeleteItem],
+    present: LiveObjects,
+    *,
+    creates: bool,
+) -> UndeleteItem:
     """Return an item with references to only those owners that exist or are restored, and with its stage adjusted.
 
     The garbage collector would at once delete an object whose owner does not exist.
@@ -97,12 +104,12 @@ def with_owners(
     return item
 
 
-def _item_with_skipped_owner(item: Item, owner: Item, title: str) -> Item:
+def _item_with_skipped_owner(item: UndeleteItem, owner: UndeleteItem, title: str) -> UndeleteItem:
     """Return the item of an object whose only owner is skipped.
 
     The object is skipped too, unless it holds data of a finished workload. A Pod's objects are meant to end with it.
     """
-    is_data = item.id.resource == CLAIMS if owner.id.resource == "pods" else item.id.resource in DATA
+    is_data = item.id.resource == CLAIMS if owner.id.resource == "pods" else item.id.resource in DATA_RESOURCES
     if is_data and owner.reason == FINISHED and owner.id.resource != "pods":
         return item.with_note(f"without its owner, {title}, which had finished", _BY_HAND)
     remedy = f"to get it anyway, run {undelete_command([item.id])}" if is_data and owner.reason != REMADE else ""

@@ -7,15 +7,15 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Consent, Plan, Step
-from nornir_etcd.plan.undelete.holds import Terminating, holds
-from nornir_etcd.plan.undelete.item import Item
-from nornir_etcd.plan.undelete.request import Request
+from nornir_etcd.plan.undelete.blockers import TerminatingNamespace, deletion_blockers
+from nornir_etcd.plan.undelete.item import UndeleteItem
+from nornir_etcd.plan.undelete.request import UndeleteRequest
 
 
 @dataclass(frozen=True)
-class Choice:
+class ChosenObjects:
     """The input of the `undelete` planner: the objects that were found, with the decision for each.
 
     Attributes:
@@ -24,19 +24,19 @@ class Choice:
         terminating: the namespaces of these objects that are still being deleted.
     """
 
-    items: Sequence[Item] = field(default=(), repr=False)
+    items: Sequence[UndeleteItem] = field(default=(), repr=False)
     host: str = ""
-    terminating: Sequence[Terminating] = ()
+    terminating: Sequence[TerminatingNamespace] = ()
 
 
-def plan_undelete(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
+def plan_undelete(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
     """Return the plan: one step creates all objects, or writes them to files."""
-    choice = desired.get(Choice)
-    folder = desired.get(Request).folder
+    choice = desired.get(ChosenObjects)
+    folder = desired.get(UndeleteRequest).folder
     planned = [item for item in choice.items if item.state == "planned"]
     failed = [item for item in choice.items if item.state in {"refused", "unreadable"}]
     if choice.terminating and folder is None:
-        blockers = [blocker for namespace in choice.terminating for blocker in holds(namespace)]
+        blockers = [blocker for namespace in choice.terminating for blocker in deletion_blockers(namespace)]
         refusals = (
             Refusal("undelete.terminating", state.name, blocker.problem, remedy=blocker.remedy) for blocker in blockers
         )
@@ -60,12 +60,12 @@ def plan_undelete(desired: Desired, state: ClusterState, _store: StoreContent) -
     return Plan(((Step(choice.host, Action.CREATE_OBJECTS, work),),), consents=(consent,))
 
 
-def failure(items: Sequence[Item]) -> str:
+def failure_message(items: Sequence[UndeleteItem]) -> str:
     """Return the error message for objects that were not restored. It names one; the report has the remedies."""
     return f"{_subject(items)} did not come back: {_main_failure(items).reason}"
 
 
-def _all_failed_refusal(cluster: str, items: Sequence[Item]) -> Refusal:
+def _all_failed_refusal(cluster: str, items: Sequence[UndeleteItem]) -> Refusal:
     first = _main_failure(items)
     problem = f"{_subject(items)} cannot come back: {first.reason}"
     if first.state == "unreadable":
@@ -73,12 +73,12 @@ def _all_failed_refusal(cluster: str, items: Sequence[Item]) -> Refusal:
     return Refusal("undelete.refused", cluster, problem, remedy=first.remedy)
 
 
-def _main_failure(items: Sequence[Item]) -> Item:
+def _main_failure(items: Sequence[UndeleteItem]) -> UndeleteItem:
     """Return the failed item to name in a message: owners before dependents, then items with a remedy."""
     return min(items, key=lambda item: (bool(item.owners), not item.remedy))
 
 
-def _subject(items: Sequence[Item]) -> str:
+def _subject(items: Sequence[UndeleteItem]) -> str:
     others = f" (and {_format_count(len(items) - 1, 'other object')})" if len(items) > 1 else ""
     return f"{_main_failure(items).id}{others}"
 

@@ -13,7 +13,7 @@ from contextlib import suppress
 from nornir_etcd.model.objects import Body, Resource, metadata
 
 HIDDEN = "(hidden)"
-LONGEST = 500
+MAX_MESSAGE_CHARACTERS = 500
 _MIN_SUBSTRING_CHARACTERS = 8
 """A secret of at least this length is hidden even inside a longer word."""
 _MIN_FRAGMENT_CHARACTERS = 4
@@ -46,7 +46,7 @@ _Path = tuple[str, ...]
 _Span = tuple[int, int]
 
 
-def rejection(message: str, body: Body) -> str:
+def redact_message(message: str, body: Body) -> str:
     """Return the API server's message about an object, with the object's secret values hidden, and cut to length."""
     free_text = re.search(_FREE_TEXT, message)
     kept = [match.span() for match in re.finditer(_SERVER_TEXT, message[: free_text.end() if free_text else None])]
@@ -58,7 +58,7 @@ def rejection(message: str, body: Body) -> str:
     ]
     spans += [match.span(2) for match in re.finditer(_VALUE, message) if not _is_shown(match[1], match[2], body)]
     message = _hide_spans(message, spans)
-    return message if len(message) <= LONGEST else f"{message[:LONGEST]}..."
+    return message if len(message) <= MAX_MESSAGE_CHARACTERS else f"{message[:MAX_MESSAGE_CHARACTERS]}..."
 
 
 def _is_shown(field: str | None, value: str, body: Body) -> bool:
@@ -86,7 +86,7 @@ def _secrets(body: Body) -> set[str]:
         if body.get("kind") == "Secret" and path[:1] in {("data",), ("stringData",)}:
             texts.update(_spellings(text))
         elif not _is_public(path, body) and not re.fullmatch(_ORDINARY, text):
-            texts.update(form for form in _spellings(text) if form not in names)
+            texts.update(deploy_mode for deploy_mode in _spellings(text) if deploy_mode not in names)
     return texts - {""}
 
 
@@ -113,10 +113,12 @@ def _spellings(text: str) -> Iterator[str]:
         content = b64decode(text, validate=True)
         plain.add(f"[{' '.join(map(str, content))}]" if content else "")  # Go prints bytes like this.
         plain.update([content.decode(), *_fragments(content.decode())])
-    for form in plain:
-        escaped = json.dumps(form, ensure_ascii=False)[1:-1]
+    for deploy_mode in plain:
+        escaped = json.dumps(deploy_mode, ensure_ascii=False)[1:-1]
         by_go = re.sub("[<>&]", lambda match: f"\\u{ord(match[0]):04x}", escaped)
-        yield from (" ".join(written.split()) for written in (form, escaped, by_go, json.dumps(form)[1:-1]))
+        yield from (
+            " ".join(written.split()) for written in (deploy_mode, escaped, by_go, json.dumps(deploy_mode)[1:-1])
+        )
 
 
 def _fragments(text: str) -> list[str]:

@@ -1,22 +1,17 @@
 """Parses the arguments of `undelete`: the objects to restore, the time, and the exclusions, which it also applies."""
 
-from collections.abc import Mapping, Sequence
-
-from nornir_etcd.exceptions import StepFailed, argument
-from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId
-from nornir_etcd.plan.undelete.accident import Deleted
-
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import InventoryError, StepFailed, argument
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Catalogue, ObjectId
-from nornir_etcd.settings.problems import shortened
-from nornir_etcd.util.lists import items_in
-from nornir_etcd.util.times import time_in
+from nornir_etcd.plan.undelete.accident import DeletedObject
+from nornir_etcd.settings.problems import short_repr
+from nornir_etcd.util.lists import split_items
+from nornir_etcd.util.times import parse_timestamp
 
 _NAMESPACE = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 _RESOURCE = "[A-Za-z0-9][A-Za-z0-9.-]{0,316}"
@@ -26,7 +21,7 @@ _CLOCK_SKEW = timedelta(minutes=10)
 EXCLUDED = "it is excluded"
 
 
-class Target(NamedTuple):
+class UndeleteTarget(NamedTuple):
     """An argument such as `secret/db`, as typed. Without a name, it means all such objects in the namespace."""
 
     resource: str
@@ -36,7 +31,7 @@ class Target(NamedTuple):
         return f"{self.resource}/{self.name}".rstrip("/")
 
 
-class Request(NamedTuple):
+class UndeleteRequest(NamedTuple):
     """The options of `undelete`.
 
     Attributes:
@@ -49,16 +44,16 @@ class Request(NamedTuple):
         exclusions: the objects and resources to skip.
     """
 
-    targets: tuple[Target, ...] = ()
+    targets: tuple[UndeleteTarget, ...] = ()
     namespace: str = ""
     source: str | Path | None = None
     folder: Path | None = None
     via: str = ""
     at: datetime | None = None
-    exclusions: tuple[Target, ...] = ()
+    exclusions: tuple[UndeleteTarget, ...] = ()
 
 
-class Selection(NamedTuple):
+class ResolvedTarget(NamedTuple):
     """A target of `undelete` whose resource has been resolved to its full name.
 
     Attributes:
@@ -86,7 +81,7 @@ class Selection(NamedTuple):
         return name.resource == self.resource if self.resource else name == self.name
 
 
-def targets_in(objects: str | Iterable[str] | None, namespace: str) -> tuple[Target, ...]:
+def parse_targets(objects: str | Iterable[str] | None, namespace: str) -> tuple[UndeleteTarget, ...]:
     """Parse the objects to restore. A word without a slash is a namespace, or a resource if `namespace` is given.
 
     Raises:
@@ -95,23 +90,23 @@ def targets_in(objects: str | Iterable[str] | None, namespace: str) -> tuple[Tar
     targets = []
     problems = []
     if namespace and not re.fullmatch(_NAMESPACE, namespace):
-        problems.append(f"{argument('namespace')}: expected the name of a namespace, found {shortened(namespace)}")
+        problems.append(f"{argument('namespace')}: expected the name of a namespace, found {short_repr(namespace)}")
     for word in _words(objects):
         resource, slash, name = word.partition("/")
         if slash and re.fullmatch(_RESOURCE, resource) and re.fullmatch(_NAME, name):
-            targets.append(Target(resource, name))
+            targets.append(UndeleteTarget(resource, name))
         elif namespace and word != namespace and re.fullmatch(_RESOURCE, word):
-            targets.append(Target(word))
+            targets.append(UndeleteTarget(word))
         elif re.fullmatch(_NAMESPACE, word):
-            targets.append(Target(NAMESPACES, word))
+            targets.append(UndeleteTarget(NAMESPACES, word))
         else:
-            problems.append(f"expected a namespace, or an object such as secret/db, found {shortened(word)}")
+            problems.append(f"expected a namespace, or an object such as secret/db, found {short_repr(word)}")
     if problems:
         raise InventoryError(*problems)
     return tuple(dict.fromkeys(targets))
 
 
-def exclusions_in(objects: str | Iterable[str] | None) -> tuple[Target, ...]:
+def parse_exclusions(objects: str | Iterable[str] | None) -> tuple[UndeleteTarget, ...]:
     """Parse the values of `--exclude`, such as `rolebindings` or `secret/db`.
 
     Raises:
@@ -121,8 +116,8 @@ def exclusions_in(objects: str | Iterable[str] | None) -> tuple[Target, ...]:
     for word in _words(objects or None):
         if not re.fullmatch(f"{_RESOURCE}(/{_NAME})?", word):
             expected = "a resource such as rolebindings, or an object such as secret/db"
-            raise InventoryError(f"{argument('exclude')}: expected {expected}, found {shortened(word)}")
-        targets.append(Target(*word.split("/")))
+            raise InventoryError(f"{argument('exclude')}: expected {expected}, found {short_repr(word)}")
+        targets.append(UndeleteTarget(*word.split("/")))
     return tuple(targets)
 
 
@@ -134,18 +129,18 @@ def chosen_time(at: str | datetime | None, now: datetime) -> datetime | None:
     """
     if at is None:
         return None
-    time = time_in(str(at))
+    time = parse_timestamp(str(at))
     if time is None:
         expected = "a time such as 2027-01-02T09:30:00Z"
-        raise InventoryError(f"{argument('at')}: expected {expected}, found {shortened(str(at))}")
+        raise InventoryError(f"{argument('at')}: expected {expected}, found {short_repr(str(at))}")
     if time > now + _CLOCK_SKEW:
         raise InventoryError(
-            f"{argument('at')}: {shortened(str(at))} is in the future; a time without a zone is in UTC"
+            f"{argument('at')}: {short_repr(str(at))} is in the future; a time without a zone is in UTC"
         )
     return time
 
 
-def selection_for(target: Target, namespace: str, catalogue: Catalogue) -> Selection:
+def resolve_target(target: UndeleteTarget, namespace: str, catalogue: Catalogue) -> ResolvedTarget:
     """Resolve a target's resource as kubectl does. The resource of a deleted CRD must be given by its full name.
 
     Raises:
@@ -159,10 +154,12 @@ def selection_for(target: Target, namespace: str, catalogue: Catalogue) -> Selec
     if resource and resource.is_namespaced and not namespace:
         raise StepFailed(f"{target} is in a namespace", remedy=f"name that with {argument('namespace')}")
     if target.name:
-        return Selection(ObjectId(name, namespace if resource is None or resource.is_namespaced else "", target.name))
+        return ResolvedTarget(
+            ObjectId(name, namespace if resource is None or resource.is_namespaced else "", target.name)
+        )
     if resource and not resource.is_namespaced:
         raise StepFailed(f"{name} are in no namespace", remedy=f"name one, as in {target}/NAME")
-    return Selection(ObjectId(NAMESPACES, "", namespace), name)
+    return ResolvedTarget(ObjectId(NAMESPACES, "", namespace), name)
 
 
 def _words(objects: object) -> list[str]:
@@ -178,12 +175,12 @@ def _split(text: str) -> list[str]:
     is_one_object = re.fullmatch(_RESOURCE, resource) and re.fullmatch(_NAME, name)
     if is_one_object and ("," not in name or "role" in resource.lower()):
         return [text.strip()]
-    return items_in(text) or [text]
+    return split_items(text) or [text]
 
 
 def apply_exclusions(
-    objects: Mapping[ObjectId, Deleted], exclusions: Sequence[Target], catalogue: Catalogue
-) -> dict[ObjectId, Deleted]:
+    objects: Mapping[ObjectId, DeletedObject], exclusions: Sequence[UndeleteTarget], catalogue: Catalogue
+) -> dict[ObjectId, DeletedObject]:
     """Return all objects, with the excluded ones marked as skipped. A namespace or a CRD excludes its objects too.
 
     Raises:
@@ -198,7 +195,9 @@ def apply_exclusions(
         matches = [
             name
             for name in objects
-            if any(part.resource == full_name and target.name in {"", part.name} for part in (name, *name.prerequisites))
+            if any(
+                part.resource == full_name and target.name in {"", part.name} for part in (name, *name.prerequisites)
+            )
         ]
         if not matches:
             problem = f"{argument('exclude')}: {target} is not among the objects that were found"

@@ -15,10 +15,10 @@ from collections.abc import Mapping, Sequence
 from copy import deepcopy
 from dataclasses import replace
 
-from nornir_etcd.model.objects import Body, ObjectId, Stored, metadata
+from nornir_etcd.model.objects import Body, ObjectId, StoredObject, metadata
 from nornir_etcd.plan.undelete.finished import has_finished
-from nornir_etcd.plan.undelete.item import TO_FOLDER, Item, field_at, stage_of
-from nornir_etcd.plan.undelete.left_out import controller_of, is_controlled
+from nornir_etcd.plan.undelete.item import TO_FOLDER, UndeleteItem, field_at, stage_of
+from nornir_etcd.plan.undelete.skipping import controller_of, is_controlled
 
 PENDING_ROLLOUT = "nornir-etcd/rollout"
 """The annotation with the spec and status that a workload still has to get, even if the run is interrupted."""
@@ -35,16 +35,16 @@ def pending_rollout(body: Body) -> Body:
     return pending if all(isinstance(field_at(pending, part), dict) for part in ("spec", "status", "numbers")) else {}
 
 
-def rollout_parts(stored: Stored) -> list[ObjectId]:
+def rollout_parts(stored: StoredObject) -> list[ObjectId]:
     """Return the revisions and Pods of a StatefulSet in a rollout. They may have outlived it."""
     if not _is_rolling(stored):
         return []
     return [*_revisions(stored), *_pods(stored)]
 
 
-def pods_to_keep(objects: Mapping[ObjectId, Stored]) -> set[ObjectId]:
+def pods_to_keep(objects: Mapping[ObjectId, StoredObject]) -> set[ObjectId]:
     """Return the Pods that `undelete` creates itself, because their controller would change a Pod's revision."""
-    owned: dict[object, list[Stored]] = defaultdict(list)
+    owned: dict[object, list[StoredObject]] = defaultdict(list)
     for stored in objects.values():
         if is_controlled(stored) and not has_finished(stored):
             owned[controller_of(stored.body).get("uid")].append(stored)
@@ -56,7 +56,7 @@ def pods_to_keep(objects: Mapping[ObjectId, Stored]) -> set[ObjectId]:
     return pods
 
 
-def is_needed_by(revision: Stored, owner: Body) -> bool:
+def is_needed_by(revision: StoredObject, owner: Body) -> bool:
     """Whether an existing workload still needs a deleted ReplicaSet or ControllerRevision.
 
     After a complete rollout it does not, and the older Pods must not start again.
@@ -68,7 +68,7 @@ def is_needed_by(revision: Stored, owner: Body) -> bool:
     return bool(field_at(revision.body, "spec", "replicas")) and counts != [replicas, replicas]
 
 
-def is_superseded(stored: Stored, objects: Mapping[ObjectId, Stored]) -> bool:
+def is_superseded(stored: StoredObject, objects: Mapping[ObjectId, StoredObject]) -> bool:
     """Whether a ReplicaSet is from an older source than its Deployment, which has completed a rollout since."""
     reference = controller_of(stored.body)
     if (stored.id.resource, reference.get("kind")) != ("replicasets", "Deployment"):
@@ -90,7 +90,9 @@ def has_lost_revision(previous: Body, present: Body) -> bool:
     return bool(was_held and now and before != now and metadata(previous).get("uid") != metadata(present).get("uid"))
 
 
-def with_rollout(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *, creates: bool) -> Item:
+def with_rollout(
+    item: UndeleteItem, stored: StoredObject, bodies: Mapping[ObjectId, Body], *, creates: bool
+) -> UndeleteItem:
     """Return a workload's item with a body that resumes its rollout, or refused if Pods would change revision.
 
     `bodies` has the objects that exist or will be restored.
@@ -112,7 +114,9 @@ def with_rollout(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *,
     if not creates:
         return item.with_note(danger, "let undelete create it, or set the template in its file") if partition else item
     if not can_replay and not staying.issuperset(pods[:partition]):
-        return item.as_refused(danger, f"bring back its revisions and Pods with it, or {TO_FOLDER} and set the template")
+        return item.as_refused(
+            danger, f"bring back its revisions and Pods with it, or {TO_FOLDER} and set the template"
+        )
     status["currentRevision"] = current.name
     if not can_replay:
         return _with_pending_rollout(item, {}, status, {})
@@ -127,14 +131,14 @@ def with_rollout(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *,
     return item.with_note(f"its rollout stays where it was, with revision {current.name} as the current one")
 
 
-def _with_pending_rollout(item: Item, spec: Body, status: Body, numbers: Body) -> Item:
+def _with_pending_rollout(item: UndeleteItem, spec: Body, status: Body, numbers: Body) -> UndeleteItem:
     body = deepcopy(item.body)
     pending = {"spec": spec, "status": status, "numbers": numbers}
     metadata(body).setdefault("annotations", {})[PENDING_ROLLOUT] = json.dumps(pending)
     return replace(item, body=body)
 
 
-def _is_rolling(stored: Stored) -> bool:
+def _is_rolling(stored: StoredObject) -> bool:
     if stored.id.resource != "statefulsets" or not field_at(stored.body, "status", "currentRevision"):
         return False
     status = stored.body["status"]
@@ -146,22 +150,22 @@ def _partition(body: Body) -> int:
     return field_at(body, "spec", "updateStrategy", "rollingUpdate", "partition") or 0
 
 
-def _revisions(owner: Stored) -> list[ObjectId]:
+def _revisions(owner: StoredObject) -> list[ObjectId]:
     names = (field_at(owner.body, "status", name) for name in ("currentRevision", "updateRevision"))
     return [ObjectId("controllerrevisions", owner.id.namespace, name) for name in names if name]
 
 
-def _pods(owner: Stored) -> list[ObjectId]:
+def _pods(owner: StoredObject) -> list[ObjectId]:
     start = field_at(owner.body, "spec", "ordinals", "start") or 0
     ordinals = range(start, start + (field_at(owner.body, "spec", "replicas") or 0))
     return [ObjectId("pods", owner.id.namespace, f"{owner.id.name}-{ordinal}") for ordinal in ordinals]
 
 
-def _revision_hash(stored: Stored) -> object:
+def _revision_hash(stored: StoredObject) -> object:
     return field_at(stored.body, "metadata", "labels", "controller-revision-hash")
 
 
-def _stateful_pods(owner: Stored, owned: Sequence[Stored]) -> set[ObjectId]:
+def _stateful_pods(owner: StoredObject, owned: Sequence[StoredObject]) -> set[ObjectId]:
     """Return all Pods of a StatefulSet if its controller would recreate any with another revision; otherwise none.
 
     All are needed because, during the replay, a missing Pod would be created from the previous template.
@@ -175,7 +179,7 @@ def _stateful_pods(owner: Stored, owned: Sequence[Stored]) -> set[ObjectId]:
     return {pod.id for pod in pods} if any(_revision_hash(pod) != expected[pod.id] for pod in pods) else set()
 
 
-def _daemon_pods(owner: Stored, owned: Sequence[Stored]) -> set[ObjectId]:
+def _daemon_pods(owner: StoredObject, owned: Sequence[StoredObject]) -> set[ObjectId]:
     """Return a DaemonSet's most recent Pod on each node, if the rollout had not updated that Pod yet."""
     status = owner.body.get("status") or {}
     revisions = [stored for stored in owned if stored.id.resource == "controllerrevisions"]

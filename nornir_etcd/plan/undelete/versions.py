@@ -7,7 +7,7 @@ import json
 from dataclasses import replace
 
 from nornir_etcd.model.objects import DEFINITIONS, Body, ObjectId
-from nornir_etcd.plan.undelete.item import AGAIN, TO_FOLDER, Item, field_at, kubectl
+from nornir_etcd.plan.undelete.item import RUN_AGAIN, TO_FOLDER, UndeleteItem, field_at, kubectl
 
 
 def definition_of(name: ObjectId) -> ObjectId:
@@ -31,7 +31,7 @@ def has_conversion(definition: Body) -> bool:
     return bool(field_at(definition, "spec", "conversion", "strategy") == "Webhook")
 
 
-def in_served_version(item: Item, definition: Body, *, creates: bool) -> Item:
+def in_served_version(item: UndeleteItem, definition: Body, *, creates: bool) -> UndeleteItem:
     """Return an item in a version that the API server accepts, or with the remedy if it cannot be converted."""
     stored = item.body["apiVersion"]
     served = served_version(definition, stored)
@@ -48,7 +48,7 @@ def in_served_version(item: Item, definition: Body, *, creates: bool) -> Item:
     if version in names:
         patch = [{"op": "replace", "path": f"/spec/versions/{names.index(version)}/served", "value": True}]
         serve = kubectl("patch", definition_of(item.id), "--type=json", "-p", json.dumps(patch, separators=(",", ":")))
-        remedy = f"run {serve}, {AGAIN if creates else 'create it'}, and set that back to false"
+        remedy = f"run {serve}, {RUN_AGAIN if creates else 'create it'}, and set that back to false"
     else:
         remedy = f"rewrite its file for {served or 'a served version'}, and create it with kubectl"
         remedy = f"{TO_FOLDER}, {remedy}" if creates else remedy

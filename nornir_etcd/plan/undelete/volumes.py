@@ -6,13 +6,13 @@ from dataclasses import replace
 from nornir_etcd.model.objects import Body, ObjectId, metadata
 from nornir_etcd.plan.undelete.bodies import without_volume
 from nornir_etcd.plan.undelete.item import (
-    AGAIN,
     CLAIMS,
     FOLDER,
+    RUN_AGAIN,
     TO_FOLDER,
     VOLUMES,
-    Item,
-    Present,
+    LiveObjects,
+    UndeleteItem,
     field_at,
     file_name,
     kubectl,
@@ -38,7 +38,9 @@ def retain_command(volume: ObjectId) -> str:
     return kubectl("patch", volume, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}')
 
 
-def with_volume(item: Item, items: Mapping[ObjectId, Item], present: Present, *, creates: bool) -> Item:
+def with_volume(
+    item: UndeleteItem, items: Mapping[ObjectId, UndeleteItem], present: LiveObjects, *, creates: bool
+) -> UndeleteItem:
     """Return a claim's item, set up to get its previous volume if possible, or a new one. Other items are unchanged."""
     name = volume_of(item.id, item.body)
     if name is None or (name not in present.objects and _is_planned(name, items)):
@@ -52,11 +54,15 @@ def with_volume(item: Item, items: Mapping[ObjectId, Item], present: Present, *,
     if not claim_uid:
         return item.with_note(f"it gets its volume {name.name} again")
     if creates:
-        return replace(item, volume=volume).with_note(f"it gets its volume {name.name} again, whose claimRef is changed")
+        return replace(item, volume=volume).with_note(
+            f"it gets its volume {name.name} again, whose claimRef is changed"
+        )
     return item.with_note(f"its volume {name.name} is reserved for the former claim", f"run {_release_command(name)}")
 
 
-def where_data_is(claim: ObjectId, name: ObjectId, items: Mapping[ObjectId, Item], present: Present) -> tuple[str, str]:
+def explain_recreated_claim(
+    claim: ObjectId, name: ObjectId, items: Mapping[ObjectId, UndeleteItem], present: LiveObjects
+) -> tuple[str, str]:
     """Return the reason and remedy for a claim that was recreated without its previous volume, `name`."""
     if not _is_planned(name, items) and (obstacle := _binding_obstacle(claim, name, present.objects.get(name, {}))):
         return f"it was made again without its data: {obstacle[0]}", obstacle[1]
@@ -68,7 +74,7 @@ def where_data_is(claim: ObjectId, name: ObjectId, items: Mapping[ObjectId, Item
     return f"it was made again: its former data is on the volume {name.name}", ", ".join(steps)
 
 
-def _is_planned(volume: ObjectId, items: Mapping[ObjectId, Item]) -> bool:
+def _is_planned(volume: ObjectId, items: Mapping[ObjectId, UndeleteItem]) -> bool:
     return volume in items and items[volume].state == "planned"
 
 
@@ -86,8 +92,8 @@ def _binding_obstacle(claim: ObjectId, name: ObjectId, volume: Body) -> tuple[st
         holder = f"{reference.get('namespace')}/{reference.get('name')}"
         return f"{subject} belongs to another claim now", f"look for its data in the claim {holder}"
     if reference.get("uid") and not is_retained(volume):
-        remedy = f"run {retain_command(name)} at once; if its storage is still there, {AGAIN}"
+        remedy = f"run {retain_command(name)} at once; if its storage is still there, {RUN_AGAIN}"
         return f"{subject} is being deleted by its reclaim policy", remedy
     if metadata(volume).get("deletionTimestamp"):
-        return f"{subject} is being deleted", f"when it is gone, {AGAIN}"
+        return f"{subject} is being deleted", f"when it is gone, {RUN_AGAIN}"
     return None

@@ -9,7 +9,9 @@ from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId, metadata
 from nornir_etcd.plan.undelete.item import BINDINGS, WEBHOOKS
 
 
-def is_asked(webhook: Body, operations: set[str], name: ObjectId, body: Body, bodies: Mapping[ObjectId, Body]) -> bool:
+def matches_request(
+    webhook: Body, operations: set[str], name: ObjectId, body: Body, bodies: Mapping[ObjectId, Body]
+) -> bool:
     """Whether a webhook gets a request for an object, whose namespace is in `bodies`. matchConditions are ignored."""
     plural = name.resource.partition(".")[0]
     request = {

@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple, TypeVar
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
-from nornir_etcd.model.definition import command_flags, hidden_by
+from nornir_etcd.model.definition import command_flags, hidden_flags_reason
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.releases import reported_release
@@ -20,7 +20,7 @@ from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 T = TypeVar("T")
 
-Line = tuple[int, int]
+ReleaseSeries = tuple[int, int]
 """A release series, such as (3, 5)."""
 
 Kind = Literal["none", "patch", "minor", "downgrade-patch", "downgrade-minor", "rollback", "unclear"]
@@ -32,7 +32,7 @@ enable`. "unclear" means that no version is known, or that the versions are too 
 
 
 @dataclass(frozen=True)
-class Facts:
+class UpgradeFacts:
     """The cluster state that the upgrade rules need besides the members' versions. Mappings are by host name."""
 
     expected_flags: Mapping[str, Mapping[str, str]]  # the flags of each new definition that is not running yet
@@ -51,11 +51,11 @@ class VersionChange(NamedTuple):
     running: Mapping[str, Version]  # the version of each member that reports it
     unread: Mapping[str, Unknown]  # the members whose version is unknown, with the reason
     expected: Version
-    facts: Facts
+    facts: UpgradeFacts
     available: tuple[Version, ...]  # the available releases, for example from images on the hosts
 
     @property
-    def minors(self) -> list[Line]:
+    def minors(self) -> list[ReleaseSeries]:
         """The members' minor versions, lowest first."""
         return sorted({version.series for version in self.running.values()})
 
@@ -86,7 +86,7 @@ class VersionChange(NamedTuple):
         return [version for version in self.running.values() if version != self.expected]
 
     @property
-    def crossed_series(self) -> list[Line]:
+    def crossed_series(self) -> list[ReleaseSeries]:
         """The higher release series of each boundary that the change crosses: 3.5 and 3.6 for 3.4 to 3.6."""
         all_series = [*self.minors, self.expected.series]
         return [series for series in versions.SUPPORTED if min(all_series) < series <= max(all_series)]
@@ -141,7 +141,9 @@ def upgrade_path(from_: Version, to: Version, available: Iterable[Version] = ())
     if from_.series not in versions.SUPPORTED or to.series not in versions.SUPPORTED:
         return ()
     # For each step between minor versions, the lower one: its members run beside those of the next one.
-    lower = [series for series in versions.SUPPORTED if min(from_.series, to.series) <= series < max(from_.series, to.series)]
+    lower = [
+        series for series in versions.SUPPORTED if min(from_.series, to.series) <= series < max(from_.series, to.series)
+    ]
     if from_.series > to.series:
         if any((major, minor + 1) not in versions.DOWNGRADES for major, minor in lower):
             return ()
@@ -150,7 +152,7 @@ def upgrade_path(from_: Version, to: Version, available: Iterable[Version] = ())
     for series in lower:
         if series != stages[-1].series or versions.missed_floors(stages[-1]):
             fit = [version for version in available if version.series == series and not versions.missed_floors(version)]
-            fit = [version for version in fit if versions.known_bad(version) is None]
+            fit = [version for version in fit if versions.find_bad_release(version) is None]
             stages.append(max(fit or [version for version in versions.NEWEST if version.series == series]))
     return (*stages, to) if stages[-1] != to else tuple(stages)
 
@@ -160,7 +162,7 @@ def path_text(stages: Sequence[Version]) -> str:
     return " -> ".join(map(str, stages))
 
 
-def facts(state: ClusterState, definitions: Mapping[str, str]) -> Facts:
+def facts(state: ClusterState, definitions: Mapping[str, str]) -> UpgradeFacts:
     """Return the known facts about a cluster besides its members' versions.
 
     Values of the whole cluster come from the members that report them. These must agree.
@@ -178,9 +180,11 @@ def facts(state: ClusterState, definitions: Mapping[str, str]) -> Facts:
     untried = {
         name: definition for name, definition in definitions.items() if definition and name not in already_running
     }
-    return Facts(
+    return UpgradeFacts(
         expected_flags={
-            name: command_flags(definition) for name, definition in untried.items() if not hidden_by(definition)
+            name: command_flags(definition)
+            for name, definition in untried.items()
+            if not hidden_flags_reason(definition)
         },
         auth=_agreed_value({name: endpoint.auth for name, endpoint in endpoints}),
         cluster_version=_agreed_value(reported),

@@ -14,41 +14,41 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.model.state import ClusterState, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.endpoints import before_restarts
+from nornir_etcd.plan.apiserver.endpoints import plan_updates_before_restarts
 from nornir_etcd.plan.certificates.issue import plan_certificates
-from nornir_etcd.plan.data.backup import FRESH, sender
+from nornir_etcd.plan.data.backup import MAX_BACKUP_AGE, snapshot_sender
 from nornir_etcd.plan.data.backup_reason import OwnBackups, why_no_backup_counts
 from nornir_etcd.plan.deployment import ansible_role, images, moves, releases, rolling_restart
 from nornir_etcd.plan.deployment.diffs import definition_diffs
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade import rehearsal
 from nornir_etcd.plan.upgrade.facts import facts
-from nornir_etcd.plan.upgrade.policy import Verdict, judge_change
+from nornir_etcd.plan.upgrade.policy import Verdict, evaluate_change
 from nornir_etcd.unknown import Unknown
 
-OF_THIS_UPGRADE = timedelta(days=1)
+UPGRADE_WINDOW = timedelta(days=1)
 """The age up to which a backup or a manifest counts as part of an upgrade that has already begun."""
 
 
-def plan_upgrade(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+def plan_upgrade(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan a version change, if the cluster needs no other changes first. Requires a deep observation."""
     # A single-member cluster does not answer during its version change.
-    under_way = len(state.members) == 1 and unfinished(desired, state)
+    under_way = len(state.members) == 1 and unfinished_upgrades(desired, state)
     if state.phase != "live" and not under_way:  # Any other refusal would only follow from the missing quorum.
-        return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
-    if refusals := [*unasked_downgrade(desired, state), *moves.before_upgrade(state, desired.scope)]:
+        return Plan(refusals=(no_quorum_refusal(state, HEALTHY_FIRST),), final=True)
+    if refusals := [*implicit_downgrade_refusals(desired, state), *moves.pending_move_refusals(state, desired.scope)]:
         return Plan(refusals=tuple(refusals))
     if desired.get(rehearsal.Rehearsal).mode == "only":
-        return rehearsal.plan_alone(desired, state, judge_upgrade(desired, state))
+        return rehearsal.plan_rehearsal_only(desired, state, evaluate_upgrade(desired, state))
     certificates = plan_certificates(desired, state, store)
-    roles = ansible_role.deploy_first(state, desired.scope)
+    roles = ansible_role.not_taken_over_refusals(state, desired.scope)
     refusals = [*data_directory.member_refusals(state), *certificates.refusals, *roles]
     if not roles and (due := [*certificates.issue, *certificates.place]):
         refusals.append(
@@ -65,10 +65,10 @@ def plan_upgrade(desired: Desired, state: ClusterState, store: StoreContent) -> 
     return planned
 
 
-def _plan_members(desired: Desired, state: ClusterState) -> Plan:
+def _plan_members(desired: DesiredState, state: ClusterState) -> Plan:
     """Plan the change of every member to the version in the inventory."""
-    begun = unfinished(desired, state)
-    verdict = judge_upgrade(desired, state, begun)
+    begun = unfinished_upgrades(desired, state)
+    verdict = evaluate_upgrade(desired, state, begun)
     diffs = definition_diffs(state, desired.definitions, desired.scope)
     # Differences other than the image are left to deploy.
     differ = [member for member in state.on(diffs.keys() - begun) if member.definition is not None]
@@ -78,32 +78,32 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
     state_after_finish = replace(state, healthy=state.healthy | begun, restarting=state.restarting - begun)
     # The policy and preflight refuse a member that does not answer and whose change has not begun.
     serving = {name: diffs[name] for name in pending & state.healthy}
-    changes, unsafe = rolling_restart.rolling(desired, state_after_finish, serving, Action.UPGRADE_MEMBER)
+    changes, unsafe = rolling_restart.plan_rolling_restart(desired, state_after_finish, serving, Action.UPGRADE_MEMBER)
     finishing = [_finish_step(member, state, diffs.get(member.name)) for member in state.on(begun)]
     refusals = [
         # Without a quorum, this is a single member, which was checked when its change began.
         *(verdict.refusals if state.phase == "live" else ()),
         *_missing_definition_refusals(desired, state),
         *unsafe,
-        *rolling_restart.unprovable(state, begun | pending),
+        *rolling_restart.unverifiable_start_refusals(state, begun | pending),
     ]
     stopped = state.on({step.host for step in finishing if step.disruptive})
     refusals += filter(
         None, (stop_refusal(member, state, accept_downtime=desired.accept_downtime) for member in stopped)
     )
     waves = [
-        images.pulls(state, desired.scope),
+        images.pull_steps(state, desired.scope),
         _backup_steps(desired, state, started=verdict.started or bool(begun)),
         *(_downgrade_waves(state) if verdict.kind == "downgrade-minor" else ()),
         *((step,) for step in finishing),
-        *rehearsal.rehearsed(desired, before_restarts(desired, state_after_finish), changes),
+        *rehearsal.with_rehearsals(desired, plan_updates_before_restarts(desired, state_after_finish), changes),
     ]
     direction = "downgrade" if releases.downgrade_refusal(state) else "upgrade"
     path = (f"{direction} path: {verdict.path}",) if len(verdict.stages) > 1 else ()
     return Plan(tuple(filter(None, waves)), tuple(refusals), path + verdict.warnings)
 
 
-def unasked_downgrade(desired: Desired, state: ClusterState) -> list[Refusal]:
+def implicit_downgrade_refusals(desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse a release that is older than that of a member, unless the operator has named it or begun a downgrade."""
     if desired.names_version or releases.downgrade_has_begun(state):
         return []
@@ -113,7 +113,7 @@ def unasked_downgrade(desired: Desired, state: ClusterState) -> list[Refusal]:
     return [replace(refusal, remedy=f"{refusal.remedy} {alternative}")] if refusal else []
 
 
-def judge_upgrade(desired: Desired, state: ClusterState, begun: Collection[str] = ()) -> Verdict:
+def evaluate_upgrade(desired: DesiredState, state: ClusterState, begun: Collection[str] = ()) -> Verdict:
     """Return the verdict on changing the cluster to the version in the inventory.
 
     Args:
@@ -125,22 +125,22 @@ def judge_upgrade(desired: Desired, state: ClusterState, begun: Collection[str] 
     for name in [name for name in begun if isinstance(versions[name], Unknown)]:
         del versions[name]
     expected = releases.expected_release(state)
-    available = sorted(releases.tags(state))
-    return judge_change(versions, expected, facts(state, desired.definitions), available)
+    available = sorted(releases.tags_by_release(state))
+    return evaluate_change(versions, expected, facts(state, desired.definitions), available)
 
 
-def unfinished(desired: Desired, state: ClusterState) -> frozenset[str]:
+def unfinished_upgrades(desired: DesiredState, state: ClusterState) -> frozenset[str]:
     """Return the members whose manifest has the expected image, but that do not run it yet or do not answer."""
     members = [member for member in state.on(desired.scope) if _has_image(member, desired)]
-    return frozenset(member.name for member in members if not has_arrived(member, state))
+    return frozenset(member.name for member in members if not is_upgraded(member, state))
 
 
-def _has_image(member: MemberState, desired: Desired) -> bool:
+def _has_image(member: MemberState, desired: DesiredState) -> bool:
     """Whether the manifest on a host has the expected image."""
     return image_of(member.definition or "") == image_of(desired.definitions[member.name])
 
 
-def has_arrived(member: MemberState, state: ClusterState) -> bool:
+def is_upgraded(member: MemberState, state: ClusterState) -> bool:
     """Whether a member serves with the expected release and image, and is not about to restart."""
     if member.status is None or member.name not in state.healthy - state.restarting:
         return False
@@ -162,7 +162,7 @@ def _runs_another_image(member: MemberState) -> bool:
     return images[expected] != container.image_id
 
 
-def _missing_definition_refusals(desired: Desired, state: ClusterState) -> list[Refusal]:
+def _missing_definition_refusals(desired: DesiredState, state: ClusterState) -> list[Refusal]:
     members = [member for member in state.on(desired.scope) if member.host.error is None and member.definition is None]
     return [
         Refusal(
@@ -175,13 +175,13 @@ def _missing_definition_refusals(desired: Desired, state: ClusterState) -> list[
     ]
 
 
-def _backup_steps(desired: Desired, state: ClusterState, *, started: bool) -> tuple[Step, ...]:
+def _backup_steps(desired: DesiredState, state: ClusterState, *, started: bool) -> tuple[Step, ...]:
     """Return the step that saves a backup; none if this upgrade already has one, or no member can send its database."""
     now = desired.now
     # A backup from before the last change of any manifest belongs to an earlier upgrade.
     changed = datetime.fromtimestamp(max(member.definition_mtime for member in state.members), tz=timezone.utc)
-    max_age, since = (OF_THIS_UPGRADE, now - OF_THIS_UPGRADE) if started else (FRESH, changed)
-    host = sender(state, {member.name for member in state.members})
+    max_age, since = (UPGRADE_WINDOW, now - UPGRADE_WINDOW) if started else (MAX_BACKUP_AGE, changed)
+    host = snapshot_sender(state, {member.name for member in state.members})
     # Ignore backups from the future, which a wrong clock can cause.
     backup_times = desired.get(OwnBackups, default=OwnBackups()).times
     if not host or any(since <= taken <= now and now - taken < max_age for taken in backup_times):
@@ -227,7 +227,7 @@ def _nothing_to_do_notes(state: ClusterState) -> tuple[str, ...]:
     expected = state.members[0].settings.etcd_version
     lagging = []
     for member in state.members:
-        if not has_arrived(member, state):
+        if not is_upgraded(member, state):
             version = f"runs {member.status.version}" if member.status else "does not report its version"
             lagging.append(f"{member.name} {version}")
     note = f"every member runs {expected} already"

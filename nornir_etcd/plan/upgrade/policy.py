@@ -26,7 +26,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from nornir_etcd.etcd import versions
-from nornir_etcd.etcd.flag_values import later_values
+from nornir_etcd.etcd.flag_values import too_new_value_faults
 from nornir_etcd.etcd.flags import FlagFault, flag_faults, is_on, unrecognized_flags
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.exceptions import argument
@@ -35,7 +35,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.extra_flags import flag_refusal
 from nornir_etcd.plan.deployment.releases import expected_release
-from nornir_etcd.plan.upgrade.facts import Facts, Kind, VersionChange, path_text
+from nornir_etcd.plan.upgrade.facts import Kind, UpgradeFacts, VersionChange, path_text
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 _CHECK_AUTH_REMEDY = (
@@ -75,8 +75,8 @@ class Verdict(NamedTuple):
         return path_text(self.stages)
 
 
-def judge_change(
-    running: Mapping[str, Maybe[Version]], expected: Version, facts: Facts, available: Iterable[Version] = ()
+def evaluate_change(
+    running: Mapping[str, Maybe[Version]], expected: Version, facts: UpgradeFacts, available: Iterable[Version] = ()
 ) -> Verdict:
     """Decide whether the members may change to a release, one after the other.
 
@@ -118,7 +118,7 @@ def judge_change(
     )
 
 
-def may_go_back(from_: Version, to: Version, *, still_on_old: bool) -> Refusal | None:
+def rollback_refusal(from_: Version, to: Version, *, still_on_old: bool) -> Refusal | None:
     """Return why members cannot simply start the old release `to` again, or None if they can.
 
     Within a minor version, they always can. Between minor versions, they can only while a member still runs the old
@@ -143,10 +143,12 @@ def release_refusals(state: ClusterState) -> list[Refusal]:
 
 
 def _bad_release(version: Version) -> Iterator[Refusal]:
-    bad = versions.known_bad(version)
+    bad = versions.find_bad_release(version)
     if bad is not None and bad.is_refused:
         yield _refuse(
-            "version.bad", f"etcd {version} has a serious bug: {bad.why} ({bad.source})", f"choose {bad.fixed_in} or later"
+            "version.bad",
+            f"etcd {version} has a serious bug: {bad.why} ({bad.source})",
+            f"choose {bad.fixed_in} or later",
         )
 
 
@@ -190,7 +192,7 @@ def _check_distance(change: VersionChange) -> Iterator[Refusal]:
 def _check_downgrade_support(change: VersionChange) -> Iterator[Refusal]:
     """Refuse a minor downgrade that the running release does not support (versions.DOWNGRADES)."""
     if change.kind == "downgrade-minor" and change.minors[-1] not in versions.DOWNGRADES:
-        yield from filter(None, [may_go_back(max(change.running.values()), change.expected, still_on_old=False)])
+        yield from filter(None, [rollback_refusal(max(change.running.values()), change.expected, still_on_old=False)])
 
 
 def _check_minimum_patch(change: VersionChange) -> Iterator[Refusal]:
@@ -225,10 +227,10 @@ def _check_target_release(change: VersionChange) -> Iterator[Refusal | Advice]:
     is_back = change.kind == "rollback" and expected in change.running.values()
     if not is_back and change.kind not in ("none", "unclear"):
         yield from _bad_release(expected)
-    if bad := versions.known_bad(expected):
+    if bad := versions.find_bad_release(expected):
         problem = f"etcd advises against {expected}: {bad.why} ({bad.source})"
         yield _advise(problem, f"choose {bad.fixed_in} or later")
-    if versions.has_ended(expected):
+    if versions.is_end_of_life(expected):
         remedy = f"continue to {versions.SECURITY_FLOOR[0]} or later afterwards"
         yield _advise(f"etcd {expected.major}.{expected.minor} no longer gets fixes", remedy)
     if newest := _newer_patch(expected, change.available):
@@ -241,7 +243,7 @@ def _check_target_release(change: VersionChange) -> Iterator[Refusal | Advice]:
 def _newer_patch(version: Version, available: Iterable[Version]) -> Version | None:
     """Return the newest known patch of the same minor, if it is newer."""
     newer = [patch for patch in (*available, *versions.NEWEST) if patch.series == version.series and patch > version]
-    return max((patch for patch in newer if versions.known_bad(patch) is None), default=None)
+    return max((patch for patch in newer if versions.find_bad_release(patch) is None), default=None)
 
 
 def _check_running_releases(change: VersionChange) -> Iterator[Advice]:
@@ -250,7 +252,7 @@ def _check_running_releases(change: VersionChange) -> Iterator[Advice]:
     See https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/.
     """
     for version, names in change.by_version(change.running).items():
-        bad = versions.known_bad(version)
+        bad = versions.find_bad_release(version)
         if bad and bad.fault == "loses data" and version != change.expected:
             remedy = "before and after the upgrade, compare the members' data with `nornir-etcd verify`"
             yield _advise(f"{names}: with {version}, {bad.why} ({bad.source})", remedy)
@@ -382,7 +384,7 @@ def _check_flags(change: VersionChange) -> Iterator[Refusal | Advice]:
     for name, flags in change.facts.expected_flags.items() if change.kind != "none" else ():
         # etcd ignores an empty variable, and the value of another variable is not known here.
         literal = {flag: value for flag, value in flags.items() if value and "$" not in value}
-        for fault in (*flag_faults(flags, change.expected), *later_values(literal, change.expected)):
+        for fault in (*flag_faults(flags, change.expected), *too_new_value_faults(literal, change.expected)):
             faults[fault].append(name)
         for flag in unrecognized_flags(flags, change.expected):
             unknown[flag].append(name)

@@ -8,8 +8,8 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple
 
-from nornir_etcd.deployment.modes import reader_of
-from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_form
+from nornir_etcd.deployment.modes import mode_of_definition
+from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_syntax
 from nornir_etcd.etcd.urls import METRICS_PORT
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.definition import command_flags
@@ -17,7 +17,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment import images, releases
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan, Step, Waves
 from nornir_etcd.plan.upgrade.policy import Verdict
 
@@ -37,7 +37,7 @@ class Rehearsal(NamedTuple):
     mode: Literal["first", "only", "skip"] = "first"
 
 
-def plan_alone(desired: Desired, state: ClusterState, verdict: Verdict) -> Plan:
+def plan_rehearsal_only(desired: DesiredState, state: ClusterState, verdict: Verdict) -> Plan:
     """Plan only the rehearsal, even if the members already run the release."""
     if verdict.refusals:
         return Plan(refusals=verdict.refusals)
@@ -54,10 +54,12 @@ def plan_alone(desired: Desired, state: ClusterState, verdict: Verdict) -> Plan:
             )
         )
     steps = tuple(_step(desired, member.name, Action.REHEARSE_UPGRADE) for member in state.on(desired.scope))
-    return Plan(tuple(filter(None, (images.pulls(state, desired.scope), steps))), notes=verdict.warnings)
+    return Plan(tuple(filter(None, (images.pull_steps(state, desired.scope), steps))), notes=verdict.warnings)
 
 
-def rehearsed(desired: Desired, clients: Waves, changes: Sequence[tuple[Step, ...]]) -> Iterator[tuple[Step, ...]]:
+def with_rehearsals(
+    desired: DesiredState, clients: Waves, changes: Sequence[tuple[Step, ...]]
+) -> Iterator[tuple[Step, ...]]:
     """Yield the waves of an upgrade with rehearsals: on all members first, and again just before each member's turn.
 
     Args:
@@ -77,7 +79,7 @@ def rehearsed(desired: Desired, clients: Waves, changes: Sequence[tuple[Step, ..
         yield wave
 
 
-def _step(desired: Desired, host: str, action: Action) -> Step:
+def _step(desired: DesiredState, host: str, action: Action) -> Step:
     version = desired.cluster.member(host).settings.etcd_version
     when = "a copy of its data" if action is Action.REHEARSE_UPGRADE else "a new copy, with the latest writes"
     return Step(host, action, f"checks that {version} starts on {when}")
@@ -92,8 +94,8 @@ def flags_for_copy(definition: str, version: Version, folder: str) -> list[str]:
         folder: the data directory of the copy.
     """
     flags = command_flags(definition)
-    flags = flags | {name: "true" for name, value in flags.items() if not value and value_form(name) is BOOLEAN}
-    strict = reader_of(definition).strict_flags(definition)
+    flags = flags | {name: "true" for name, value in flags.items() if not value and value_syntax(name) is BOOLEAN}
+    strict = mode_of_definition(definition).strict_flags(definition)
     flags = {name: value for name, value in flags.items() if name in strict or knows_flag(version, name)}
     plain_value = r"[^/$][^$]*"  # A plain value is not empty, is not a path, and contains no variable.
     kept = {name: value for name, value in flags.items() if re.fullmatch(plain_value, value)}

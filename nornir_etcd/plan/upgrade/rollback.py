@@ -12,10 +12,10 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.quorum import margin_without
-from nornir_etcd.plan.start.rules import forced_cluster
+from nornir_etcd.plan.start.rules import force_new_cluster_fault
 from nornir_etcd.plan.step import Step
-from nornir_etcd.plan.upgrade.planner import OF_THIS_UPGRADE, has_arrived
-from nornir_etcd.plan.upgrade.policy import may_go_back
+from nornir_etcd.plan.upgrade.planner import UPGRADE_WINDOW, is_upgraded
+from nornir_etcd.plan.upgrade.policy import rollback_refusal
 from nornir_etcd.unknown import Unknown
 
 
@@ -36,7 +36,7 @@ def undo_definition(state: ClusterState, definitions: Mapping[str, str], host: s
     if without_ca_fingerprint(previous) == without_ca_fingerprint(present):
         return f"not rolled back, since only the trusted CAs differ in its {member.deploy_mode.noun}; see its log"
     # A manifest that was replaced more than a day ago belongs to an earlier change.
-    recent = member.was_replaced and member.host.clock - member.definition_mtime <= OF_THIS_UPGRADE.total_seconds()
+    recent = member.was_replaced and member.host.clock - member.definition_mtime <= UPGRADE_WINDOW.total_seconds()
     if not recent or not _may_rollback_help(previous, present):
         why = f"{paths.former} holds no usable {member.deploy_mode.noun} that was replaced within the last day"
         return f"not rolled back, since {why}; see etcd's log"
@@ -55,7 +55,7 @@ def undo_definition(state: ClusterState, definitions: Mapping[str, str], host: s
     return Step(host, Action.ROLL_BACK_MEMBER, f"{failed} {paths.former}", margin=margin, diff=diff)
 
 
-def by_hand(state: ClusterState, hosts: Collection[str]) -> str:
+def manual_rollback_advice(state: ClusterState, hosts: Collection[str]) -> str:
     """Return how an operator can undo the changes on `hosts` by hand; empty if that is no longer possible."""
     members = [
         member
@@ -77,7 +77,7 @@ def _why_no_rollback(member: MemberState, state: ClusterState, expected: str) ->
         return f"not rolled back, since the host does not answer: {member.host.error.reason}; {again}"
     if image_of(member.definition or "") != image_of(expected):
         return f"nothing to roll back: {member.paths.definition} does not have the new release"
-    if has_arrived(member, state):
+    if is_upgraded(member, state):
         if not starts_alike(without_ca_fingerprint(member.definition or ""), without_ca_fingerprint(expected)):
             return "nothing to roll back: its files were not replaced, and it still answers"
         return f"not rolled back, since it now answers as expected; {again}"
@@ -98,7 +98,7 @@ def _why_outdated(member: MemberState, state: ClusterState) -> str:
     url = command_flags(previous).get("initial-advertise-peer-urls", "")
     if entry is not None and url and not set(map(normal_url, urls_in(url))) & set(entry.peer_urls):
         return f"the member is now at {', '.join(entry.peer_urls)}, and the former {member.deploy_mode.noun} has {url}"
-    if forced := forced_cluster(member, state, previous):
+    if forced := force_new_cluster_fault(member, state, previous):
         return f"with the former {member.deploy_mode.noun}, {forced.reason}"
     if member.has_other_data(previous):
         return f"its data is in {member.paths.data}, and the former {member.deploy_mode.noun} starts etcd on other data"
@@ -106,7 +106,7 @@ def _why_outdated(member: MemberState, state: ClusterState) -> str:
     to = _release_in(previous)
     if from_ is None or to is None:
         return ""  # Both definitions have the same image: see `_may_rollback_help`.
-    refusal = may_go_back(from_, to, still_on_old=_keeps_protocol(state, to))
+    refusal = rollback_refusal(from_, to, still_on_old=_keeps_protocol(state, to))
     return str(refusal) if refusal else ""
 
 

@@ -8,7 +8,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.settings.addresses import image_tag, tag_like
+from nornir_etcd.settings.addresses import image_tag, tag_for_release
 from nornir_etcd.unknown import Unknown
 
 
@@ -31,7 +31,7 @@ def with_running_tags(cluster: Cluster, observation: ClusterObservation) -> Clus
         return cluster
     # The running tags differ if an upgrade was interrupted.
     newest = max(map(image_tag, running), key=lambda tag: version_or_none(tag) or ())
-    tag = tag_like(version.removeprefix("v"), newest) or version
+    tag = tag_for_release(version.removeprefix("v"), newest) or version
     retagged = []
     for member in cluster.members:
         image = f"{member.settings.etcd_image.rpartition(':')[0]}:{tag}"

@@ -7,7 +7,7 @@ from typing import Annotated
 from pydantic import Field
 
 from nornir_etcd.report.part import Part, Time
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 
 class Severity(str, Enum):
@@ -72,4 +72,4 @@ class Finding(Part):
         return self.evidence.get("host", "") if self.code == "cluster.alarm" else ""
 
     def __repr__(self) -> str:
-        return harmless(f"<Finding {self.severity} {self.code} {self.subject}: {self.message}>")
+        return escape_controls(f"<Finding {self.severity} {self.code} {self.subject}: {self.message}>")

@@ -12,9 +12,9 @@ TASK = "task"
 """The action of a step that ran a user's task. Its reason is the task's name or command."""
 REBOOT = "reboot"
 """The action of a step that rebooted a host."""
-PROVE_BACKUP = "prove-backup"
+TEST_RESTORE_ACTION = "prove-backup"
 """The action of a step that restored a backup into a temporary etcd."""
-TITLE_LENGTH = 60
+MAX_TITLE_CHARACTERS = 60
 
 
 class StepStatus(str, Enum):
@@ -60,7 +60,7 @@ class StepReport(Part):
         if self.action != TASK:
             return self.action
         name = " ".join(self.reason.split())
-        return f"{TASK} {name if len(name) <= TITLE_LENGTH else f'{name[: TITLE_LENGTH - 3]}...'}"
+        return f"{TASK} {name if len(name) <= MAX_TITLE_CHARACTERS else f'{name[: MAX_TITLE_CHARACTERS - 3]}...'}"
 
     @property
     def state(self) -> str:

@@ -8,13 +8,13 @@ from rich.cells import cell_len
 from rich.console import Console, ConsoleOptions, RenderableType, RenderResult
 from rich.text import Text
 
-from nornir_etcd.report.commands import SHELL_WORD, WIDTH
+from nornir_etcd.report.commands import SHELL_WORD, WRAP_COLUMNS
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.layout import STYLES, Indented
 from nornir_etcd.report.undelete.attention import attention_phrase
 from nornir_etcd.report.undelete.outline import Batch, Detail, Group, attention_groups, other_groups
 from nornir_etcd.report.wrapping import PHRASE, Wrapped
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 _NAME = rf"and \d+ more$|{SHELL_WORD}"
 
@@ -25,20 +25,20 @@ def object_blocks(cluster: ClusterData, detail: Detail) -> list[list[RenderableT
     return [*_attention_blocks(cluster, detail), _notes(cluster), *other_blocks]
 
 
-def question_text(cluster: ClusterData, question: str, width: int = WIDTH) -> str:
+def question_text(cluster: ClusterData, question: str, width: int = WRAP_COLUMNS) -> str:
     """Return the plan with the question below it. Notes and counts come last, so that they stay on the screen."""
     planned = [list(_group_lines(group)) for group in other_groups(cluster, "short") if group.label == "planned"]
     phrase = attention_phrase(cluster)
     last = [_sentence(line) for line in (phrase and f"{phrase} (see above)", question) if line]
     text = io.StringIO()
-    console = Console(file=text, width=min(width, WIDTH), height=25, color_system=None, force_jupyter=False)
+    console = Console(file=text, width=min(width, WRAP_COLUMNS), height=25, color_system=None, force_jupyter=False)
     for block in filter(None, (*_attention_blocks(cluster, "short"), *planned, _notes(cluster), last)):
         console.print(*block, Text(), crop=False)
     return "\n".join(line.rstrip() for line in text.getvalue().rstrip().split("\n"))
 
 
 def _sentence(text: str) -> RenderableType:
-    return Wrapped(Text(harmless(text.replace("\n", " ").replace("\t", " "))))
+    return Wrapped(Text(escape_controls(text.replace("\n", " ").replace("\t", " "))))
 
 
 def _notes(cluster: ClusterData) -> list[RenderableType]:

@@ -17,24 +17,24 @@ from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.undelete.attention import LABELS, attention_label
-from nornir_etcd.report.undelete.times import deleted_together, deletion_epoch, origin
-from nornir_etcd.util.escape import harmless, printable
+from nornir_etcd.report.undelete.times import deletion_batches, deletion_epoch, origin_phrases
+from nornir_etcd.util.escape import escape_controls, printable
 
 Detail = Literal["short", "plan", "all"]
 """How many objects are named: `short` names a few, `plan` each object that would come back, and `all` every object."""
 
-MAX_ATTENTION = 200
+MAX_ATTENTION_OBJECTS = 200
 """The approximate limit of objects that are named for each attention label."""
 MAX_NAMES = 20
 """The most names in a line of deleted objects. It also limits the differences and other states of an object."""
-FEW_NAMES = 3
+MAX_ROUTINE_NAMES = 3
 """The most names in a line of routine objects, such as objects that came back without a remark."""
 
 _STATES = ("planned", "created", "written", "deleted", "left-out", "exists")
 _Value = TypeVar("_Value")
 
 
-class Line(NamedTuple):
+class ResourceLine(NamedTuple):
     """One line of the outline: the objects of one resource that have the same differences.
 
     Names and differences are quoted as for a shell, and may end with "and 3 more".
@@ -50,11 +50,11 @@ class Batch(NamedTuple):
     """Objects that were deleted together. `facts` name their namespace, time of deletion, and source of content."""
 
     facts: list[str]
-    lines: list[Line]
+    lines: list[ResourceLine]
     other_states: list[list[str]]
 
 
-class Case(NamedTuple):
+class RemedyCase(NamedTuple):
     """Objects with the same remedy. `remedy` is empty if they have none, or if a following group shows it."""
 
     batches: list[Batch]
@@ -67,7 +67,7 @@ class Group(NamedTuple):
     label: str
     severity: str
     title: str
-    cases: list[Case]
+    cases: list[RemedyCase]
 
 
 def attention_groups(cluster: ClusterData, detail: Detail) -> list[list[Group]]:
@@ -109,15 +109,15 @@ def _state_and_reason(row: ObjectReport) -> Hashable:
 
 
 def _sample(rows: list[ObjectReport]) -> list[ObjectReport]:
-    """Return about `MAX_ATTENTION` objects, taken from each reason and remedy in turn, so that rare cases show."""
-    if len(rows) <= MAX_ATTENTION:
+    """Return about `MAX_ATTENTION_OBJECTS` objects, taken from each reason and remedy in turn, so that rare cases show."""
+    if len(rows) <= MAX_ATTENTION_OBJECTS:
         return rows
     reasons = [_group_by(alike, lambda row: row.remedy) for alike in _group_by(rows, _state_and_reason)]
     cases = [case for case in chain.from_iterable(zip_longest(*reasons)) if case]
-    share = max(MAX_NAMES, MAX_ATTENTION // len(cases))
+    share = max(MAX_NAMES, MAX_ATTENTION_OBJECTS // len(cases))
     sample: list[ObjectReport] = []
     for case in cases:
-        if len(sample) < MAX_ATTENTION:
+        if len(sample) < MAX_ATTENTION_OBJECTS:
             sample += case[:share]
     return sample
 
@@ -141,10 +141,10 @@ def _build_group(rows: list[ObjectReport], total: int, detail: Detail) -> Group:
     if label == "to check":
         title += f" ({first.state})"
     if first.reason:
-        title += f": {harmless(' '.join(first.reason.split()))}"
+        title += f": {escape_controls(' '.join(first.reason.split()))}"
     same_remedies = _group_by(rows, lambda row: row.remedy)
     cases = [
-        Case(
+        RemedyCase(
             list(_batches(chain.from_iterable(similar), detail)),
             _merge_remedies([alike[0].remedy for alike in similar]),
         )
@@ -187,17 +187,17 @@ def _batch_key(row: ObjectReport) -> Hashable:
 
 def _batches(rows: Iterable[ObjectReport], detail: Detail) -> Iterator[Batch]:
     """Group objects into batches, and yield the newest deletion first, because it is most likely the accident."""
-    batches = [batch for alike in _group_by(rows, _batch_key) for batch in deleted_together(alike)]
+    batches = [batch for alike in _group_by(rows, _batch_key) for batch in deletion_batches(alike)]
     limit = None if detail == "all" else MAX_NAMES
     for batch in sorted(batches, key=lambda batch: (-deletion_epoch(batch[0]), _namespace(batch[0]))):
         batch.sort(key=lambda row: (row.resource != "namespaces", row.resource, row.name))
         first = batch[0]
         place = f"in {_quote_name(_namespace(first))}" if _namespace(first) else "cluster-wide"
-        deletion, content = origin(batch)
+        deletion, content = origin_phrases(batch)
         if first.state == "exists" and not deletion_epoch(first):  # The object may never have been deleted.
             deletion = ""
         lines = [
-            Line(
+            ResourceLine(
                 _quote_name(alike[0].resource),
                 len(alike),
                 _name_list([row.name for row in alike], _name_limit(first, detail)),
@@ -206,7 +206,7 @@ def _batches(rows: Iterable[ObjectReport], detail: Detail) -> Iterator[Batch]:
             for alike in _group_by(batch, lambda row: (row.resource, *row.differences))
         ]
         states = list(zip(*(row.other_states for row in batch), strict=True))
-        other_states = [_facts("other state", *origin(alike)) for alike in states[:limit]]
+        other_states = [_facts("other state", *origin_phrases(alike)) for alike in states[:limit]]
         if len(other_states) < len(states):
             other_states.append([f"and {plural(len(states) - len(other_states), 'more state')}"])
         yield Batch(_facts(place, deletion, content), lines, other_states)
@@ -216,7 +216,7 @@ def _name_limit(row: ObjectReport, detail: Detail) -> int | None:
     if detail == "all" or attention_label(row) or (detail == "plan" and row.state == "planned"):
         return None
     is_routine = row.state == "left-out" and detail == "short"
-    return MAX_NAMES if row.state == "deleted" or (row.reason and not is_routine) else FEW_NAMES
+    return MAX_NAMES if row.state == "deleted" or (row.reason and not is_routine) else MAX_ROUTINE_NAMES
 
 
 def _facts(*phrases: str) -> list[str]:

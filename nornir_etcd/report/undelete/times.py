@@ -12,7 +12,7 @@ def in_utc(when: datetime) -> datetime:
     return when.astimezone(timezone.utc) if when.tzinfo else when.replace(tzinfo=timezone.utc)
 
 
-def deleted_together(rows: Iterable[ObjectReport]) -> Iterator[list[ObjectReport]]:
+def deletion_batches(rows: Iterable[ObjectReport]) -> Iterator[list[ObjectReport]]:
     """Yield batches of objects deleted within one minute, the newest first. Deleting a namespace takes seconds."""
     batch: list[ObjectReport] = []
     for row in sorted(rows, key=deletion_epoch, reverse=True):
@@ -30,7 +30,7 @@ def deletion_epoch(row: ObjectReport) -> float:
     return epoch(when) if when else 0
 
 
-def origin(states: Sequence[ObjectReport | FormerState]) -> tuple[str, str]:
+def origin_phrases(states: Sequence[ObjectReport | FormerState]) -> tuple[str, str]:
     """Return two phrases for objects from one source: when they were deleted, and where their content is from."""
     deleted = _sorted_utc_times(state.deleted_at for state in states)
     before = _sorted_utc_times(state.deleted_before for state in states if isinstance(state, ObjectReport))

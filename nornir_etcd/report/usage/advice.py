@@ -8,11 +8,11 @@ from nornir_etcd.report.usage.clients import client_advice
 from nornir_etcd.report.usage.encryption import encryption_advice
 from nornir_etcd.report.usage.model import OTHER, ResourceUsage, UsageReport
 
-FIRST = 3
+TOP_RESOURCES = 3
 """The number of largest resources that get advice, and that the usage summary names."""
-LARGE = 32 * 1024 * 1024
+LARGE_BYTES = 32 * 1024 * 1024
 """The size below which a resource needs no advice: 1.6 % of etcd's default quota."""
-LOOP = 100
+WRITE_LOOP_REVISIONS = 100
 """The number of revisions that suggests a write loop: one every 3 s between two compactions by an API server."""
 KEY_SHARE_DIVISOR = 20
 """Advice names a key if it takes at least 1/20 of the space of its resource's previous revisions."""
@@ -25,19 +25,20 @@ _NAME = "[a-z0-9][a-z0-9.-]*"
 def with_advice(usage: UsageReport) -> UsageReport:
     """Return the report with advice: for large resources, many leases or watchers, and Secrets in plain text."""
     advised = [
-        resource.model_copy(update={"advice": list(_advice(resource, usage))}) for resource in usage.resources[:FIRST]
+        resource.model_copy(update={"advice": list(_advice(resource, usage))})
+        for resource in usage.resources[:TOP_RESOURCES]
     ]
-    resources = [*advised, *usage.resources[FIRST:]]
+    resources = [*advised, *usage.resources[TOP_RESOURCES:]]
     advice = [*client_advice(usage), *encryption_advice(usage.encryption or ())]
     return usage.model_copy(update={"resources": resources, "advice": advice})
 
 
 def _advice(resource: ResourceUsage, usage: UsageReport) -> Iterator[str]:
-    if resource.total_size < LARGE or resource.name == OTHER:
+    if resource.total_size < LARGE_BYTES or resource.name == OTHER:
         return
-    if resource.former_size >= min(LARGE, resource.size):
+    if resource.former_size >= min(LARGE_BYTES, resource.size):
         yield _revision_advice(resource, usage)
-    if resource.size >= min(LARGE, resource.former_size):
+    if resource.size >= min(LARGE_BYTES, resource.former_size):
         yield _object_advice(resource, usage) + _cluster_hint(resource, usage)
 
 
@@ -46,7 +47,11 @@ def _revision_advice(resource: ResourceUsage, usage: UsageReport) -> str:
     if not usage.compact_revision:
         compaction = f"etcd was never compacted: {compaction}"
     key = resource.busiest
-    if key is None or key.revisions < LOOP or key.former_size * KEY_SHARE_DIVISOR < resource.former_size:
+    if (
+        key is None
+        or key.revisions < WRITE_LOOP_REVISIONS
+        or key.former_size * KEY_SHARE_DIVISOR < resource.former_size
+    ):
         return f"former revisions stay until etcd is compacted; {compaction}"
     loop = f"{key.key} has {key.revisions:,} revisions: look for a client that writes it in a loop"
     if resource.kubectl_name:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from nornir_etcd.etcd.encryption import IDENTITY, KMS
 from nornir_etcd.etcd.encryption_counts import SECRETS, UNKNOWN, EncryptionCount
 
-NAMED_KEYS = 3
+MAX_NAMED_KEYS = 3
 """The most encryption keys that the sentence about Secrets names."""
 _WRITE_AGAIN = "`kubectl get secrets -A -o json | kubectl replace -f -`"
 """The command that writes all Secrets again, so that they are encrypted.
@@ -24,7 +24,7 @@ def secrets_text(counts: Sequence[EncryptionCount] | None) -> str:
             plain += row.count
         elif row.resource == SECRETS:
             sums[_key_name(row)] += row.count
-    named = sums.most_common(NAMED_KEYS)
+    named = sums.most_common(MAX_NAMED_KEYS)
     unnamed = sums.total() - sum(count for _, count in named)
     parts = [
         *((f"with {name}", count) for name, count in named),

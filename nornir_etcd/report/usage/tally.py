@@ -6,16 +6,16 @@ from heapq import heappush, heappushpop
 from typing import Any
 
 from nornir_etcd.etcd.encryption_counts import SECRETS, EncryptionTally
-from nornir_etcd.etcd.keys import HELM, TOP, Place, StoredKey, key_text, place_of
+from nornir_etcd.etcd.keys import HELM_SECRET_PREFIX, TOP_LEVEL, KeyLocation, StoredKey, key_text, locate_key
 from nornir_etcd.etcd.prefixes import DEFAULT_PREFIXES, Prefixes
 from nornir_etcd.etcd.resources import kubectl_name
 from nornir_etcd.report.usage.model import OTHER, KeyUsage, ResourceUsage, Share, UsageReport
 
-RESOURCES = 50
-NAMESPACES = 20
-KEYS = 20
+MAX_LISTED_RESOURCES = 50
+MAX_LISTED_NAMESPACES = 20
+MAX_LISTED_KEYS = 20
 """The numbers of resources, namespaces and keys that a report lists."""
-MOST_NAMESPACES = 10_000
+MAX_EXACT_NAMESPACES = 10_000
 """The number of namespaces up to which their totals are exact. Kubernetes supports this many."""
 _PREFIX_SEPARATOR = "\0"
 """The separator between resource and etcd prefix in a group's name. `key_text` never returns this character.
@@ -60,7 +60,7 @@ class _Sum:
         if name not in self.groups:
             if len(self.groups) > 2 * limit:
                 # These two groups are never finished: keys in no folder are sorted between the folders.
-                self.keep_largest(limit, spared=("", TOP))
+                self.keep_largest(limit, spared=("", TOP_LEVEL))
             self.groups[name] = _Sum()
         return self.groups[name]
 
@@ -86,7 +86,7 @@ class _Sum:
         return [Share(**group.fields(name)) for name, group in self.keep_largest(limit)]
 
 
-class Tally:
+class UsageTally:
     """Adds up the keys of a database by resource and namespace, and finds the largest and most revised keys.
 
     Args:
@@ -104,7 +104,7 @@ class Tally:
         self._largest: list[tuple[int, StoredKey]] = []
         self._most_revised: list[tuple[int, StoredKey]] = []
         folder = None
-        place = place_of(b"")
+        place = locate_key(b"")
         sums = _Sum()
         helm = None
         prefix = b""
@@ -116,9 +116,9 @@ class Tally:
                 self._add_folder(prefix, place, sums)
                 folder = key_folder
                 prefix = self._prefixes.prefix_of(folder)
-                place = place_of(key, prefix)
+                place = locate_key(key, prefix)
                 sums = _Sum()
-                helm = folder + HELM if place.resource == SECRETS else None
+                helm = folder + HELM_SECRET_PREFIX if place.resource == SECRETS else None
                 self._encryption.enter_folder(prefix, place)
             sums.count(stored)
             if size and header is not None:
@@ -131,16 +131,16 @@ class Tally:
                 revisions_to_beat = _push_top_key(self._most_revised, revisions, stored) or revisions_to_beat
         self._add_folder(prefix, place, sums)
 
-    def _add_folder(self, prefix: bytes, place: Place, sums: _Sum) -> None:
+    def _add_folder(self, prefix: bytes, place: KeyLocation, sums: _Sum) -> None:
         """Add the totals of one folder of keys to its resource, its namespace and the grand total."""
         if not sums.size and not sums.former_size:
             return
         name = f"{place.resource}{_PREFIX_SEPARATOR}{prefix.hex()}" if place.is_kubernetes else place.resource
-        resource = self._total.group(name, RESOURCES)
-        for group in (self._total, resource, resource.group(place.namespace, NAMESPACES)):
+        resource = self._total.group(name, MAX_LISTED_RESOURCES)
+        for group in (self._total, resource, resource.group(place.namespace, MAX_LISTED_NAMESPACES)):
             group.add(sums)
         if place.is_kubernetes and place.namespace:
-            self._namespaces.group(place.namespace, MOST_NAMESPACES).add(sums)
+            self._namespaces.group(place.namespace, MAX_EXACT_NAMESPACES).add(sums)
 
     def report(self, **source: Any) -> UsageReport:
         """Return the totals as a usage report, without advice.
@@ -148,12 +148,12 @@ class Tally:
         Args:
             source: the fields of the report that describe what was read.
         """
-        groups = self._total.keep_largest(RESOURCES)
+        groups = self._total.keep_largest(MAX_LISTED_RESOURCES)
         names = self._name_fields([group for group, _ in groups])
         resources = [
             ResourceUsage(
                 **sums.fields("") | names[group],
-                namespaces=sums.shares(NAMESPACES),
+                namespaces=sums.shares(MAX_LISTED_NAMESPACES),
                 busiest=_key_usage(sums.busiest) if sums.former_size else None,
             )
             for group, sums in groups
@@ -162,7 +162,7 @@ class Tally:
             total=Share(**self._total.fields("all")),
             helm=Share(**self._helm.fields("Helm")),
             resources=resources,
-            namespaces=self._namespaces.shares(NAMESPACES),
+            namespaces=self._namespaces.shares(MAX_LISTED_NAMESPACES),
             largest=_top_keys(self._largest),
             most_revised=_top_keys(self._most_revised),
             encryption=list(self._encryption.rows()),
@@ -197,8 +197,8 @@ class Tally:
 
 def _push_top_key(heap: list[tuple[int, StoredKey]], figure: int, stored: StoredKey) -> int:
     """Push a key onto a heap of the top keys. Return the figure that the next key must exceed, or 0 if any fits."""
-    (heappush if len(heap) < KEYS else heappushpop)(heap, (figure, stored))
-    return heap[0][0] if len(heap) == KEYS else 0
+    (heappush if len(heap) < MAX_LISTED_KEYS else heappushpop)(heap, (figure, stored))
+    return heap[0][0] if len(heap) == MAX_LISTED_KEYS else 0
 
 
 def _top_keys(heap: list[tuple[int, StoredKey]]) -> list[KeyUsage]:

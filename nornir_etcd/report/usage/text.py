@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from nornir_etcd.report.figures import moment, size
-from nornir_etcd.report.usage.advice import FIRST, LARGE
+from nornir_etcd.report.usage.advice import LARGE_BYTES, TOP_RESOURCES
 from nornir_etcd.report.usage.clients import MANY_LEASES, MANY_WATCHERS, lease_text
 from nornir_etcd.report.usage.encryption import encryption_rows
 from nornir_etcd.report.usage.model import OTHER, KeyUsage, MemberUsage, Share, UsageReport
@@ -43,7 +43,9 @@ def usage_sentence(usage: UsageReport) -> str:
     """Return the usage in one line: events 1.20 GiB (61 %), secrets 400 MiB (20 %); former revisions take 300 MiB."""
     total = usage.total
     by_size = sorted((resource for resource in usage.resources if resource.size), key=lambda resource: -resource.size)
-    named = (f"{part.name} {size(part.size)} ({percent(part.size, total.total_size)})" for part in by_size[:FIRST])
+    named = (
+        f"{part.name} {size(part.size)} ({percent(part.size, total.total_size)})" for part in by_size[:TOP_RESOURCES]
+    )
     present = ", ".join(named) or "no keys"
     parts = [present]
     if total.former_size * 100 > total.total_size:
@@ -53,7 +55,7 @@ def usage_sentence(usage: UsageReport) -> str:
             is_one_key = most_revised.busiest.former_size * 2 > total.former_size
             former += f", mostly of {most_revised.busiest.key if is_one_key else most_revised.name}"
         parts = [present, former] if total.former_size <= total.size else [former, present]
-    if (unseen := (usage.db_size_in_use or 0) - total.total_size) > max(LARGE, total.total_size):
+    if (unseen := (usage.db_size_in_use or 0) - total.total_size) > max(LARGE_BYTES, total.total_size):
         parts.append(f"about {size(unseen)} more is in use, by deleted keys or partly filled pages")
     if (usage.lease_count or 0) >= MANY_LEASES:
         parts.append(lease_text(usage))
@@ -141,7 +143,7 @@ def _share_section(heading: str, shares: Sequence[Share], usage: UsageReport) ->
             f"{share.key_count:,}",
             size(share.size),
             f"{share.former_revisions:,}",
-            former(share, usage),
+            previous_size_text(share, usage),
             percent(share.total_size, usage.total.total_size),
             *(["unknown" if share.added_keys is None else growth(share) or "-"] if usage.since else []),
         ]
@@ -153,12 +155,13 @@ def _share_section(heading: str, shares: Sequence[Share], usage: UsageReport) ->
 
 def _key_section(heading: str, keys: Sequence[KeyUsage], usage: UsageReport) -> Section:
     rows = [
-        [key.key, size(key.size) if key.size else "deleted", f"{key.revisions:,}", former(key, usage)] for key in keys
+        [key.key, size(key.size) if key.size else "deleted", f"{key.revisions:,}", previous_size_text(key, usage)]
+        for key in keys
     ]
     return Section(heading.capitalize(), [heading, "size", "revisions", "former size"], rows)
 
 
-def former(part: Share | KeyUsage, usage: UsageReport) -> str:
+def previous_size_text(part: Share | KeyUsage, usage: UsageReport) -> str:
     """Return the size of previous revisions as a table cell: with ~ if it is estimated, and - if there are none."""
     return f"{'~' if usage.live else ''}{size(part.former_size)}" if part.former_size else "-"
 

@@ -11,12 +11,12 @@ WIDTH = 1200
 HEIGHT = 520
 COLOURS = 9
 LINE = 17
-LETTER = 7.4
+LETTER_PIXELS = 7.4
 MARGIN = 7
-GAP = 2
+GAP_PIXELS = 2
 """In pixels: a line's height, a letter's average width, the margin before a text, and the gap around a resource."""
-HEADING = 26
-LEAST_LETTERS = 6
+HEADING_PIXELS = 26
+MIN_LETTERS = 6
 
 
 class Box(NamedTuple):
@@ -46,7 +46,7 @@ class Tile(NamedTuple):
     former: float
 
 
-def squarified(sizes: Sequence[int], box: Box) -> list[Box]:
+def squarify(sizes: Sequence[int], box: Box) -> list[Box]:
     """Divide a box into rectangles whose areas match `sizes`, each as square as possible.
 
     The algorithm is from Bruls, Huizing and van Wijk, "Squarified Treemaps".
@@ -88,23 +88,28 @@ def _worst_aspect_ratio(row: Sequence[int], shape: float) -> float:
 def treemap(usage: UsageReport) -> Iterator[Tile]:
     """Yield the tile of each resource, followed by the tiles of the namespaces that are drawn on it."""
     resources = [resource for resource in usage.resources if resource.total_size]
-    boxes = squarified([resource.total_size for resource in resources], Box(0, 0, WIDTH, HEIGHT))
+    boxes = squarify([resource.total_size for resource in resources], Box(0, 0, WIDTH, HEIGHT))
     for number, (resource, (x, y, width, height)) in enumerate(zip(resources, boxes, strict=True)):
-        if min(width, height) <= 2 * GAP:
+        if min(width, height) <= 2 * GAP_PIXELS:
             continue
-        box = Box(x + GAP, y + GAP, width - 2 * GAP, height - 2 * GAP)
+        box = Box(x + GAP_PIXELS, y + GAP_PIXELS, width - 2 * GAP_PIXELS, height - 2 * GAP_PIXELS)
         colour = "rest" if resource.name == OTHER else f"colour-{number % COLOURS}"
         shares = [share for share in resource.namespaces if share.total_size]
         tile = _tile(resource, resource.name, box, f"resource {colour}", usage)
-        if not any(share.name for share in shares) or min(box.width, box.height) < 2 * HEADING:
+        if not any(share.name for share in shares) or min(box.width, box.height) < 2 * HEADING_PIXELS:
             yield tile
             continue
         figures = f"{_size_text(resource, usage)} · {percent(resource.total_size, usage.total.total_size)}"
         headings = (f"{resource.name} · {figures}", f"{resource.name} · {_size_text(resource, usage)}")
         heading = next((text for text in headings if _fit_lines([text], box) == [text]), resource.name)
         yield tile._replace(lines=_fit_lines([heading], box), former=0)
-        inside = Box(box.x + GAP, box.y + HEADING, box.width - 2 * GAP, box.height - HEADING - GAP)
-        for share, part in zip(shares, squarified([share.total_size for share in shares], inside), strict=True):
+        inside = Box(
+            box.x + GAP_PIXELS,
+            box.y + HEADING_PIXELS,
+            box.width - 2 * GAP_PIXELS,
+            box.height - HEADING_PIXELS - GAP_PIXELS,
+        )
+        for share, part in zip(shares, squarify([share.total_size for share in shares], inside), strict=True):
             name = f"{resource.name} in {share.name}" if share.name else f"{resource.name} without a namespace"
             yield _tile(share, name, part, f"namespace {colour}", usage)
 
@@ -125,9 +130,9 @@ def _size_text(share: Share, usage: UsageReport) -> str:
 
 def _fit_lines(lines: Sequence[str], box: Box) -> list[str]:
     """Return the lines that fit into a box. The first line is shortened if needed; other long lines are dropped."""
-    letters = int((box.width - 1.5 * MARGIN) / LETTER)
+    letters = int((box.width - 1.5 * MARGIN) / LETTER_PIXELS)
     rows = int((box.height - MARGIN) / LINE)
     first = lines[0] if len(lines[0]) <= letters else f"{lines[0][: letters - 1]}…"
-    if letters < min(LEAST_LETTERS, len(lines[0])) or rows < 1:
+    if letters < min(MIN_LETTERS, len(lines[0])) or rows < 1:
         return []
     return [first, *(line for line in lines[1:rows] if len(line) <= letters)]

@@ -6,12 +6,17 @@ from nornir_etcd.checks.deployment import apiserver
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
-from nornir_etcd.plan.apiserver.planner import KubeadmConfig, plan_apiservers, stopping_apiservers, with_kubeadm_servers
-from nornir_etcd.plan.data.backup import backed_up
-from nornir_etcd.plan.instructions.deployment import change_apiservers
+from nornir_etcd.plan.apiserver.planner import (
+    KubeadmConfig,
+    apiserver_downtime_warning,
+    plan_apiservers,
+    with_kubeadm_servers,
+)
+from nornir_etcd.plan.data.backup import with_backup_first
+from nornir_etcd.plan.instructions.deployment import apiserver_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_servers
+from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_servers
 
 
 def apiservers_command(*, update_kubeadm_config: bool) -> Command:
@@ -20,16 +25,16 @@ def apiservers_command(*, update_kubeadm_config: bool) -> Command:
         "apiservers",
         inputs=(EndpointOptions(all_members=True), KubeadmConfig(gets_servers=update_kubeadm_config)),
         deep="never",
-        reads=(backups_of_others, kubeadm_servers),
-        plans=Planner(plan_apiservers, completes=(with_kubeadm_servers, backed_up)),
+        reads=(read_backups_if_unmanaged, read_kubeadm_servers),
+        plans=Planner(plan_apiservers, completes=(with_kubeadm_servers, with_backup_first)),
         checks=(apiserver.check,),
-        instead=change_apiservers,
+        instead=apiserver_instructions,
     )
 
 
 def offer_all_members(planned: Plan, situation: Situation) -> Situation:
     """Warn if API servers would stop with their only member, and offer to point them at all members first."""
-    notice = stopping_apiservers(planned, situation.state)
+    notice = apiserver_downtime_warning(planned, situation.state)
     if not notice:
         return situation
     offer = situation.run.options.confirmations.offer

@@ -4,12 +4,12 @@ from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.plan import guards
-from nornir_etcd.plan.data.backup import backed_up
+from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.desired import Renewal
-from nornir_etcd.plan.instructions.deployment import replace_certificates
+from nornir_etcd.plan.instructions.deployment import certificate_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_renewal
-from nornir_etcd.runbooks.commands.other_tools import backups_of_others
+from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 
 
 def certs_renew_command(*, within: int | None, force: bool) -> Command:
@@ -21,15 +21,15 @@ def certs_renew_command(*, within: int | None, force: bool) -> Command:
         "certs renew",
         inputs=(Renewal(within, force),),
         deep="never",
-        reads=(backups_of_others,),
+        reads=(read_backups_if_unmanaged,),
         plans=Planner(
             refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
             decides=plan_renewal,
-            completes=(backed_up,),
+            completes=(with_backup_first,),
             for_some_hosts="certs renew --hosts {}" + same_options,
         ),
         preflight=Preflight(access=None),  # If etcd denies access, new certificates may be the remedy.
         locks=Locks(respects_hold=False),
         checks=(served.check, authorities.check),
-        instead=replace_certificates,
+        instead=certificate_instructions,
     )

@@ -2,32 +2,37 @@
 
 from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.engine.command import Command
-from nornir_etcd.engine.preflight import Preflight, ready_to_start
+from nornir_etcd.engine.preflight import Preflight, check_ready_to_start
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig
-from nornir_etcd.plan.certificates.ca_rotation import Rotation
-from nornir_etcd.plan.data.backup import backed_up
+from nornir_etcd.plan.certificates.ca_rotation import RotationOptions
+from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_rotation
-from nornir_etcd.runbooks.commands.other_tools import backups_of_others
+from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 
 
 def certs_rotate_ca_command(*, clients_trust_new: bool, clients_use_new: bool, force: bool) -> Command:
     """Return the `Command` that describes `certs rotate-ca` with these arguments."""
     return Command(
         "certs rotate-ca",
-        inputs=(Rotation(clients_trust_new, clients_use_new, force), EndpointOptions(), KubeadmConfig(), Removal()),
+        inputs=(
+            RotationOptions(clients_trust_new, clients_use_new, force),
+            EndpointOptions(),
+            KubeadmConfig(),
+            Removal(),
+        ),
         deep="never",
-        reads=(backups_of_others,),
+        reads=(read_backups_if_unmanaged,),
         plans=Planner(
             resumes=guards.interrupted_restart,
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
             decides=plan_rotation,
-            completes=(guards.beside_other_tools, backed_up),
+            completes=(guards.with_other_tool_notes, with_backup_first),
             rounds=12,  # Each of the three phases changes certificates, members and API servers.
         ),
-        preflight=Preflight(checks=(ready_to_start,)),
+        preflight=Preflight(checks=(check_ready_to_start,)),
         checks=(served.check, authorities.check),
     )

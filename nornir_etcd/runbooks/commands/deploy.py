@@ -2,18 +2,18 @@
 
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
-from nornir_etcd.engine.preflight import Preflight, ready_to_start
+from nornir_etcd.engine.preflight import Preflight, check_ready_to_start
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
-from nornir_etcd.plan.data.backup import backed_up
+from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.deploy import plan_deploy
 from nornir_etcd.plan.deployment.metrics import with_kubeadm_metrics
-from nornir_etcd.plan.instructions.deployment import change_flags
+from nornir_etcd.plan.instructions.deployment import flag_instructions
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
 from nornir_etcd.runbooks.commands.apiservers import offer_all_members
-from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_metrics
+from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_metrics
 
 
 def deploy_command(*, update_kubeadm_config: bool) -> Command:
@@ -21,19 +21,19 @@ def deploy_command(*, update_kubeadm_config: bool) -> Command:
     return Command(
         "deploy",
         inputs=(KubeadmConfig(gets_metrics=update_kubeadm_config), EndpointOptions(), Removal()),
-        reads=(backups_of_others, kubeadm_metrics),
+        reads=(read_backups_if_unmanaged, read_kubeadm_metrics),
         plans=Planner(
             resumes=guards.interrupted_restart,
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
             decides=plan_deploy,
-            completes=(guards.beside_other_tools, with_kubeadm_servers, with_kubeadm_metrics, backed_up),
+            completes=(guards.with_other_tool_notes, with_kubeadm_servers, with_kubeadm_metrics, with_backup_first),
             for_some_hosts="deploy --hosts {}",
             rounds=MANY_ROUNDS,
         ),
-        preflight=Preflight(checks=(ready_to_start,)),
+        preflight=Preflight(checks=(check_ready_to_start,)),
         asks=(offer_all_members,),
         locks=Locks(),
         checks=SUBJECTS,
         notes=(apiserver_lines,),
-        instead=change_flags,
+        instead=flag_instructions,
     )

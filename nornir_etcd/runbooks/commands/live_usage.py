@@ -13,27 +13,27 @@ from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import nornir_of
 from nornir_etcd.engine.outcome import cluster_report
 from nornir_etcd.engine.reading import read_cluster
-from nornir_etcd.engine.situation import Progress, Situation
+from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd_client.lease import count_leases
 from nornir_etcd.etcd_client.route import Route, etcd_client
 from nornir_etcd.etcd_client.rpc import member_status
-from nornir_etcd.etcd_client.scan import Scan
+from nornir_etcd.etcd_client.scan import KeyScan
 from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, NornirEtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import ClusterState, hiding_refusal
+from nornir_etcd.model.state import ClusterState, denial_hiding_quorum
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.metrics import scrape
-from nornir_etcd.plan.data.backup import sender
+from nornir_etcd.plan.data.backup import snapshot_sender
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.clients import member_usage
 from nornir_etcd.report.usage.model import MemberUsage, UsageReport
-from nornir_etcd.report.usage.tally import Tally
-from nornir_etcd.ssh.tunnel import opened_tunnel
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.report.usage.tally import UsageTally
+from nornir_etcd.ssh.tunnel import existing_tunnel
+from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 
 PAGE_TIMEOUT_FACTOR = 10
 """The timeout for one page of keys, in multiples of etcd_timeout. The member may read large values from disk."""
@@ -43,14 +43,14 @@ def count_live(command: Command, nr: Nornir, inventory: Inventory, cluster: Clus
     """Count the keys of a running cluster, and return its report with the result or the error."""
     with nornir_of(command, nr, inventory, cluster, run) as limited:
         situation = read_cluster(command, limited, cluster, run, deep=False)
-        report = cluster_report(command, Progress(situation))
+        report = cluster_report(command, ClusterProgress(situation))
         try:
             return report.model_copy(update={"usage": _live_usage(situation)})
         except NornirEtcdError as error:
             return report.model_copy(update={"outcome": Outcome.FAILED, "error": str(error)})
 
 
-def counting_live(name: str) -> Command:
+def live_usage_command(name: str) -> Command:
     """Return the command that counts the keys of a running cluster."""
     return Command(name, deep="never", locks=None, sequence=count_live)
 
@@ -64,7 +64,7 @@ def _live_usage(situation: Situation) -> UsageReport:
         PkiError: the controller has no client certificate.
         RemoteError: the tunnel to the member cannot be opened.
     """
-    member = reading_member(situation.state, situation.run.scope)
+    member = member_to_read(situation.state, situation.run.scope)
     now = datetime.now(tz=timezone.utc)
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
     timeout = member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR
@@ -72,11 +72,11 @@ def _live_usage(situation: Situation) -> UsageReport:
     tell = progress_callback(situation.announce, member.name, status.db_size_in_use, situation.run.interrupted)
     # The members' memory is measured first, because reading the keys increases it.
     members = _member_usages(situation)
-    leases = maybe(lambda: count_leases(client, timeout=member.settings.etcd_timeout))
+    leases = read_or_unknown(lambda: count_leases(client, timeout=member.settings.etcd_timeout))
     lease_count, is_estimated = (None, False) if isinstance(leases, Unknown) else leases
-    scan = Scan(client, timeout=timeout, tell=tell)
+    scan = KeyScan(client, timeout=timeout, tell=tell)
     compact_revision = scan.compact_revision
-    usage = Tally(scan, scan.prefixes).report(
+    usage = UsageTally(scan, scan.prefixes).report(
         source=f"member {member.name}",
         live=True,
         taken_at=now,
@@ -96,8 +96,10 @@ def _member_usages(situation: Situation) -> list[MemberUsage]:
     """Read each member's number of watchers and memory use. Members that returned no status are not asked."""
 
     def read(task: Task) -> Maybe[Scrape]:
-        route = Route(task.host, task.nornir.config, situation.cluster.member(task.host.name), opened_tunnel(task.host))
-        return maybe(lambda: scrape(route))
+        route = Route(
+            task.host, task.nornir.config, situation.cluster.member(task.host.name), existing_tunnel(task.host)
+        )
+        return read_or_unknown(lambda: scrape(route))
 
     answering = [member.name for member in situation.state.members if member.status]
     scrapes = run_on_hosts(situation.nr, read, hosts=answering)
@@ -122,13 +124,13 @@ def progress_callback(
     return report_progress
 
 
-def reading_member(state: ClusterState, scope: frozenset[str]) -> MemberState:
+def member_to_read(state: ClusterState, scope: frozenset[str]) -> MemberState:
     """Return the member from which to read the keys. Without a quorum, any selected member that answers will do."""
     selected = state.on(scope)
     # The observation is not deep, so it shows missing permissions only if etcd has denied a key or the status.
-    if refusal := state.user_refusal or hiding_refusal(state):
+    if refusal := state.user_refusal or denial_hiding_quorum(state):
         raise EtcdRefused(refusal.fault.reason, host=state.name, remedy=refusal.fault.remedy)
-    if name := sender(state, scope) or next((member.name for member in selected if member.status), ""):
+    if name := snapshot_sender(state, scope) or next((member.name for member in selected if member.status), ""):
         return state.member(name)
     reasons = (member.endpoint.status.reason for member in selected if isinstance(member.endpoint.status, Unknown))
     problem = f"no member answers ({next(reasons, 'none is selected')})"

@@ -13,7 +13,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus, data, reachability
 from nornir_etcd.engine.command import Command, Locks, has_quorum
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.one_cluster import run_alone, run_command
+from nornir_etcd.engine.one_cluster import run_command, run_default_sequence
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.cluster import Cluster
@@ -23,17 +23,17 @@ from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.offline_tool import find_tool
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.compaction import is_crowded
+from nornir_etcd.plan.data.compaction import is_near_quota
 from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, plan_maintenance
 from nornir_etcd.plan.data.space import nospace_alarms
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.start.verdict import needed_trial
 from nornir_etcd.report.model import ClusterReport, Finding
 from nornir_etcd.report.usage.text import usage_sentence
-from nornir_etcd.runbooks.commands.live_usage import counting_live
-from nornir_etcd.runbooks.commands.move_leader import spread_leaders
-from nornir_etcd.runbooks.commands.other_tools import backups_of_others
-from nornir_etcd.runbooks.commands.saved_usage import counting_backup
+from nornir_etcd.runbooks.commands.live_usage import live_usage_command
+from nornir_etcd.runbooks.commands.move_leader import choose_leaders
+from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
+from nornir_etcd.runbooks.commands.saved_usage import backup_usage_command
 
 
 def maintain_command(*, accept_restart: bool) -> Command:
@@ -41,9 +41,9 @@ def maintain_command(*, accept_restart: bool) -> Command:
     return Command(
         "maintain",
         inputs=(Maintenance(accept_restart),),
-        surveys=spread_leaders,
+        surveys=choose_leaders,
         deep="always",
-        reads=(who_compacts, backups_of_others, how_members_start),
+        reads=(read_client_compaction, read_backups_if_unmanaged, read_offline_readiness),
         plans=Planner(plan_maintenance, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
         preflight=Preflight(without_tls=None),
         locks=Locks(etcd=accepts_writes),
@@ -52,13 +52,13 @@ def maintain_command(*, accept_restart: bool) -> Command:
     )
 
 
-def who_compacts(situation: Situation) -> Situation:
+def read_client_compaction(situation: Situation) -> Situation:
     """Read whether clients compact the cluster, if its database is near the quota."""
-    by_clients = is_crowded(situation.state) and is_compacted_by_clients(situation.nr, situation.state)
+    by_clients = is_near_quota(situation.state) and is_compacted_by_clients(situation.nr, situation.state)
     return situation.with_inputs(situation.desired.get(Maintenance)._replace(is_compacted_by_clients=by_clients))
 
 
-def how_members_start(situation: Situation) -> Situation:
+def read_offline_readiness(situation: Situation) -> Situation:
     """Look for the offline tool and run a trial start on each host whose member must stop to be defragmented.
 
     The plan, and so a dry run, can then show what prevents the defragmentation.
@@ -85,13 +85,13 @@ def run_maintenance(
     revisions. If there is no backup, or no key to decrypt it, the cluster's current keys are counted.
     """
     checks = tuple(partial(_check_after_maintenance, check) for check in command.checks)
-    report = run_alone(command._replace(checks=checks), nr, inventory, cluster, run)
+    report = run_default_sequence(command._replace(checks=checks), nr, inventory, cluster, run)
     was_full = any(step.action in (Action.COMPACT, Action.DISARM_NOSPACE) for step in report.plan)
     if not was_full or run.dry_run or run.interrupted():
         return report
-    sources = [(counting_live(command.name), "the database now has")]
+    sources = [(live_usage_command(command.name), "the database now has")]
     if report.backup:
-        sources.insert(0, (counting_backup(command.name, report.backup.id), "the database was filled by"))
+        sources.insert(0, (backup_usage_command(command.name, report.backup.id), "the database was filled by"))
     for counting, subject in sources:
         counted = run_command(counting, nr, inventory, cluster, run)
         if counted.usage:

@@ -4,8 +4,8 @@ from nornir.core import Nornir
 from nornir.core.inventory import Host
 
 from nornir_etcd.engine.inventory import clusters_in, host_names, whole_inventory
-from nornir_etcd.engine.isolation import isolated
-from nornir_etcd.etcd.log_entries import entries, folded
+from nornir_etcd.engine.isolation import isolated_nornir
+from nornir_etcd.etcd.log_entries import fold_repeats, parse_log
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.observe.cluster import run_on_hosts
@@ -30,7 +30,7 @@ class MemberLog(Table):
     def __init__(self, member: str, lines: list[str] | Unknown, last: int, reason: str = "") -> None:
         self.member = member
         self.lines, self.error = ([], lines.reason) if isinstance(lines, Unknown) else (lines, "")
-        messages = folded(entries(self.lines))[-last:]
+        messages = fold_repeats(parse_log(self.lines))[-last:]
         rows = [
             (entry.time, entry.level, count, entry.message, entry.error, entry.details) for entry, count in messages
         ]
@@ -68,7 +68,7 @@ def member_log(nr: Nornir, member: str | Host | Finding, *, last: int = 15) -> M
         names = [*peers, *itself] if member.code == "host.unreachable" else [*itself, *peers]
     failed = []
     for name in names:
-        with isolated(nr, [inventory.hosts[name]]) as alone:
+        with isolated_nornir(nr, [inventory.hosts[name]]) as alone:
             lines = run_on_hosts(alone, read_last_lines, cluster=cluster)[name]
         if not isinstance(lines, Unknown):
             return MemberLog(name, lines, last, "" if subject in (name, cluster.name) else f", a peer of {subject}")

@@ -7,12 +7,12 @@ from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
-from nornir_etcd.plan.certificates.existing import inventory_lines
-from nornir_etcd.plan.data.backup import backed_up
-from nornir_etcd.plan.instructions.members import change_members
+from nornir_etcd.plan.certificates.existing import kubespray_inventory_notes
+from nornir_etcd.plan.data.backup import with_backup_first
+from nornir_etcd.plan.instructions.members import membership_instructions
 from nornir_etcd.plan.members.planner import Removal, plan_members
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
-from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_servers
+from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_servers
 
 
 def members_apply_command(*, purge: bool, remove_joining: Collection[str], update_apiserver: bool) -> Command:
@@ -23,17 +23,17 @@ def members_apply_command(*, purge: bool, remove_joining: Collection[str], updat
         inputs=(removal, EndpointOptions(follow_members=update_apiserver), KubeadmConfig()),
         hosts="with former",
         deep="always",
-        reads=(backups_of_others, kubeadm_servers),
+        reads=(read_backups_if_unmanaged, read_kubeadm_servers),
         plans=Planner(
             resumes=guards.interrupted_restart,
             refuses=(guards.unknown_start, *guards.UNCLEAR_CLUSTER),
             decides=plan_members,
-            completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up),
+            completes=(guards.with_other_tool_notes, with_kubeadm_servers, with_backup_first),
             needs_hosts=False,  # An unreadable host may be the host to replace.
             rounds=MANY_ROUNDS,
         ),
         locks=Locks(),
         checks=SUBJECTS,
-        notes=(apiserver_lines, inventory_lines),
-        instead=change_members,
+        notes=(apiserver_lines, kubespray_inventory_notes),
+        instead=membership_instructions,
     )

@@ -7,15 +7,15 @@ from nornir.core.inventory import Host, Inventory
 
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.inventory import check_selection, host_names, whole_inventory
-from nornir_etcd.engine.isolation import isolated
-from nornir_etcd.engine.machines import AT_ONCE, Machine, machine_of, shared_machines
+from nornir_etcd.engine.isolation import isolated_nornir
+from nornir_etcd.engine.machines import MAX_PARALLEL_CLUSTERS, Machine, machine_of, shared_machines
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan import guards
-from nornir_etcd.plan.members.leaders import Leaders, plan_leader, spread
+from nornir_etcd.plan.members.leaders import Leaders, balance_leaders, plan_leader
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.util.threads import ThreadPool
 
@@ -26,7 +26,7 @@ def move_leader_command(*, nr: Nornir, leader: str | Host | None, hosts: object)
     """Return the `Command` that describes `move-leader` with these arguments."""
     spreading = Command(
         "move-leader",
-        surveys=spread_leaders,
+        surveys=choose_leaders,
         deep="never",
         plans=Planner(plan_leader, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
         preflight=Preflight(without_tls=None),
@@ -41,7 +41,7 @@ def move_leader_command(*, nr: Nornir, leader: str | Host | None, hosts: object)
     return spreading._replace(implies={"hosts": names}, inputs=(Leaders({names[0]: "as requested"}),), surveys=None)
 
 
-def spread_leaders(
+def choose_leaders(
     nr: Nornir, inventory: Inventory, clusters: Sequence[Cluster], scope: frozenset[str]
 ) -> dict[str, Leaders]:
     """Choose a leader for each selected cluster that shares machines, and return the choices by cluster name.
@@ -60,14 +60,14 @@ def spread_leaders(
     machines = frozenset[Machine]().union(*(shared[cluster.name] for cluster in selected))
 
     def observe_state(cluster: Cluster) -> ClusterState:
-        with isolated(nr, [inventory.hosts[member.name] for member in cluster.members]) as limited:
+        with isolated_nornir(nr, [inventory.hosts[member.name] for member in cluster.members]) as limited:
             return cluster_state(cluster, observe(limited, cluster))
 
-    with ThreadPool(max_workers=AT_ONCE, thread_name_prefix="leaders") as pool:
+    with ThreadPool(max_workers=MAX_PARALLEL_CLUSTERS, thread_name_prefix="leaders") as pool:
         states = list(pool.map(observe_state, (cluster for cluster in clusters if shared[cluster.name] & machines)))
     candidates = {state.leader: _candidates(state, scope) for state in states if state.leader}
     hosts = (member.name for state in states for member in state.members)
-    leaders = spread(candidates, {host: machine_of(inventory, host) for host in hosts})
+    leaders = balance_leaders(candidates, {host: machine_of(inventory, host) for host in hosts})
     chosen = dict(zip(candidates, leaders, strict=True))
     movable = [(state.name, chosen[state.leader]) for state in states if state.leader and candidates[state.leader]]
     return {name: Leaders({host: SPREAD}) for name, host in movable}

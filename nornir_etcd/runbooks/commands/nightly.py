@@ -11,20 +11,20 @@ from typing import Any, Literal, NamedTuple, get_args
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.apply.temporary_etcd.restore import proof_line, rehearse
-from nornir_etcd.backups.catalogue import backup_manifest_of, backups
+from nornir_etcd.apply.temporary_etcd.restore import describe_test_restore, run_test_restore
+from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_manifest
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.checks import SUBJECTS
-from nornir_etcd.checks.nightly import maintenance, reason_not_to_change, renewal
+from nornir_etcd.checks.nightly import decide_maintenance, decide_renewal, reason_not_to_change
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.isolation import isolated
+from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.engine.one_cluster import run_command
 from nornir_etcd.exceptions import BackupError, BackupNotTested, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
-from nornir_etcd.report.parts import PROOF, combined
+from nornir_etcd.report.parts import TEST_RESTORE_STEP, merge_reports
 from nornir_etcd.runbooks.commands.backup import backup_command
 from nornir_etcd.runbooks.commands.certs_renew import certs_renew_command
 from nornir_etcd.runbooks.commands.maintain import maintain_command
@@ -39,7 +39,7 @@ _TEST_RESTORE_LOCK = threading.Lock()
 def nightly_command(*, without: str | Sequence[str] | None, accept_restart: bool) -> Command:
     """Return the `Command` that describes `nightly` with these arguments."""
     parts = parts_without(without or ())
-    night = Night(
+    night = NightlyJob(
         parts,
         backup=backup_command(accept_new_line=False),
         maintain=maintain_command(accept_restart=accept_restart)._replace(checks=()),
@@ -51,7 +51,7 @@ def nightly_command(*, without: str | Sequence[str] | None, accept_restart: bool
         surveys=night.maintain.surveys if "maintain" in parts else None,
         locks=Locks() if "maintain" in parts or "renew" in parts else None,
         checks=SUBJECTS,
-        sequence=partial(run_night, night),
+        sequence=partial(run_nightly_job, night),
     )
 
 
@@ -70,7 +70,7 @@ def parts_without(skipped: str | Sequence[str]) -> tuple[Part, ...]:
     return tuple(part for part in parts if part not in names)
 
 
-class Night(NamedTuple):
+class NightlyJob(NamedTuple):
     """The parts of the nightly job that were selected, and the commands that carry them out, without final checks."""
 
     parts: tuple[Part, ...]
@@ -82,7 +82,7 @@ class Night(NamedTuple):
 class _NightlyRun(NamedTuple):
     """One nightly run on one cluster."""
 
-    night: Night
+    night: NightlyJob
     nr: Nornir
     inventory: Inventory
     cluster: Cluster
@@ -97,8 +97,8 @@ class _NightlyRun(NamedTuple):
         return part in self.night.parts and not self.run.interrupted()
 
 
-def run_night(
-    parts: Night, command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
+def run_nightly_job(
+    parts: NightlyJob, command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
     """Run the nightly job on one cluster, and return one report. A failed part does not end the job.
 
@@ -115,7 +115,7 @@ def run_night(
         state = night.run_part(verify)
     if "verify" not in parts.parts:
         state = state.model_copy(update={"findings": []})
-    return combined([*saved, *changes], state, notes)
+    return merge_reports([*saved, *changes], state, notes)
 
 
 def _maintain_and_renew(
@@ -126,7 +126,7 @@ def _maintain_and_renew(
     notes = []
     problem = reason_not_to_change(state, saved)
     if night.should_run("maintain"):
-        decision = maintenance(state, problem)
+        decision = decide_maintenance(state, problem)
         notes.append(decision.note)
         if decision.runs:
             leaders = {} if decision.only_repairs else night.run.surveyed
@@ -134,7 +134,7 @@ def _maintain_and_renew(
     # Without mutual TLS, certificates are not renewed; `verify` reports those that expire.
     if night.should_run("renew") and night.cluster.has_mutual_tls:
         settings = night.cluster.members[0].settings
-        decision = renewal(
+        decision = decide_renewal(
             state, problem or reason_not_to_change(state, reports), settings, datetime.now(tz=timezone.utc)
         )
         notes.append(decision.note)
@@ -149,7 +149,7 @@ def _run_test_restore(night: _NightlyRun) -> ClusterReport:
     """Restore the newest backup into a temporary etcd. Return a report with this step, or with why it is skipped."""
     cluster = night.cluster
     announce = night.run.announcer(night.cluster)
-    report = ClusterReport(name=cluster.name, outcome=Outcome.PLANNED, members=[], plan=[PROOF])
+    report = ClusterReport(name=cluster.name, outcome=Outcome.PLANNED, members=[], plan=[TEST_RESTORE_STEP])
     if night.run.dry_run:
         return report
     started_at = datetime.now(tz=timezone.utc)
@@ -162,28 +162,32 @@ def _run_test_restore(night: _NightlyRun) -> ClusterReport:
             return report.model_copy(update={"outcome": Outcome.UNCHANGED, "plan": [], "notes": [reason]})
         names = {cluster.members[0].settings.etcd_rehearsal_host, *(member.name for member in cluster.members)}
         hosts = [night.inventory.hosts[name] for name in names if name and name in night.inventory.hosts]
-        with _TEST_RESTORE_LOCK, isolated(night.nr, hosts) as nr:
-            announce("step-started", step=PROOF.id)
-            notes = [f"{cluster.name}: {manifest.backup.id} is {proof_line(manifest, rehearse(nr, cluster, manifest))}"]
+        with _TEST_RESTORE_LOCK, isolated_nornir(night.nr, hosts) as nr:
+            announce("step-started", step=TEST_RESTORE_STEP.id)
+            notes = [
+                f"{cluster.name}: {manifest.backup.id} is {describe_test_restore(manifest, run_test_restore(nr, cluster, manifest))}"
+            ]
     except BackupNotTested as obstacle:  # Nothing is wrong with the cluster, so the other parts still run.
-        announce("step-finished", step=PROOF.id, status=StepStatus.SKIPPED.value)
-        step = PROOF.model_copy(update={"status": StepStatus.SKIPPED})
+        announce("step-finished", step=TEST_RESTORE_STEP.id, status=StepStatus.SKIPPED.value)
+        step = TEST_RESTORE_STEP.model_copy(update={"status": StepStatus.SKIPPED})
         return report.model_copy(update={"outcome": Outcome.UNCHANGED, "plan": [step], "notes": [str(obstacle)]})
     except NornirEtcdError as failure:
         error = str(failure)
     status = StepStatus.FAILED if error else StepStatus.DONE
     seconds = time.monotonic() - start
-    announce("step-finished", step=PROOF.id, status=status.value)
-    step = PROOF.model_copy(update={"status": status, "started_at": started_at, "seconds": seconds, "error": error})
+    announce("step-finished", step=TEST_RESTORE_STEP.id, status=status.value)
+    step = TEST_RESTORE_STEP.model_copy(
+        update={"status": status, "started_at": started_at, "seconds": seconds, "error": error}
+    )
     outcome = Outcome.FAILED if error else Outcome.UNCHANGED
     return report.model_copy(update={"outcome": outcome, "plan": [step], "notes": notes})
 
 
 def _newest_manifest(cluster: Cluster) -> BackupManifest:
     store = backup_store(cluster.members[0].settings)
-    if not (saved := backups(store, cluster.name)):
+    if not (saved := list_complete_backups(store, cluster.name)):
         raise BackupError(f"{store.place} has no backup", host=cluster.name, remedy="save one first")
-    return backup_manifest_of(store, saved[-1])
+    return read_backup_manifest(store, saved[-1])
 
 
 def _skip_reason(manifest: BackupManifest, settings: Settings) -> str:

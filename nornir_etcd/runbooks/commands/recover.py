@@ -15,9 +15,9 @@ from nornir_etcd.observe.disks import observe_raft_logs
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
-from nornir_etcd.plan.data.recovery import Recovery, disk_lines, plan_recovery, rebuilt_member, source_of
+from nornir_etcd.plan.data.recovery import Recovery, disk_lines, newest_disk, plan_recovery, rebuilt_member
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.instructions.data import recover_quorum
+from nornir_etcd.plan.instructions.data import recovery_instructions
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
 
@@ -30,7 +30,7 @@ def recover_command(*, lost: str | Host | Iterable[str | Host], write_again: boo
         inputs=(Recovery(frozenset(host_names(lost, "lost")), write_again), EndpointOptions(), Removal()),
         hosts="with former",
         deep="always",
-        reads=(raft_logs,),
+        reads=(read_recovery_sources,),
         plans=Planner(
             refuses=(
                 guards.unknown_start,
@@ -47,11 +47,11 @@ def recover_command(*, lost: str | Host | Iterable[str | Host], write_again: boo
         preflight=Preflight(access=partial(access_refusal, replaces_data=True)),
         locks=Locks(respects_hold=False),
         checks=SUBJECTS,
-        instead=recover_quorum,
+        instead=recovery_instructions,
     )
 
 
-def raft_logs(situation: Situation) -> Situation:
+def read_recovery_sources(situation: Situation) -> Situation:
     """Read the end of the raft log on each host, if the quorum is lost or a recovery is still in progress."""
     is_live = situation.state.member_list is not None
     if is_live and rebuilt_member(situation.state) is None:
@@ -59,7 +59,7 @@ def raft_logs(situation: Situation) -> Situation:
     disks = observe_raft_logs(situation.nr, situation.cluster, situation.observation)
     situation = replace(situation, observation=replace(situation.observation, disks=disks))
     recovery = situation.desired.get(Recovery)
-    source = source_of(situation.state, recovery)
+    source = newest_disk(situation.state, recovery)
     if source is not None:
         situation = situation.with_inputs(Restoration(f"the data of {source.member.name}", source.token, 0, ""))
     if is_live and situation.notes:  # The first notes stay, because the disks have changed once the new cluster runs.

@@ -13,29 +13,29 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.apply.data.restore_data import check_byte_order, discard_backup
-from nornir_etcd.backups.catalogue import backup_manifest_of, backups, history_of, named_backup
+from nornir_etcd.backups.catalogue import list_complete_backups, named_backup, read_backup_history, read_backup_manifest
 from nornir_etcd.backups.encryption import identities_in
 from nornir_etcd.backups.snapshot import Snapshot, open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.one_cluster import run_alone
+from nornir_etcd.engine.one_cluster import run_default_sequence
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, StepFailed, argument
-from nornir_etcd.images.provide import platform_of
+from nornir_etcd.images.provide import read_platform
 from nornir_etcd.model.backup_manifest import DATABASE, NEWEST, Backup, BackupManifest
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.lineage import History, break_text, lines_of
+from nornir_etcd.model.lineage import BackupHistory, break_text, split_into_lineages
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import access_refusal
-from nornir_etcd.plan.data.progress import source_in_progress
+from nornir_etcd.plan.data.progress import backup_being_restored
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.data.restore import age_of, plan_restore, restore_token
-from nornir_etcd.plan.instructions.data import restore_data
+from nornir_etcd.plan.data.restore import format_age, plan_restore, restore_token
+from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport
@@ -63,7 +63,7 @@ def restore_command(*, backup: str | None, file: str | Path | None, from_cluster
     return Command(
         "restore",
         inputs=(RestoreSource(backup, file, from_cluster),),
-        reads=(data_to_restore,),
+        reads=(find_data_to_restore,),
         plans=Planner(
             refuses=(guards.unknown_start, guards.only_endpoints, guards.differing_lists),
             decides=plan_restore,
@@ -76,7 +76,7 @@ def restore_command(*, backup: str | None, file: str | Path | None, from_cluster
         locks=Locks(etcd=None, respects_hold=False),  # etcd cannot store the lock, because a restore stops it.
         checks=SUBJECTS,
         sequence=run_restore,
-        instead=restore_data,
+        instead=restore_instructions,
     )
 
 
@@ -87,7 +87,7 @@ def run_restore(command: Command, nr: Nornir, inventory: Inventory, cluster: Clu
         command = command._replace(inputs=(source._replace(opened=opened),))
         has_begun = not run.dry_run
         try:
-            report = run_alone(command, nr, inventory, cluster, run)
+            report = run_default_sequence(command, nr, inventory, cluster, run)
             has_begun = any(step.started_at for step in report.plan)
         finally:
             if has_begun:  # If no step has begun, a fetched backup belongs to another run.
@@ -95,7 +95,7 @@ def run_restore(command: Command, nr: Nornir, inventory: Inventory, cluster: Clu
     return report
 
 
-def data_to_restore(situation: Situation) -> Situation:
+def find_data_to_restore(situation: Situation) -> Situation:
     """Add the data to restore to the situation, or a refusal if there is none. A run chooses the data only once."""
     restoration = situation.desired.find(Restoration)
     is_file = bool(situation.desired.get(RestoreSource).file)
@@ -120,14 +120,14 @@ def _choice_refusals(situation: Situation) -> Iterator[Refusal]:
         return
     store = backup_store(situation.cluster.members[0].settings)
     cluster = source.cluster or name
-    saved = {backup.id: backup for backup in backups(store, cluster)}
-    history = history_of(store, cluster)
-    if source_in_progress(situation.state) in saved or len(last := _newest_per_lineage(store, saved, history)) < 2:  # noqa: PLR2004 - one line
+    saved = {backup.id: backup for backup in list_complete_backups(store, cluster)}
+    history = read_backup_history(store, cluster)
+    if backup_being_restored(situation.state) in saved or len(last := _newest_per_lineage(store, saved, history)) < 2:  # noqa: PLR2004 - one line
         return
     fault = f"the newest backup does not continue {break_text(history.breaks)}"
     yield Refusal("restore.choice", name, f"{fault}, so none is chosen", remedy=f"pass one with {argument('backup')}")
     for manifest in last:
-        age = age_of(situation.desired.now - manifest.created_at)
+        age = format_age(situation.desired.now - manifest.created_at)
         content = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
         lineage = "the new line of backups" if manifest is last[-1] else "a former line of backups"
         yield Refusal(
@@ -137,22 +137,23 @@ def _choice_refusals(situation: Situation) -> Iterator[Refusal]:
         )
 
 
-def _newest_per_lineage(store: Store, saved: Mapping[str, Backup], history: History) -> list[BackupManifest]:
+def _newest_per_lineage(store: Store, saved: Mapping[str, Backup], history: BackupHistory) -> list[BackupManifest]:
     """Return the newest undamaged backup manifest of each lineage, beginning with the oldest lineage."""
     last = []
-    for lineage in lines_of(saved, history.breaks):
+    for lineage in split_into_lineages(saved, history.breaks):
         for backup_id in reversed(lineage):
             with suppress(BackupDamaged):
-                last.append(backup_manifest_of(store, saved[backup_id]))
+                last.append(read_backup_manifest(store, saved[backup_id]))
                 break
     return last
 
 
 def _highest_revision(store: Store, cluster: str) -> int:
     """Return the highest revision that clients are known to have seen, which may be in a previous lineage."""
-    saved = {backup.id: backup for backup in backups(store, cluster)}
+    saved = {backup.id: backup for backup in list_complete_backups(store, cluster)}
     return max(
-        (last.last_revision for last in _newest_per_lineage(store, saved, history_of(store, cluster))), default=0
+        (last.last_revision for last in _newest_per_lineage(store, saved, read_backup_history(store, cluster))),
+        default=0,
     )
 
 
@@ -190,7 +191,7 @@ def _check_hosts(situation: Situation, snapshot: Snapshot) -> None:
     """Raise an error if a host has the wrong byte order for the snapshot. Silent hosts are checked at the upload."""
     members = {member.name for member in situation.cluster.members}
     hosts = [name for name, host in situation.observation.hosts.items() if host.error is None and name in members]
-    platforms = run_on_hosts(situation.nr, lambda task: platform_of(task.host, task.nornir.config), hosts=hosts)
+    platforms = run_on_hosts(situation.nr, lambda task: read_platform(task.host, task.nornir.config), hosts=hosts)
     for host, platform in sorted(platforms.items()):
         if isinstance(platform, str):
             check_byte_order(host, platform, snapshot.name, is_big_endian=snapshot.is_big_endian)
@@ -201,20 +202,20 @@ def _choose_backup(situation: Situation) -> Restoration:
     source = situation.desired.get(RestoreSource)
     store = backup_store(situation.cluster.members[0].settings)
     cluster = source.cluster or situation.cluster.name
-    saved = {backup.id: backup for backup in backups(store, cluster)}
+    saved = {backup.id: backup for backup in list_complete_backups(store, cluster)}
     if not saved:
         names = ", ".join(store.folders())
         remedy = f"pass {argument('from_cluster')} to restore one of {names}" if names else "set etcd_backup_store"
         raise BackupError(f"{store.place} has no backup of {cluster}", remedy=remedy)
     newest = max(saved)
-    in_progress = source_in_progress(situation.state)
+    in_progress = backup_being_restored(situation.state)
     backup_name = source.backup or (in_progress if in_progress in saved else newest)
     backup = named_backup(tuple(saved.values()), backup_name)
     if backup is None:
         remedy = f"pass a file with {argument('file')}" if os.path.exists(backup_name) else f"the newest is {newest}"  # noqa: PTH110 - it raises for no name
         raise BackupError(f"{store.place} has no backup {backup_name} of {cluster}", remedy=remedy)
     backup_id = backup.id
-    manifest = backup_manifest_of(store, backup)
+    manifest = read_backup_manifest(store, backup)
     database = next((file for file in manifest.files if file.name == DATABASE), None)
     if database is None:
         remedy = "use another backup"

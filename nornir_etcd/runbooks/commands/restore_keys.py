@@ -4,7 +4,7 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from nornir_etcd.backups.catalogue import proof_of
+from nornir_etcd.backups.catalogue import read_test_restore_result
 from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.encryption import identities_in
 from nornir_etcd.backups.snapshot import open_snapshot, unpack_snapshot
@@ -46,7 +46,7 @@ def _read_encryption_counts(situation: Situation, restoration: Restoration) -> t
             return count_encryption(snapshot, begin(snapshot.size))
     store = backup_store(settings)
     with suppress(BackupError):
-        proof = proof_of(store, manifest.backup)
+        proof = read_test_restore_result(store, manifest.backup)
         if proof is not None and proof.encryption is not None:
             return proof.encryption
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None

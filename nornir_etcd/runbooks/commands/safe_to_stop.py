@@ -15,21 +15,21 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.apply.locks.cluster import hold_fault, lock_timeout, member_connections
 from nornir_etcd.apply.locks.etcd import KEY, read_lock, revoke_lease, write_lock
-from nornir_etcd.apply.locks.holder import Holder, this_run
+from nornir_etcd.apply.locks.holder import Holder, holder_for_this_run
+from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in, host_names, whole_inventory
-from nornir_etcd.engine.tenants import ObservedMachine, Tenant, machine_named
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import no_quorum
-from nornir_etcd.plan.gate.question import SEE
-from nornir_etcd.plan.safe_to_stop import Judgement, judge_stop
+from nornir_etcd.model.state import no_quorum_refusal
+from nornir_etcd.plan.gate.question import SEE_VERIFY
+from nornir_etcd.plan.safe_to_stop import StopVerdict, evaluate_stop
 from nornir_etcd.report.exit_codes import NOT_CHECKED
-from nornir_etcd.settings.problems import shortened
-from nornir_etcd.util.escape import harmless
-from nornir_etcd.util.quantities import seconds_in
+from nornir_etcd.settings.problems import short_repr
+from nornir_etcd.util.escape import escape_controls
+from nornir_etcd.util.quantities import parse_seconds
 
-SHORTEST_HOLD = timedelta(seconds=5)
-LONGEST_HOLD = timedelta(days=7)
+MIN_HOLD_DURATION = timedelta(seconds=5)
+MAX_HOLD_DURATION = timedelta(days=7)
 NO_HOLD = "there is no hold for it"
 ANSWERS = {
     True: ("yes, {} may stop", 0),
@@ -93,16 +93,16 @@ def safe_to_stop(
     name = ",".join(host_names(host, "host"))
     with _observe_machine(nr, name, ssh=ssh, overrides=overrides) as machine:
         accepts = accept_unknown or not machine.ssh
-        judgement = judge_stop(machine.question(), accept_unknown=accepts)
+        judgement = evaluate_stop(machine.question(), accept_unknown=accepts)
         try:
             if judgement.safe and holder.until is not None:
                 judgement = _take_hold(machine, holder, accept_unknown=accepts)
             elif judgement.safe is not False:
                 judgement = _check_locks(machine, judgement)
         except NornirEtcdError as error:
-            judgement = Judgement(None, _lock_problem(error))
+            judgement = StopVerdict(None, _lock_problem(error))
     answer, code = ANSWERS[judgement.safe]
-    line = harmless(f"{answer.format(_display_name(machine, name))}: {judgement.reason}")
+    line = escape_controls(f"{answer.format(_display_name(machine, name))}: {judgement.reason}")
     return StopAnswer(code, line, holder.until if judgement.safe else None)
 
 
@@ -124,7 +124,7 @@ def release_hold(
     with _observe_machine(nr, name, ssh=ssh, overrides=overrides) as machine:
         outcomes = [_release(_HoldLock(tenant), who) for tenant in machine.tenants if not _is_absent(tenant, machine)]
     code, text = max(outcomes, key=lambda outcome: (outcome[0], outcome[1] != NO_HOLD))
-    return StopAnswer(code, harmless(f"{_display_name(machine, name)}: {text}"))
+    return StopAnswer(code, escape_controls(f"{_display_name(machine, name)}: {text}"))
 
 
 @contextmanager
@@ -133,7 +133,7 @@ def _observe_machine(
 ) -> Iterator[ObservedMachine]:
     inventory = whole_inventory(nr)
     clusters, _ = clusters_in(inventory, overrides)
-    with machine_named(nr, inventory, clusters, name, ssh=ssh) as machine:
+    with observe_named_machine(nr, inventory, clusters, name, ssh=ssh) as machine:
         yield machine
 
 
@@ -149,7 +149,7 @@ def _display_name(machine: ObservedMachine, name: str) -> str:
 class _HoldLock:
     """The lock key in one of the etcd clusters that have a member on the machine."""
 
-    def __init__(self, tenant: Tenant) -> None:
+    def __init__(self, tenant: ColocatedCluster) -> None:
         self.state = tenant.state
         self.member = _member_name(tenant.members[0], tenant.hosts[0])
         self._connections = member_connections(tenant.nr, self.state.cluster, self.state.healthy)
@@ -179,7 +179,7 @@ def _locks(machine: ObservedMachine) -> list[_HoldLock]:
     return sorted(locks, key=lambda lock: lock.state.cluster_id)
 
 
-def _check_locks(machine: ObservedMachine, judgement: Judgement) -> Judgement:
+def _check_locks(machine: ObservedMachine, judgement: StopVerdict) -> StopVerdict:
     """Turn the answer into a no if a run, or a hold for another machine, has a lock. This takes no hold."""
     holds = []
     for lock in _locks(machine):
@@ -190,12 +190,12 @@ def _check_locks(machine: ObservedMachine, judgement: Judgement) -> Judgement:
     return judgement._replace(reason=f"{judgement.reason}; held by {holds[0]}") if holds else judgement
 
 
-def _take_hold(machine: ObservedMachine, holder: Holder, *, accept_unknown: bool) -> Judgement:
+def _take_hold(machine: ObservedMachine, holder: Holder, *, accept_unknown: bool) -> StopVerdict:
     """Take the hold in all clusters of the machine or in none, and check again whether the machine may stop."""
     seconds = round(((holder.until or holder.since) - holder.since).total_seconds())
     locks = _locks(machine)
     new_leases: dict[_HoldLock, int] = {}
-    judgement = Judgement(None, "the hold was not taken")
+    judgement = StopVerdict(None, "the hold was not taken")
     try:
         for lock in locks:
             is_renewed = lock.is_for_machine(lock.read()[0])
@@ -205,7 +205,7 @@ def _take_hold(machine: ObservedMachine, holder: Holder, *, accept_unknown: bool
             if not is_renewed:  # A renewed hold is never revoked here, because its owner may have begun to work.
                 new_leases[lock] = lease
         # Since the first check, somebody may have stopped a member and released the lock.
-        judgement = judge_stop(machine.observed_again().question(), accept_unknown=accept_unknown)
+        judgement = evaluate_stop(machine.observed_again().question(), accept_unknown=accept_unknown)
     finally:
         for lock, lease in () if judgement.safe else new_leases.items():
             lock.revoke(lease)
@@ -215,7 +215,7 @@ def _take_hold(machine: ObservedMachine, holder: Holder, *, accept_unknown: bool
     return judgement._replace(reason=f"{judgement.reason}; held by {shown}")
 
 
-def _is_absent(tenant: Tenant, machine: ObservedMachine) -> bool:
+def _is_absent(tenant: ColocatedCluster, machine: ObservedMachine) -> bool:
     """Whether a cluster is completely down while another cluster on the machine runs. Such a cluster has no hold."""
     is_down = all(member.is_surely_down for member in tenant.state.members)
     return is_down and any(other.state.member_list is not None for other in machine.tenants)
@@ -224,7 +224,7 @@ def _is_absent(tenant: Tenant, machine: ObservedMachine) -> bool:
 def _release(lock: _HoldLock, who: str) -> tuple[int, str]:
     """Release an owner's hold in one cluster. Return the exit code and a message."""
     if lock.state.member_list is None:
-        return NOT_CHECKED, f"not released: {no_quorum(lock.state, SEE)}"
+        return NOT_CHECKED, f"not released: {no_quorum_refusal(lock.state, SEE_VERIFY)}"
     try:
         hold, lease = lock.read()
         if not isinstance(hold, Holder) or not lock.is_for_machine(hold):
@@ -239,11 +239,13 @@ def _release(lock: _HoldLock, who: str) -> tuple[int, str]:
     return 0, f"the hold of {who} is released"
 
 
-def _locked_answer(other: Holder | str, lock: _HoldLock, machine: ObservedMachine) -> Judgement:
+def _locked_answer(other: Holder | str, lock: _HoldLock, machine: ObservedMachine) -> StopVerdict:
     cluster = f"cluster {lock.state.name}" if machine.tenants[1:] else "the cluster"
     if isinstance(other, Holder) and other.until is not None:
-        return Judgement(False, f"in {cluster}, {hold_fault(other)}" if machine.tenants[1:] else str(hold_fault(other)))
-    return Judgement(False, f"{cluster} is being changed by {other}; wait until that run has ended")
+        return StopVerdict(
+            False, f"in {cluster}, {hold_fault(other)}" if machine.tenants[1:] else str(hold_fault(other))
+        )
+    return StopVerdict(False, f"{cluster} is being changed by {other}; wait until that run has ended")
 
 
 def _lock_problem(error: NornirEtcdError) -> str:
@@ -255,15 +257,17 @@ def _lock_problem(error: NornirEtcdError) -> str:
 
 def _holder(owner: str | None) -> Holder:
     if owner is not None and not (re.fullmatch(_OWNER, owner) and owner.isprintable()):
-        raise InventoryError(f"{argument('owner')}: expected up to 100 printable characters, found {shortened(owner)}")
-    holder = this_run("safe-to-stop", ())
+        raise InventoryError(f"{argument('owner')}: expected up to 100 printable characters, found {short_repr(owner)}")
+    holder = holder_for_this_run("safe-to-stop", ())
     return holder._replace(who=owner or holder.who, since=holder.since.replace(microsecond=0))
 
 
 def _duration(hold: str | timedelta) -> timedelta:
     """Parse the duration of a hold, such as 90s, 1.5h or 1h30m. A number without a unit is an error."""
-    seconds = seconds_in(hold)
-    if seconds is None or not SHORTEST_HOLD.total_seconds() <= seconds <= LONGEST_HOLD.total_seconds():
-        fault = f"expected a time from 5s to {LONGEST_HOLD.days}d, such as 30m or 1h30m, found {shortened(str(hold))}"
+    seconds = parse_seconds(hold)
+    if seconds is None or not MIN_HOLD_DURATION.total_seconds() <= seconds <= MAX_HOLD_DURATION.total_seconds():
+        fault = (
+            f"expected a time from 5s to {MAX_HOLD_DURATION.days}d, such as 30m or 1h30m, found {short_repr(str(hold))}"
+        )
         raise InventoryError(f"{argument('hold')}: {fault}")
     return timedelta(seconds=math.ceil(seconds))  # The TTL of a lease is a whole number of seconds.

@@ -9,32 +9,32 @@ from typing import Any
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.backups.catalogue import backup_manifest_of, backups, history_of, named_backup
-from nornir_etcd.backups.contents import Contents
-from nornir_etcd.backups.encryption import IDENTITY, identities_in
+from nornir_etcd.backups.catalogue import list_complete_backups, named_backup, read_backup_history, read_backup_manifest
+from nornir_etcd.backups.contents import SnapshotContents
+from nornir_etcd.backups.encryption import IDENTITY_SETTING, identities_in
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.snapshot import Snapshot, file_status, open_snapshot, unpack_snapshot
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.engine.command import Command
-from nornir_etcd.engine.context import RunContext, never, tool
+from nornir_etcd.engine.context import RunContext, never_interrupted, tool_and_version
 from nornir_etcd.engine.inventory import clusters_in, whole_inventory
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import NEWEST
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.lineage import break_text
-from nornir_etcd.report.events import Announcer, Events, to_all
+from nornir_etcd.report.events import Announcer, Events, broadcast_to
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.model import UsageReport
-from nornir_etcd.report.usage.tally import Tally
+from nornir_etcd.report.usage.tally import UsageTally
 from nornir_etcd.runbooks.commands.live_usage import progress_callback
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
 _ProgressFactory = Callable[[int], Callable[[int], None]]
 """A function that takes a file's size, and returns the callback for the number of bytes read so far."""
 
 
-def counting_backup(name: str, backup: str) -> Command:
+def backup_usage_command(name: str, backup: str) -> Command:
     """Return the command that counts the keys in a backup of each cluster. `backup` is an ID, or "newest"."""
     return Command(name, implies={"ssh": False}, hosts="none", locks=None, sequence=partial(_count_backup, backup))
 
@@ -49,13 +49,13 @@ def _count_backup(
     """
     settings = cluster.members[0].settings
     store = backup_store(settings)
-    saved = backups(store, cluster.name)
+    saved = list_complete_backups(store, cluster.name)
     backup = named_backup(saved, backup_name)
     if backup is None:
         missing = "backup" if backup_name == NEWEST else f"backup {backup_name}"
         remedy = f"the newest is {saved[-1].id}" if saved else "save one with `nornir-etcd backup create`"
         raise BackupError(f"{store.place} has no {missing} of {cluster.name}", remedy=remedy)
-    manifest = backup_manifest_of(store, backup)
+    manifest = read_backup_manifest(store, backup)
     name = f"backup {backup.id}"
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     identities = partial(identities_in, identity, manifest.recipients)
@@ -65,7 +65,7 @@ def _count_backup(
         unpack_snapshot(archive, name, identities, begin(manifest.archive.size if manifest.archive else 0)) as snapshot,
     ):
         usage = _count_snapshot(snapshot, name, manifest.created_at, begin)
-    breaks = [gap for gap in history_of(store, cluster.name).breaks if gap.after < backup.id]
+    breaks = [gap for gap in read_backup_history(store, cluster.name).breaks if gap.after < backup.id]
     notes = [f"{name} is in a new line of backups, which does not continue {break_text(breaks)}"] if breaks else []
     return ClusterReport(name=cluster.name, outcome=Outcome.CHECKED, members=[], usage=usage, notes=notes)
 
@@ -78,10 +78,10 @@ def file_usage(nr: Nornir | None, path: Path, overrides: Mapping[str, str], even
     """
     started = datetime.now(tz=timezone.utc)
     listeners = (getattr(processor, "show_event", None) for processor in (nr.processors if nr else ()))
-    announce = Announcer(to_all(events, *listeners), "usage")
-    name = harmless(f"file {path}")
-    cluster = harmless(path.name)
-    begin = partial(progress_callback, announce._replace(cluster=cluster), cluster, interrupted=never)
+    announce = Announcer(broadcast_to(events, *listeners), "usage")
+    name = escape_controls(f"file {path}")
+    cluster = escape_controls(path.name)
+    begin = partial(progress_callback, announce._replace(cluster=cluster), cluster, interrupted=never_interrupted)
     announce("run-started", total=1)
     with file_errors(path):
         status = file_status(path)
@@ -92,7 +92,9 @@ def file_usage(nr: Nornir | None, path: Path, overrides: Mapping[str, str], even
     announce("run-finished", status="0")
     clusters = [ClusterReport(name=cluster, outcome=Outcome.CHECKED, members=[], usage=usage)]
     now = datetime.now(tz=timezone.utc)
-    return Report(tool=tool(), runbook="usage", dry_run=False, started_at=started, finished_at=now, clusters=clusters)
+    return Report(
+        tool=tool_and_version(), runbook="usage", dry_run=False, started_at=started, finished_at=now, clusters=clusters
+    )
 
 
 def identities_of(nr: Nornir | None, overrides: Mapping[str, str]) -> list[Any]:
@@ -101,7 +103,7 @@ def identities_of(nr: Nornir | None, overrides: Mapping[str, str]) -> list[Any]:
     Raises:
         BackupError: no key is available.
     """
-    paths = [overrides.get(IDENTITY)]
+    paths = [overrides.get(IDENTITY_SETTING)]
     if not paths[0] and nr and nr.inventory.hosts:
         clusters, _ = clusters_in(whole_inventory(nr), overrides)
         selected = (cluster for cluster in clusters if any(host.name in nr.inventory.hosts for host in cluster.hosts))
@@ -110,8 +112,8 @@ def identities_of(nr: Nornir | None, overrides: Mapping[str, str]) -> list[Any]:
 
 
 def _count_snapshot(snapshot: Snapshot, name: str, taken_at: datetime, begin: _ProgressFactory) -> UsageReport:
-    contents = Contents(snapshot, begin(snapshot.size))
-    usage = Tally(contents, contents.prefixes).report(
+    contents = SnapshotContents(snapshot, begin(snapshot.size))
+    usage = UsageTally(contents, contents.prefixes).report(
         source=name,
         live=False,
         taken_at=taken_at,

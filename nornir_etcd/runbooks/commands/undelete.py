@@ -11,25 +11,25 @@ from pathlib import Path
 from nornir.core import Nornir
 from nornir.core.inventory import Host, Inventory
 
-from nornir_etcd.apply.undelete.api import Api
+from nornir_etcd.apply.undelete.api import KubernetesClient
 from nornir_etcd.apply.undelete.search import history, present
-from nornir_etcd.apply.undelete.search.all_sources import MOST_BACKUPS, Findings, find_objects
+from nornir_etcd.apply.undelete.search.all_sources import MAX_BACKUPS, SearchResult, find_objects
 from nornir_etcd.apply.undelete.search.control_plane import DEFAULT_PREFIX, ControlPlane, find_control_plane
-from nornir_etcd.apply.undelete.search.decoder import started_decoder
+from nornir_etcd.apply.undelete.search.decoder import start_decoder
 from nornir_etcd.apply.undelete.search.decoding import Decoder
-from nornir_etcd.apply.undelete.search.history import opened_history
+from nornir_etcd.apply.undelete.search.history import open_history
 from nornir_etcd.apply.undelete.search.listing import list_deleted
-from nornir_etcd.apply.undelete.search.reader import Reader
+from nornir_etcd.apply.undelete.search.reader import ObjectReader
 from nornir_etcd.apply.undelete.search.rows import listed_row, object_rows, search_notes
-from nornir_etcd.apply.undelete.search.saved import Teller, chosen_backups, opened_source
-from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.apply.undelete.search.saved import ProgressStarter, chosen_backups, open_saved_source
+from nornir_etcd.apply.undelete.search.source import ObjectSource
 from nornir_etcd.apply.undelete.search.terminating import terminating_namespaces
 from nornir_etcd.apply.undelete.search.timeline import Opener
 from nornir_etcd.apply.undelete.undeletion import Undeletion
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.isolation import isolated
-from nornir_etcd.engine.one_cluster import run_alone
+from nornir_etcd.engine.isolation import isolated_nornir
+from nornir_etcd.engine.one_cluster import run_default_sequence
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd_client.route import etcd_client
@@ -38,20 +38,25 @@ from nornir_etcd.exceptions import InventoryError, NornirEtcdError, StepFailed, 
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.objects import NAMESPACES, ObjectId, metadata
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import no_quorum
-from nornir_etcd.observe.apiserver import with_readiness
+from nornir_etcd.model.state import no_quorum_refusal
+from nornir_etcd.observe.apiserver import observe_readiness
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.plan.undelete.request import apply_exclusions
-from nornir_etcd.plan.undelete.planner import Choice, plan_undelete
-from nornir_etcd.plan.undelete.request import Request, chosen_time, exclusions_in, targets_in
+from nornir_etcd.plan.undelete.planner import ChosenObjects, plan_undelete
+from nornir_etcd.plan.undelete.request import (
+    UndeleteRequest,
+    apply_exclusions,
+    chosen_time,
+    parse_exclusions,
+    parse_targets,
+)
 from nornir_etcd.report.advised_commands import UNDELETE_COMMAND, with_options
-from nornir_etcd.report.commands import WIDTH
+from nornir_etcd.report.commands import WRAP_COLUMNS
 from nornir_etcd.report.model import ClusterReport, ObjectReport, Outcome
 from nornir_etcd.report.undelete.console import question_text
 from nornir_etcd.runbooks.arguments import names_backup
-from nornir_etcd.runbooks.commands.live_usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
+from nornir_etcd.runbooks.commands.live_usage import PAGE_TIMEOUT_FACTOR, member_to_read, progress_callback
 from nornir_etcd.ssh.tunnel import Tunnel
 
 KEEP_HISTORY = "API servers compact etcd's history every 5 minutes; `nornir-etcd backup create` keeps it"
@@ -73,7 +78,7 @@ class UndeleteSession:
     opened: ExitStack
     via: Host | None = None
     listed: list[ObjectReport] = field(default_factory=list, repr=False)
-    findings: Findings | None = field(default=None, repr=False)
+    findings: SearchResult | None = field(default=None, repr=False)
     undeletion: Undeletion | None = None
 
     def rows(self) -> list[ObjectReport]:
@@ -94,7 +99,7 @@ def undelete_command(
     via: str,
 ) -> Command:
     """Return the `Command` that describes `undelete` with these arguments."""
-    targets = targets_in(objects, namespace or "")
+    targets = parse_targets(objects, namespace or "")
     for name, value in {"to_folder": to_folder, "at": at, "exclude": exclude}.items():
         if value and not targets:
             raise InventoryError(f"{argument(name)}: name the namespace or the objects to bring back")
@@ -104,7 +109,7 @@ def undelete_command(
     planner = Planner(plan_undelete, refuses=guards.UNCLEAR_CLUSTER, needs_hosts=False)
     return Command(
         "undelete",
-        inputs=(Request(targets, namespace or "", saved, folder, via or "", time, exclusions_in(exclude)),),
+        inputs=(UndeleteRequest(targets, namespace or "", saved, folder, via or "", time, parse_exclusions(exclude)),),
         deep="never",
         plans=planner if targets else None,
         preflight=Preflight(without_tls=None, access=None, checks=()),
@@ -118,7 +123,7 @@ def run_undelete(
     command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
     """Run the command, and add each object to its report."""
-    (request,) = (value for value in command.inputs if isinstance(value, Request))
+    (request,) = (value for value in command.inputs if isinstance(value, UndeleteRequest))
     if request.folder is not None and len(run.clusters) > 1:
         request = request._replace(folder=request.folder / cluster.name)
     if request.via and request.via not in inventory.hosts:
@@ -126,11 +131,11 @@ def run_undelete(
     with ExitStack() as opened:
         session = UndeleteSession(opened)
         if request.via and request.via not in {member.name for member in cluster.members}:
-            via_nr = opened.enter_context(isolated(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
+            via_nr = opened.enter_context(isolated_nornir(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
             session.via = via_nr.inventory.hosts[request.via]
         command, run = with_plan_in_question(command, run, session.rows)
         reads = (partial(_read_once, session),)
-        report = run_alone(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
+        report = run_default_sequence(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
     report = report.model_copy(update={"objects": session.rows()})
     return with_options(report, UNDELETE_COMMAND, _suggested_options(request, inventory, cluster))
 
@@ -158,13 +163,15 @@ def with_plan_in_question(
 
     def ask(question: str) -> str:
         planned = ClusterReport(name="", outcome=Outcome.PLANNED, members=[], objects=rows(), notes=notes)
-        return confirm(question_text(planned, question, shutil.get_terminal_size((WIDTH, 0)).columns or WIDTH))
+        return confirm(
+            question_text(planned, question, shutil.get_terminal_size((WRAP_COLUMNS, 0)).columns or WRAP_COLUMNS)
+        )
 
     options = run.options._replace(confirmations=run.options.confirmations._replace(confirm=ask))
     return command._replace(asks=(*command.asks, keep_notes)), run._replace(options=options)
 
 
-def _suggested_options(request: Request, inventory: Inventory, cluster: Cluster) -> list[str]:
+def _suggested_options(request: UndeleteRequest, inventory: Inventory, cluster: Cluster) -> list[str]:
     """Return the options that a suggested `undelete` command needs to use the same cluster and the same source."""
     members = [member.name for member in cluster.members]
     has_other_hosts = inventory.hosts.keys() - {*members, request.via}
@@ -174,12 +181,14 @@ def _suggested_options(request: Request, inventory: Inventory, cluster: Cluster)
 
 def _read_once(session: UndeleteSession, situation: Situation) -> Situation:
     """Read the deleted objects, only once in a run: etcd may be compacted while the operator confirms the plan."""
-    if situation.desired.find(Choice):
+    if situation.desired.find(ChosenObjects):
         return situation
-    if not situation.desired.get(Request).targets:
+    if not situation.desired.get(UndeleteRequest).targets:
         return _list_objects(session, situation)
     if situation.state.phase != "live":
-        return replace(situation, blocked=(no_quorum(situation.state, "make a majority of its members healthy first"),))
+        return replace(
+            situation, blocked=(no_quorum_refusal(situation.state, "make a majority of its members healthy first"),)
+        )
     try:
         return _read_objects(session, situation)
     except NornirEtcdError as error:
@@ -187,17 +196,17 @@ def _read_once(session: UndeleteSession, situation: Situation) -> Situation:
 
 
 def _read_objects(session: UndeleteSession, situation: Situation) -> Situation:
-    request = situation.desired.get(Request)
+    request = situation.desired.get(UndeleteRequest)
     check = partial(_check_interrupt, situation.run)
     kubeconfig = f"{situation.cluster.members[0].settings.kube_base_dir}/admin.conf"
     plane = _control_plane(session, situation, kubeconfig)
     tunnel = session.opened.enter_context(closing(Tunnel(plane.host, situation.nr.config)))
-    api = session.opened.enter_context(closing(Api(plane.server(), tunnel)))
+    api = session.opened.enter_context(closing(KubernetesClient(plane.server(), tunnel)))
     catalogue = api.catalogue()
     with ExitStack() as temporary:
         cluster = temporary.enter_context(_open_history(situation, plane.prefix))
         _check_same_cluster(api, cluster)
-        reader = Reader(catalogue, cache(partial(_start_decoder, temporary, situation, plane)), check)
+        reader = ObjectReader(catalogue, cache(partial(_start_decoder, temporary, situation, plane)), check)
         findings = find_objects(cluster, reader, request, partial(_openers, situation, plane.prefix))
     session.findings = findings._replace(objects=apply_exclusions(findings.objects, request.exclusions, catalogue))
     objects = [deleted.stored for deleted in session.findings.objects.values()]
@@ -205,14 +214,14 @@ def _read_objects(session: UndeleteSession, situation: Situation) -> Situation:
     namespaces = {name.name if name.resource == NAMESPACES else name.namespace for name in names} - {""}
     items, existing = present.read_items(api, catalogue, objects, creates=request.folder is None)
     session.undeletion = Undeletion(api, {item.id: item for item in items}, dict(existing.uids), check)
-    choice = Choice(items, plane.host.name, terminating_namespaces(api, catalogue, namespaces))
+    choice = ChosenObjects(items, plane.host.name, terminating_namespaces(api, catalogue, namespaces))
     notes = search_notes(items, session.findings)
     if situation.run.dry_run and any(item.source == history.NAME and item.state == "planned" for item in items):
         notes.append(KEEP_HISTORY)
     return replace(situation.with_inputs(choice, session.undeletion), notes=(*situation.notes, *notes))
 
 
-def _check_same_cluster(api: Api, cluster: Source) -> None:
+def _check_same_cluster(api: KubernetesClient, cluster: ObjectSource) -> None:
     """Check that an API server stores its objects in this etcd.
 
     Raises:
@@ -228,7 +237,7 @@ def _check_same_cluster(api: Api, cluster: Source) -> None:
 
 
 def _list_objects(session: UndeleteSession, situation: Situation) -> Situation:
-    request = situation.desired.get(Request)
+    request = situation.desired.get(UndeleteRequest)
     prefix = DEFAULT_PREFIX
     with suppress(NornirEtcdError):  # Listing works without an API server.
         prefix = _control_plane(session, situation, "").prefix
@@ -240,9 +249,9 @@ def _list_objects(session: UndeleteSession, situation: Situation) -> Situation:
 
 
 def _control_plane(session: UndeleteSession, situation: Situation, kubeconfig: str) -> ControlPlane:
-    via = situation.desired.get(Request).via
+    via = situation.desired.get(UndeleteRequest).via
     state = situation.state
-    ready = with_readiness(situation.nr, situation.observation).ready_apiservers if kubeconfig and not via else ()
+    ready = observe_readiness(situation.nr, situation.observation).ready_apiservers if kubeconfig and not via else ()
     # If readiness is unknown, the member's health stands in for it: kubeadm's API servers use only the local member.
     members = sorted(
         state.on({via} if via else situation.run.scope),
@@ -253,12 +262,12 @@ def _control_plane(session: UndeleteSession, situation: Situation, kubeconfig: s
     return find_control_plane([session.via] if session.via else hosts, situation.nr.config, kubeconfig, timeout)
 
 
-def _open_history(situation: Situation, prefix: bytes) -> AbstractContextManager[Source]:
-    member = reading_member(situation.state, situation.run.scope)
+def _open_history(situation: Situation, prefix: bytes) -> AbstractContextManager[ObjectSource]:
+    member = member_to_read(situation.state, situation.run.scope)
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
     if situation.state.phase == "live":  # After a linearizable read, even a follower has every confirmed deletion.
         linearizable_read(client, timeout=member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR)
-    return opened_history(client, member.settings.etcd_snapshot_timeout, prefix, _progress(situation, "read-history"))
+    return open_history(client, member.settings.etcd_snapshot_timeout, prefix, _progress(situation, "read-history"))
 
 
 def _start_decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) -> Decoder:
@@ -268,24 +277,24 @@ def _start_decoder(temporary: ExitStack, situation: Situation, plane: ControlPla
         raise StepFailed("no host of a healthy member can be read", remedy="see `nornir-etcd verify`")
     member = next((member for member in running if member.name == plane.host.name), running[0])
     host = situation.nr.inventory.hosts[member.name]
-    return temporary.enter_context(started_decoder(plane, host, member, situation.nr.config))
+    return temporary.enter_context(start_decoder(plane, host, member, situation.nr.config))
 
 
 def _openers(situation: Situation, prefix: bytes) -> Sequence[Opener]:
     """Return functions that each open one backup or file to search, beginning with the newest."""
-    request = situation.desired.get(Request)
+    request = situation.desired.get(UndeleteRequest)
     settings = situation.cluster.members[0].settings
     begin = _progress(situation, "read-backup")
     if isinstance(request.source, Path):
-        return [partial(opened_source, settings, request.source, prefix, begin)]
+        return [partial(open_saved_source, settings, request.source, prefix, begin)]
     backups = chosen_backups(settings, situation.cluster.name, request.source or "")
     # Only the first backup after the chosen time is searched, because later backups have less of what existed then.
     later = sum(backup.time > request.at for backup in backups) if request.at else 0
-    backups = backups[max(0, later - 1) :][:MOST_BACKUPS]
-    return [partial(opened_source, settings, backup, prefix, begin) for backup in backups]
+    backups = backups[max(0, later - 1) :][:MAX_BACKUPS]
+    return [partial(open_saved_source, settings, backup, prefix, begin) for backup in backups]
 
 
-def _progress(situation: Situation, step: str) -> Teller:
+def _progress(situation: Situation, step: str) -> ProgressStarter:
     name = situation.cluster.name
     return partial(progress_callback, situation.announce, name, interrupted=situation.run.interrupted, step=step)
 

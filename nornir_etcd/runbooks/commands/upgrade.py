@@ -7,26 +7,31 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.upgrade import upgrade_findings, upgrade_refusals
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.inventory import clusters_in
-from nornir_etcd.engine.lineage import own_backups
-from nornir_etcd.engine.preflight import Preflight, Readiness, ready_to_start
+from nornir_etcd.engine.lineage import read_backup_times
+from nornir_etcd.engine.preflight import Preflight, Readiness, check_ready_to_start
 from nornir_etcd.engine.situation import Situation
-from nornir_etcd.etcd.versions import known_bad
+from nornir_etcd.etcd.versions import find_bad_release
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.disks import observe_v2store
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
-from nornir_etcd.plan.data.backup import backed_up
+from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.deployment.other_tools import with_kubeadm_config
 from nornir_etcd.plan.deployment.releases import tag_of
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.instructions.deployment import change_release
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.instructions.deployment import upgrade_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.upgrade.facts import path_text
-from nornir_etcd.plan.upgrade.planner import judge_upgrade, plan_upgrade, unasked_downgrade, unfinished
+from nornir_etcd.plan.upgrade.planner import (
+    evaluate_upgrade,
+    implicit_downgrade_refusals,
+    plan_upgrade,
+    unfinished_upgrades,
+)
 from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
 from nornir_etcd.plan.upgrade.tags import with_running_tags
 from nornir_etcd.runbooks.commands.apiservers import offer_all_members
@@ -44,7 +49,7 @@ def upgrade_command(
         resumes=guards.interrupted_restart,
         refuses=(guards.uneditable_release, *guards.UNCLEAR_CLUSTER),
         decides=plan_upgrade,
-        completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up, with_kubeadm_config),
+        completes=(guards.with_other_tool_notes, with_kubeadm_servers, with_backup_first, with_kubeadm_config),
     )
     upgrading = Command(
         "upgrade",
@@ -55,13 +60,13 @@ def upgrade_command(
             EndpointOptions(),
         ),
         deep="always",
-        reads=(running_tags, recent_backups, next_stage, kubeadm_version, v2_store),
+        reads=(expect_running_tag_style, read_recent_backups, expect_next_stage, read_kubeadm_version, read_v2_store),
         plans=planner,
-        preflight=Preflight(checks=(ready_to_start, ready_to_upgrade)),
+        preflight=Preflight(checks=(check_ready_to_start, check_ready_to_upgrade)),
         asks=(offer_all_members,),
         locks=Locks(),
         checks=SUBJECTS,
-        instead=change_release,
+        instead=upgrade_instructions,
     )
     if not rehearse_only:
         return upgrading
@@ -74,7 +79,7 @@ def upgrade_command(
     )
 
 
-def running_tags(situation: Situation) -> Situation:
+def expect_running_tag_style(situation: Situation) -> Situation:
     """Rewrite a version that the operator has passed in the style of the image tag that the members run."""
     if not situation.desired.names_version:
         return situation
@@ -82,13 +87,13 @@ def running_tags(situation: Situation) -> Situation:
     return situation if cluster is situation.given else situation.expecting(cluster)
 
 
-def next_stage(situation: Situation) -> Situation:
+def expect_next_stage(situation: Situation) -> Situation:
     """If an upgrade spans several minor versions, expect only the next release: each run is one stage."""
     situation = replace(situation, keeps_releases=True)  # Members that are not upgraded yet cause no finding.
-    if unasked_downgrade(situation.desired, situation.state):
+    if implicit_downgrade_refusals(situation.desired, situation.state):
         return situation
-    stages = judge_upgrade(situation.desired, situation.state).stages
-    bad = known_bad(stages[-1]) if stages else None
+    stages = evaluate_upgrade(situation.desired, situation.state).stages
+    bad = find_bad_release(stages[-1]) if stages else None
     if len(stages) <= 2 or (bad and bad.is_refused):  # noqa: PLR2004 - the first and the last, which may be refused
         return situation
     tag = tag_of(situation.state, stages[1])
@@ -105,31 +110,31 @@ def next_stage(situation: Situation) -> Situation:
     return replace(situation.expecting(cluster), notes=(*situation.notes, note))
 
 
-def recent_backups(situation: Situation) -> Situation:
+def read_recent_backups(situation: Situation) -> Situation:
     """Read the times of the cluster's backups, because an upgrade saves no backup if a recent one exists.
 
     Raises:
         BackupError: the backup store cannot be read.
     """
-    return situation.with_inputs(OwnBackups(own_backups(situation.state, situation.run.stores)))
+    return situation.with_inputs(OwnBackups(read_backup_times(situation.state, situation.run.stores)))
 
 
-def kubeadm_version(situation: Situation) -> Situation:
+def read_kubeadm_version(situation: Situation) -> Situation:
     """Read kubeadm's configuration if the operator wants the version written into it."""
     return read_kubeadm_config(situation) if situation.desired.get(KubeadmConfig).gets_version else situation
 
 
-def v2_store(situation: Situation) -> Situation:
+def read_v2_store(situation: Situation) -> Situation:
     """Read whether the members have data of etcd v2, with which 3.6 does not start."""
     clean = observe_v2store(situation.nr, situation.cluster, situation.observation)
     return replace(situation, observation=replace(situation.observation, v2_clean=clean))
 
 
-def ready_to_upgrade(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
+def check_ready_to_upgrade(facts: ClusterFacts, desired: DesiredState, plan: Plan) -> Readiness:
     """Check members, consensus, data and alarms before an upgrade, unless the plan is empty."""
     if not plan.steps and not plan.refusals:
         return Readiness((), ())
-    begun = unfinished(desired, facts.state)
-    has_started = judge_upgrade(desired, facts.state, begun).started
+    begun = unfinished_upgrades(desired, facts.state)
+    has_started = evaluate_upgrade(desired, facts.state, begun).started
     findings = list(upgrade_findings(facts, begun, started=has_started))
     return Readiness(findings, upgrade_refusals(findings))

@@ -5,16 +5,16 @@ from pathlib import Path
 from nornir.core import Nornir
 
 from nornir_etcd.engine.all_clusters import run_clusters
-from nornir_etcd.engine.options import Options
+from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.report.growth import with_growth
 from nornir_etcd.report.model import Report
-from nornir_etcd.report.usage.growth import with_growth
 from nornir_etcd.runbooks.arguments import names_backup
-from nornir_etcd.runbooks.commands.live_usage import counting_live
-from nornir_etcd.runbooks.commands.saved_usage import counting_backup, file_usage
+from nornir_etcd.runbooks.commands.live_usage import live_usage_command
+from nornir_etcd.runbooks.commands.saved_usage import backup_usage_command, file_usage
 
 
-def report_usage(nr: Nornir | None, options: Options, *, source: str | Path | None, last: Report | None) -> Report:
+def report_usage(nr: Nornir | None, options: RunOptions, *, source: str | Path | None, last: Report | None) -> Report:
     """Count the keys in `source`, or else in the running clusters, and report their growth since `last`."""
     results = options.fleet.results
     if source and not names_backup(source):  # A file is counted without any cluster.
@@ -24,7 +24,7 @@ def report_usage(nr: Nornir | None, options: Options, *, source: str | Path | No
         return report
     if nr is None:
         raise InventoryError("nr: expected Nornir with the inventory, found None; only a file is counted without one")
-    counting = counting_backup("usage", str(source)) if source else counting_live("usage")
+    counting = backup_usage_command("usage", str(source)) if source else live_usage_command("usage")
     if results:
         fleet = options.fleet._replace(results=lambda part: results(with_growth(part, last)))
         options = options._replace(fleet=fleet)

@@ -10,18 +10,18 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.apply.turns import Turn
 from nornir_etcd.engine.all_clusters import selection_for
-from nornir_etcd.engine.changes import Change
+from nornir_etcd.engine.changes import ChangeRunner
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.inventory import clusters_in, host_names
 from nornir_etcd.engine.one_cluster import nornir_of, run_command
 from nornir_etcd.engine.outcome import cluster_report
-from nornir_etcd.engine.situation import Progress
+from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import ClusterReport, Outcome, Report, StepReport
-from nornir_etcd.runbooks.calling import converted_arguments, described
-from nornir_etcd.runbooks.custom.session import Session
+from nornir_etcd.runbooks.calling import describe_call, parse_call_arguments
+from nornir_etcd.runbooks.custom.session import RunbookSession
 from nornir_etcd.runbooks.custom.turns import MemberTurn
 
 _RUNBOOK_ARGUMENTS = ("dry_run", "events", "executor", "results", "canary", "batch", "max_failures")
@@ -36,7 +36,9 @@ class _BoundCommand(NamedTuple):
     run: RunContext
 
 
-def _bind_command(session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> _BoundCommand:
+def _bind_command(
+    session: RunbookSession, function: Callable[..., Report], arguments: Mapping[str, Any]
+) -> _BoundCommand:
     """Build a command from its arguments and those of the runbook's call, and run its survey if it has one.
 
     Raises:
@@ -47,9 +49,11 @@ def _bind_command(session: Session, function: Callable[..., Report], arguments: 
     # `described` refuses a function that is not a command.
     parameters = signature(function).parameters if hasattr(function, "command_name") else ()
     inherited = {name: value for name, value in session.shared.items() if name in parameters}
-    command = described(function, session.nr, **{**inherited, **arguments})
+    command = describe_call(function, session.nr, **{**inherited, **arguments})
     run = session.run
-    options = run.options.with_arguments(converted_arguments(function, dict(arguments))).with_arguments(command.implies)
+    options = run.options.with_arguments(parse_call_arguments(function, dict(arguments))).with_arguments(
+        command.implies
+    )
     has_hosts = "hosts" in arguments or "hosts" in command.implies
     run = run._replace(
         options=options,
@@ -67,13 +71,13 @@ def _bind_command(session: Session, function: Callable[..., Report], arguments: 
     )
 
 
-def _cluster_with_overrides(session: Session, overrides: Mapping[str, str] | None) -> Cluster:
+def _cluster_with_overrides(session: RunbookSession, overrides: Mapping[str, str] | None) -> Cluster:
     whole = session.whole_inventory
     hosts = Hosts({member.name: whole.hosts[member.name] for member in session.cluster.hosts})
     return clusters_in(Inventory(hosts, whole.groups, whole.defaults), overrides)[0][0]
 
 
-def _add_report(session: Session, command: Command, report: ClusterReport) -> None:
+def _add_report(session: RunbookSession, command: Command, report: ClusterReport) -> None:
     """Add a command's report to the session, and drop earlier findings that changes have made obsolete."""
     if report.changed:
         session.is_stale = True
@@ -86,7 +90,7 @@ def _add_report(session: Session, command: Command, report: ClusterReport) -> No
         session.is_stale = False
 
 
-def run_whole(session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> ClusterReport:
+def run_whole(session: RunbookSession, function: Callable[..., Report], arguments: Mapping[str, Any]) -> ClusterReport:
     """Run a command from start to end, add its report to the session, and return that report."""
     session.end_if_failed(reading_continues=True)
     command, cluster, run = _bind_command(session, function, arguments)
@@ -109,16 +113,16 @@ class PlannedCommand:
         InventoryError: the command has no plan that a runbook can step through.
     """
 
-    def __init__(self, session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> None:
+    def __init__(self, session: RunbookSession, function: Callable[..., Report], arguments: Mapping[str, Any]) -> None:
         session.end_if_failed()
         command, cluster, run = _bind_command(session, function, arguments)
         if command.plans is None or command.sequence is not None:
             raise InventoryError(f"{command.name} only runs as a whole; use run.command({function.__name__})")
         nr = session.resources.enter_context(nornir_of(command, session.nr, session.inventory, cluster, run))
         self._session = session
-        self._change = Change(command, command.plans)
+        self._change = ChangeRunner(command, command.plans)
         self._prepared = self._change.prepare(nr, cluster, run)
-        self._waves: Generator[Turn, None, Progress] | None = None
+        self._waves: Generator[Turn, None, ClusterProgress] | None = None
         self._applying: MemberTurn | None = None
         self._applied = Applied()
         if self._prepared.plan.refusals:
@@ -185,7 +189,7 @@ class PlannedCommand:
                 return turn.host
         return ""
 
-    def _finish(self, progress: Progress) -> None:
+    def _finish(self, progress: ClusterProgress) -> None:
         session = self._session
         session.applied = Applied()  # The command's own report has the steps so far.
         session.is_in_plan = False

@@ -7,7 +7,7 @@ from time import monotonic, sleep
 from nornir.core.task import AggregatedResult
 
 from nornir_etcd.apply.steps import step_report
-from nornir_etcd.engine.changes import LOCK_PAUSE, held, locked
+from nornir_etcd.engine.changes import LOCK_RETRY_SECONDS, hold_locks, refusal_for_hold
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.reading import read_cluster
 from nornir_etcd.engine.situation import Situation
@@ -17,23 +17,23 @@ from nornir_etcd.plan import guards
 from nornir_etcd.plan.outages import broken_start_refusal
 from nornir_etcd.plan.planner import Planner, plan
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.plan.turns import hand_over, keeps_its_lock, next_host
+from nornir_etcd.plan.turns import hand_over_steps, keeps_its_lock, next_host
 from nornir_etcd.report.model import TASK, StepStatus
-from nornir_etcd.runbooks.custom.session import Ended, Session
+from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
-from nornir_etcd.runbooks.custom.turns import MemberTurn, gate_refusal, observed_machine, outages_beside
+from nornir_etcd.runbooks.custom.turns import MemberTurn, gate_refusal, observe_machine, outages_elsewhere
 
 _GUARDS = Planner(lambda *_: Plan(), refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER))
 """A planner without steps. It only applies the guards that all commands share."""
 
 
-def read_members(session: Session) -> Situation:
+def read_members(session: RunbookSession) -> Situation:
     """Observe the cluster, without the deep readings that only the checks need."""
     command = Command(session.run.name, plans=_GUARDS)
     return read_cluster(command, session.nr, session.cluster, session.run, deep=False)
 
 
-def on_all_hosts(session: Session, call: TaskCall) -> AggregatedResult:
+def on_all_hosts(session: RunbookSession, call: TaskCall) -> AggregatedResult:
     """Run a task on all selected hosts at once, under the locks. The task must not disturb a member."""
     session.before_change("on_all_hosts")
     situation = _observe_and_guard(session)
@@ -44,7 +44,7 @@ def on_all_hosts(session: Session, call: TaskCall) -> AggregatedResult:
     return results
 
 
-def turns_of_hosts(session: Session, is_done: Callable[[str], bool]) -> Generator[MemberTurn, None, None]:
+def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> Generator[MemberTurn, None, None]:
     """Yield the turn of each selected member that is not done, when the gate has allowed it."""
     session.before_change("one_at_a_time")
     situation = _observe_and_guard(session)
@@ -53,7 +53,7 @@ def turns_of_hosts(session: Session, is_done: Callable[[str], bool]) -> Generato
         return
     locks = Locks(etcd=keeps_its_lock)
     predicted = _predicted_refusals(session, situation, pending, is_done)
-    if refusals := dict.fromkeys(filter(None, [held(situation, locks), *predicted])):
+    if refusals := dict.fromkeys(filter(None, [refusal_for_hold(situation, locks), *predicted])):
         raise session.refuse(*refusals)
     with_turns = frozenset(pending)
     with _hold_locks(session, situation, locks):
@@ -72,7 +72,7 @@ def turns_of_hosts(session: Session, is_done: Callable[[str], bool]) -> Generato
                 _ask_to_continue(session, next_host(situation.state, pending))
 
 
-def _observe_and_guard(session: Session) -> Situation:
+def _observe_and_guard(session: RunbookSession) -> Situation:
     """Observe the cluster and return the situation. End the runbook if one of the common guards refuses."""
     situation = read_members(session)
     if refusals := plan(_GUARDS, situation.desired, situation.observation, situation.content).refusals:
@@ -80,7 +80,7 @@ def _observe_and_guard(session: Session) -> Situation:
     return situation
 
 
-def _skip_if_done(session: Session, host: str, is_done: Callable[[str], bool]) -> bool:
+def _skip_if_done(session: RunbookSession, host: str, is_done: Callable[[str], bool]) -> bool:
     if not is_done(host):
         return False
     session.done.add(host)
@@ -90,7 +90,7 @@ def _skip_if_done(session: Session, host: str, is_done: Callable[[str], bool]) -
 
 
 def _predicted_refusals(
-    session: Session, situation: Situation, pending: list[str], is_done: Callable[[str], bool]
+    session: RunbookSession, situation: Situation, pending: list[str], is_done: Callable[[str], bool]
 ) -> Iterator[Refusal | None]:
     """Yield, before the first turn, the refusals that the gate would raise during the loop.
 
@@ -100,18 +100,18 @@ def _predicted_refusals(
     readable = {member.name for member in situation.state.members if member.host.error is None}
     unasked = readable - set(session.selected)
     for host in down or pending:
-        with observed_machine(session, host) as machine:
-            failing = {outage.host for outage in outages_beside(machine)} | (readable - situation.state.healthy)
+        with observe_machine(session, host) as machine:
+            failing = {outage.host for outage in outages_elsewhere(machine)} | (readable - situation.state.healthy)
             for other in sorted(failing & unasked):
                 _ask_about_unselected(session, other, is_done)
             unasked -= failing
             yield gate_refusal(session, machine)
     for host in () if down else sorted((session.done & situation.state.healthy) - set(pending)):
-        with observed_machine(session, host) as machine:
+        with observe_machine(session, host) as machine:
             yield broken_start_refusal(machine.question())
 
 
-def _ask_about_unselected(session: Session, host: str, is_done: Callable[[str], bool]) -> None:
+def _ask_about_unselected(session: RunbookSession, host: str, is_done: Callable[[str], bool]) -> None:
     """Record whether an unselected host is done.
 
     Otherwise, an operator could omit a host that the runbook has broken from `--hosts`, and break the next host.
@@ -125,30 +125,30 @@ def _begin_turn(turn: MemberTurn) -> None:
     session = turn.session
     turn.pass_gate()
     if session.run.dry_run:
-        session.applied.steps += map(step_report, hand_over(turn.situation.state, [turn.host]))
+        session.applied.steps += map(step_report, hand_over_steps(turn.situation.state, [turn.host]))
 
 
-def _ask_to_continue(session: Session, host: str) -> None:
+def _ask_to_continue(session: RunbookSession, host: str) -> None:
     pause = session.run.options.pause
     if pause is not None and not pause(f"{session.cluster.name}: next {host}"):
         session.is_stopped = True
-        raise Ended
+        raise RunbookEnded
 
 
 @contextmanager
-def _hold_locks(session: Session, situation: Situation, locks: Locks) -> Iterator[None]:
+def _hold_locks(session: RunbookSession, situation: Situation, locks: Locks) -> Iterator[None]:
     """Hold the cluster's locks, unless this is a dry run. End the runbook if they cannot be taken."""
     with ExitStack() as stack:
         deadline = monotonic() + session.run.options.lock_seconds
         while not session.run.dry_run and session.locks is None:
             try:
-                session.locks = stack.enter_context(locked(situation, locks))
+                session.locks = stack.enter_context(hold_locks(situation, locks))
                 session.applied.notes += session.locks.notes
                 situation.announce("locked")
             except LocksRefused as error:  # noqa: PERF203 - it waits for seconds anyway
                 if monotonic() >= deadline or session.run.interrupted():
                     raise session.refuse(*Refusal.all_of("lock.failed", error)) from error
-                sleep(LOCK_PAUSE)
+                sleep(LOCK_RETRY_SECONDS)
         try:
             yield
         finally:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.report.model import ClusterReport, Report, StepReport
     from nornir_etcd.runbooks.custom.commands import PlannedCommand
-    from nornir_etcd.runbooks.custom.session import Session
+    from nornir_etcd.runbooks.custom.session import RunbookSession
     from nornir_etcd.runbooks.custom.turns import MemberTurn
 
 NornirTask = Callable[..., object]
@@ -31,7 +31,7 @@ class Member:
         name: the host's name in the inventory.
     """
 
-    def __init__(self, session: Session, name: str, turn: MemberTurn | None = None) -> None:
+    def __init__(self, session: RunbookSession, name: str, turn: MemberTurn | None = None) -> None:
         self.name = name
         self._session = session
         self._turn = turn
@@ -87,7 +87,7 @@ class Member:
 class PlannedMember(Member):
     """A member whose turn in the plan of a command has come."""
 
-    def __init__(self, session: Session, turn: MemberTurn, planned: PlannedCommand) -> None:
+    def __init__(self, session: RunbookSession, turn: MemberTurn, planned: PlannedCommand) -> None:
         super().__init__(session, turn.host, turn)
         self._planned = planned
 
@@ -102,7 +102,7 @@ class PlannedMember(Member):
 class Plan:
     """The plan of a command. Nothing is changed until `apply` or `one_at_a_time`."""
 
-    def __init__(self, session: Session, planned: PlannedCommand) -> None:
+    def __init__(self, session: RunbookSession, planned: PlannedCommand) -> None:
         self._session = session
         self._planned = planned
 
@@ -129,7 +129,7 @@ class Run:
     and no further step runs.
     """
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: RunbookSession) -> None:
         self._session = session
 
     def __repr__(self) -> str:

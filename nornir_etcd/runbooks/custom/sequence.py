@@ -13,28 +13,28 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.engine.all_clusters import run_clusters
-from nornir_etcd.engine.changes import STOPPED, settled
+from nornir_etcd.engine.changes import STOPPED_NOTE, reread_if_degraded
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import nornir_of
-from nornir_etcd.engine.options import Fleet, Options
+from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.engine.outcome import with_harm
 from nornir_etcd.exceptions import NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.plan.incidents import find_incidents
 from nornir_etcd.plan.outcome import harm
-from nornir_etcd.plan.setbacks import setbacks
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
-from nornir_etcd.report.parts import in_sequence
-from nornir_etcd.runbooks.calling import described
+from nornir_etcd.report.parts import merge_runbook_reports
+from nornir_etcd.runbooks.calling import describe_call
 from nornir_etcd.runbooks.custom.hosts import read_members
 from nornir_etcd.runbooks.custom.run import Run
-from nornir_etcd.runbooks.custom.session import Ended, Session
+from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
 
 logger = logging.getLogger(__name__)
 
 
-class Call(NamedTuple):
+class RunbookCall(NamedTuple):
     """The call of a user's runbook, as data that can be sent to another process.
 
     Attributes:
@@ -71,30 +71,30 @@ def run_runbook(
         reads_only: whether the runbook has promised to change nothing.
         options_of: the command whose arguments the runbook takes, if any.
     """
-    call = Call(runbook, own, for_commands(shared), reads_only)
+    call = RunbookCall(runbook, own, inherited_arguments(shared), reads_only)
     command_arguments = {name: value for name, value in shared.items() if name != "accept_unknown"}
     command = Command(
         runbook_name,
-        implies=described(options_of, nr, **command_arguments).implies if options_of else {},
+        implies=describe_call(options_of, nr, **command_arguments).implies if options_of else {},
         locks=None if reads_only else Locks(),
         sequence=partial(run_steps, call),
     )
-    return run_clusters(command, nr, Options().with_arguments(shared))
+    return run_clusters(command, nr, RunOptions().with_arguments(shared))
 
 
-def for_commands(arguments: Mapping[str, Any]) -> dict[str, Any]:
+def inherited_arguments(arguments: Mapping[str, Any]) -> dict[str, Any]:
     """Return the arguments that commands within a runbook inherit by name, and not through the run's options."""
-    taken = {*Options._fields, *Fleet._fields, "last"}
+    taken = {*RunOptions._fields, *FleetOptions._fields, "last"}
     return {name: value for name, value in arguments.items() if name not in taken and not callable(value)}
 
 
 def run_steps(
-    call: Call, command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
+    call: RunbookCall, command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
     """Call the user's function, and return the cluster's report."""
     with ExitStack() as resources:
         limited = resources.enter_context(nornir_of(command, nr, inventory, cluster, run))
-        session = Session(limited, inventory, cluster, run, call.shared, call.reads_only, resources)
+        session = RunbookSession(limited, inventory, cluster, run, call.shared, call.reads_only, resources)
         error = _call_function(call, session)
         session.close_loops()
         if error:
@@ -103,12 +103,12 @@ def run_steps(
         return _final_report(session)
 
 
-def _call_function(call: Call, session: Session) -> str:
+def _call_function(call: RunbookCall, session: RunbookSession) -> str:
     """Call the user's function. Return its error as one line, or an empty string if it has raised none."""
     steps = call.runbook.steps  # type: ignore[attr-defined]  # as `@runbook` has set it
     try:
         steps(Run(session), **call.own)
-    except Ended:
+    except RunbookEnded:
         return ""
     except (Exception, SystemExit) as error:  # A user's code may raise anything.
         session.is_stopped = True
@@ -124,7 +124,7 @@ def _call_function(call: Call, session: Session) -> str:
     return ""
 
 
-def _final_report(session: Session) -> ClusterReport:
+def _final_report(session: RunbookSession) -> ClusterReport:
     """Combine the reports of all parts of the runbook. Observe the members again if their state may be outdated."""
     parts = session.parts
     degradation = ""
@@ -134,12 +134,12 @@ def _final_report(session: Session) -> ClusterReport:
         parts = [part.model_copy(update={"findings": [], "hidden": []}) if is_changed else part for part in parts]
         situation = read_members(session)
         if session.first_state is not None and not session.has_failed:
-            situation = settled(Command(session.run.name), session.first_state, situation)
+            situation = reread_if_degraded(Command(session.run.name), session.first_state, situation)
             degradation = harm(session.first_state, situation.state)
         now = datetime.now(tz=timezone.utc)
         members = member_reports(session.cluster, situation.observation, changed=(), now=now)
-        incidents = setbacks(session.first_state, situation.state) if session.first_state else []
+        incidents = find_incidents(session.first_state, situation.state) if session.first_state else []
         name = session.cluster.name
         parts.append(ClusterReport(name=name, outcome=Outcome.CHECKED, members=members, setbacks=incidents))
-    notes = [STOPPED] if session.is_stopped and not session.has_failed else []
-    return with_harm(in_sequence(parts, notes, reads_only=session.reads_only), degradation)
+    notes = [STOPPED_NOTE] if session.is_stopped and not session.has_failed else []
+    return with_harm(merge_runbook_reports(parts, notes, reads_only=session.reads_only), degradation)

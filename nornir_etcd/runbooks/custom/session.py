@@ -23,12 +23,12 @@ _Turn = TypeVar("_Turn")
 _Member = TypeVar("_Member")
 
 
-class Ended(BaseException):
+class RunbookEnded(BaseException):
     """The exception that ends a user's function. It is not an `Exception`, so `except Exception` lets it pass."""
 
 
 @dataclass
-class Session:
+class RunbookSession:
     """The mutable state of a user's runbook on one cluster.
 
     Attributes:
@@ -98,7 +98,7 @@ class Session:
         if self.run.interrupted():
             self.is_stopped = True
         if self.is_stopped or (self.has_failed and not (reading_continues and self.reads_only)):
-            raise Ended
+            raise RunbookEnded
 
     def before_change(self, what: str) -> None:
         """Raise an error unless the runbook may now begin `what`, an operation that takes the cluster's locks."""
@@ -151,10 +151,10 @@ class Session:
         """Return a partial report for this cluster, with these fields and without members."""
         return ClusterReport(name=self.cluster.name, outcome=outcome, members=[], **fields)
 
-    def refuse(self, *refusals: Refusal) -> Ended:
+    def refuse(self, *refusals: Refusal) -> RunbookEnded:
         """Record why the runbook does not continue, and return the exception that ends it."""
         self.add_part(self.part(Outcome.REFUSED, **refusal_fields(refusals, self.cluster.name)))
-        return Ended()
+        return RunbookEnded()
 
     def loop(self, turns: Generator[_Turn, None, None], member_of: Callable[[_Turn], _Member]) -> Iterator[_Member]:
         """Return the iterator for a user's `for` loop. After a `break`, Python closes it, which releases the locks."""
@@ -172,3 +172,8 @@ class Session:
         """Close the iterators that are still open, because a traceback or a user's variable refers to them."""
         for loop in list(self._loops):
             loop.close()
+
+
+# Programs that were written for an earlier release import these names.
+Ended = RunbookEnded
+Session = RunbookSession

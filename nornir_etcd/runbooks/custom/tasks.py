@@ -16,11 +16,11 @@ from nornir_etcd.apply.hosts.shell import shell
 from nornir_etcd.exceptions import CommandFailed, InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.model import TASK, StepReport, StepStatus
 from nornir_etcd.report.task_output import failure_line
-from nornir_etcd.runbooks.custom.session import Session
+from nornir_etcd.runbooks.custom.session import RunbookSession
 
 logger = logging.getLogger(__name__)
 
-MOST_CHARACTERS = 100_000
+MAX_OUTPUT_CHARACTERS = 100_000
 """Maximum length of a step's output, and of its diff, in the report. A longer text loses its beginning."""
 HIDDEN = "its output is hidden"
 
@@ -53,7 +53,7 @@ class TaskCall(NamedTuple):
         return str(self.arguments.get("command", self.short_name)) if is_shown else self.short_name
 
 
-def run_task(session: Session, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
+def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
     """Run a task on some hosts at once, and add a step for each. A dry run only lists a task that may change hosts.
 
     Raises:
@@ -88,7 +88,7 @@ def _empty_results(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> Aggregat
     return results
 
 
-def _run(session: Session, call: TaskCall, steps: dict[str, StepReport], *, is_dry: bool) -> AggregatedResult:
+def _run(session: RunbookSession, call: TaskCall, steps: dict[str, StepReport], *, is_dry: bool) -> AggregatedResult:
     """Run the task and record its times in `steps`. The arguments bypass Nornir, which would log them."""
     announce = session.run.announcer(session.cluster)
     arguments = dict(call.arguments)
@@ -167,7 +167,7 @@ def _as_text(value: object) -> str:
 def _truncate(text: str) -> str:
     """Return the last `MAX_OUTPUT_CHARACTERS` of a text, and replace characters that UTF-8 cannot encode."""
     text = text.encode(errors="replace").decode()
-    excess = len(text) - MOST_CHARACTERS
+    excess = len(text) - MAX_OUTPUT_CHARACTERS
     return text if excess <= 0 else f"[{excess:,} earlier characters left out]\n{text[excess:]}"
 
 

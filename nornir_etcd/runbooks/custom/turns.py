@@ -26,21 +26,21 @@ from nornir.core.task import MultiResult
 
 from nornir_etcd.apply.hosts.reboot import reboot_host
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks
-from nornir_etcd.apply.steps import on_hosts, step_report
-from nornir_etcd.apply.task_host import remaining_problem
-from nornir_etcd.engine.changes import SETTLES, step_context
+from nornir_etcd.apply.steps import run_host_steps, step_report
+from nornir_etcd.apply.task_host import poll_until_ok
+from nornir_etcd.engine.changes import SETTLE_SECONDS, apply_context_for
+from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.situation import Situation
-from nornir_etcd.engine.tenants import ObservedMachine, Tenant, machine_named
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.steps import wave_refusal
 from nornir_etcd.plan.outages import Outage, outage_refusal, outages
 from nornir_etcd.plan.step import Step
-from nornir_etcd.plan.turns import hand_over, machine_refusal, not_back
+from nornir_etcd.plan.turns import hand_over_steps, machine_refusal, why_not_serving
 from nornir_etcd.report.model import REBOOT, StepStatus
-from nornir_etcd.runbooks.custom.session import Session
+from nornir_etcd.runbooks.custom.session import RunbookSession
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
 AGAIN = "run the same command again"
@@ -48,14 +48,14 @@ _POLL_SECONDS = 1.0
 
 
 @contextmanager
-def observed_machine(session: Session, host: str) -> Iterator[ObservedMachine]:
+def observe_machine(session: RunbookSession, host: str) -> Iterator[ObservedMachine]:
     """Observe all clusters that have a member on a host's machine."""
     clusters = session.run.clusters or clusters_in(session.whole_inventory, session.run.options.overrides)[0]
-    with machine_named(session.nr, session.inventory, clusters, host, ssh=True) as machine:
+    with observe_named_machine(session.nr, session.inventory, clusters, host, ssh=True) as machine:
         yield machine
 
 
-def gate_refusal(session: Session, machine: ObservedMachine, *, has_begun: bool = False) -> Refusal | None:
+def gate_refusal(session: RunbookSession, machine: ObservedMachine, *, has_begun: bool = False) -> Refusal | None:
     """Return the refusal if a user's task must not disturb the machine now, or else None."""
     refusal = machine_refusal(
         machine.question(),
@@ -63,15 +63,15 @@ def gate_refusal(session: Session, machine: ObservedMachine, *, has_begun: bool 
         accept_unknown=bool(session.shared.get("accept_unknown")),
         has_begun=has_begun,
     )
-    return refusal or _outage_refusal(session, outages_beside(machine))
+    return refusal or _outage_refusal(session, outages_elsewhere(machine))
 
 
-def outages_beside(machine: ObservedMachine) -> list[Outage]:
+def outages_elsewhere(machine: ObservedMachine) -> list[Outage]:
     """Return the outages on other hosts of services that still work on this machine."""
     return list(outages([(tenant.state, tenant.hosts) for tenant in machine.tenants]))
 
 
-def _outage_refusal(session: Session, down: list[Outage]) -> Refusal | None:
+def _outage_refusal(session: RunbookSession, down: list[Outage]) -> Refusal | None:
     return outage_refusal(down, session.done, accept_unknown=bool(session.shared.get("accept_unknown")))
 
 
@@ -90,7 +90,7 @@ class MemberTurn:
         neighbours: the locks of the other clusters on the machine.
     """
 
-    session: Session
+    session: RunbookSession
     host: str
     situation: Situation
     repaired: frozenset[str] = frozenset()
@@ -134,7 +134,7 @@ class MemberTurn:
         machine = self._lock_and_observe()
         refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
         if refusal and not session.run.interrupted():  # A member that has just returned may still be connecting.
-            time.sleep(SETTLES)
+            time.sleep(SETTLE_SECONDS)
             machine = machine.observed_again()
             refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
         if refusal:
@@ -162,11 +162,11 @@ class MemberTurn:
         start = time.monotonic()
 
         def problem() -> str:
-            with observed_machine(session, self.host) as machine:
+            with observe_machine(session, self.host) as machine:
                 earlier = [tenant.state for tenant in before.tenants]
-                return not_back(earlier, [(tenant.state, tenant.hosts) for tenant in machine.tenants])
+                return why_not_serving(earlier, [(tenant.state, tenant.hosts) for tenant in machine.tenants])
 
-        missing = remaining_problem(problem, seconds, _POLL_SECONDS)
+        missing = poll_until_ok(problem, seconds, _POLL_SECONDS)
         error = missing and f"{self.host}: not back in service after {seconds} s: {missing}"
         error = f"{error}; `nornir-etcd verify` shows why" if error else self._lock_again()
         status = StepStatus.FAILED if error else StepStatus.DONE
@@ -193,7 +193,7 @@ class MemberTurn:
 
     def _lock_and_observe(self) -> ObservedMachine:
         """Lock the other clusters on the machine, and return an observation that was made under these locks."""
-        machine = self._resources.enter_context(observed_machine(self.session, self.host))
+        machine = self._resources.enter_context(observe_machine(self.session, self.host))
         other_clusters = [tenant for tenant in machine.tenants[1:] if tenant.state.phase == "live"]
         if self.neighbours or not other_clusters:
             return machine
@@ -207,16 +207,16 @@ class MemberTurn:
             raise self.session.refuse(*Refusal.all_of("lock.failed", error)) from error
         return machine.observed_again()
 
-    def _hand_over(self, tenant: Tenant) -> None:
+    def _hand_over(self, tenant: ColocatedCluster) -> None:
         """Move the leadership of a cluster away from the machine."""
-        wave = hand_over(tenant.state, tenant.hosts)
+        wave = hand_over_steps(tenant.state, tenant.hosts)
         if not wave or self.session.has_failed:
             return
         if refusal := wave_refusal(wave, tenant.state):
             raise self.session.refuse(refusal)
-        context = step_context(self.situation, self._lost_lock_reason)
+        context = apply_context_for(self.situation, self._lost_lock_reason)
         context = context._replace(nr=tenant.nr, desired=context.desired._replace(cluster=tenant.state.cluster))
-        on_hosts(context, wave, tenant.state.observation, self.session.applied)
+        run_host_steps(context, wave, tenant.state.observation, self.session.applied)
 
     def _lost_lock_reason(self) -> str:
         all_locks = [self.session.locks, *self.neighbours]

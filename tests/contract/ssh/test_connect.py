@@ -18,8 +18,8 @@ from nornir.core import Nornir
 from nornir.core.inventory import ConnectionOptions, Group, Hosts, Inventory, ParentGroups
 from nornir.plugins.runners import SerialRunner
 
-from nornir_etcd.ansible.proxy_command import of_jump
-from nornir_etcd.engine.isolation import isolated
+from nornir_etcd.ansible.proxy_command import from_proxy_jump
+from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.exceptions import (
     AuthenticationFailed,
     HostKeyChanged,
@@ -85,7 +85,7 @@ def test_threads_that_wait_for_a_login_share_its_error_and_a_later_call_tries_ag
 def test_a_login_that_has_begun_is_the_only_one_of_a_run(sshd: Server, config: Config) -> None:
     host = sshd.host()
     begin_login(host, config)
-    with isolated(Nornir(Inventory(Hosts({host.name: host})), config, runner=SerialRunner()), [host]) as limited:
+    with isolated_nornir(Nornir(Inventory(Hosts({host.name: host})), config, runner=SerialRunner()), [host]) as limited:
         session = connect(limited.inventory.hosts[host.name], config)
         assert session.is_alive()
     assert not session.is_alive()
@@ -327,7 +327,9 @@ def test_an_ipv6_host_behind_a_jump_host_is_reached(start_sshd: Callable[..., Se
     ssh_config = sshd.folder / "ssh_config"
     known_hosts.write_text(f"[::1]:{port} {(sshd.folder / 'host.pub').read_text()}")
     hop = f"Port {jump.port}\n  IdentityFile {jump.folder}/user\n  UserKnownHostsFile {jump.folder}/known_hosts"
-    ssh_config.write_text(f"Host 127.0.0.1\n  {hop}\nHost ::1\n  ProxyCommand {of_jump('127.0.0.1')} -F {ssh_config}\n")
+    ssh_config.write_text(
+        f"Host 127.0.0.1\n  {hop}\nHost ::1\n  ProxyCommand {from_proxy_jump('127.0.0.1')} -F {ssh_config}\n"
+    )
     host = sshd.host(ssh_config_file=str(ssh_config))
     host.hostname = "::1"
     host.port = port

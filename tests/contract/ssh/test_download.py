@@ -36,7 +36,7 @@ def host(sshd: Server) -> Iterator[Host]:
 @pytest.fixture
 def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> RemoteFile:
     """A file of several chunks, whose name a shell would take apart."""
-    monkeypatch.setattr(transfer, "DOWNLOAD_CHUNK", CHUNK)
+    monkeypatch.setattr(transfer, "DOWNLOAD_CHUNK_BYTES", CHUNK)
     path = tmp_path / "a 'file' $HOME"
     content = os.urandom(2 * CHUNK + 5)
     path.write_bytes(content)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import HostRefused, HostUnreachable
-from nornir_etcd.ssh.lean_linux import ConnectionDropped
+from nornir_etcd.ssh.netmiko_session import ConnectionDropped
 from nornir_etcd.ssh.session import connect
 
 if TYPE_CHECKING:

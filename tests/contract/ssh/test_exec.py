@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, CommandTimeout, ConnectionLost, RemoteError
-from nornir_etcd.ssh.run import Reply, _build_stdin, run_script, start_script
+from nornir_etcd.ssh.run import DeferredInput, _build_stdin, run_script, start_script
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.sudo import AS_LOGIN, by_sudo
+from nornir_etcd.ssh.sudo import LOGIN_USER_LAUNCHER, sudo_launcher
 from tests import proc
 from tests.mentions import Mentions
 
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
     from conftest import Server
     from nornir.core.configuration import Config
 
-    from nornir_etcd.ssh.result import Completed
+    from nornir_etcd.ssh.result import CompletedScript
 
-    Run = Callable[..., Completed]
+    Run = Callable[..., CompletedScript]
 
 BINARY = bytes(range(256))
 
@@ -43,10 +43,10 @@ def on_host(sshd: Server, config: Config) -> Iterator[Run]:
 
 
 def test_a_reply_is_only_created_when_the_script_asks_for_it(on_host: Run, tmp_path: Path) -> None:
-    reply = Reply(b"now\n", (tmp_path / "file").read_bytes)
+    reply = DeferredInput(b"now\n", (tmp_path / "file").read_bytes)
     done = on_host(f"sleep 0.3; echo late >{tmp_path}/file; echo now; cat", payload=b"early ", reply=reply)
     assert done.stdout == b"now\nearly late\n"
-    assert on_host("exit 3", reply=Reply(b"now\n", pytest.fail), check=False).exit_status == 3
+    assert on_host("exit 3", reply=DeferredInput(b"now\n", pytest.fail), check=False).exit_status == 3
 
 
 def test_a_started_script_gets_all_pieces_unless_it_ends_before(sshd: Server, config: Config) -> None:
@@ -159,7 +159,7 @@ def test_a_host_that_hangs_is_given_up_soon_after_the_deadline(on_host: Run, ssh
 
 
 def test_endless_output_is_cut_off(on_host: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nornir_etcd.ssh.run.OUTPUT_LIMIT", 100_000)
+    monkeypatch.setattr("nornir_etcd.ssh.run.MAX_OUTPUT_BYTES", 100_000)
     with pytest.raises(CommandFailed, match=r"output.*100000 bytes"):
         on_host("while :; do echo yyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyy; done")
     assert on_host("echo on").stdout == b"on\n"
@@ -213,7 +213,11 @@ SUDO = """#!/bin/sh
 while [ "$1" != sh ]; do shift; done
 exec "$@"
 """
-WAYS = {"as login": AS_LOGIN, "sudo": by_sudo(None, ""), "sudo with a password": by_sudo("!$(exit 9)'\"", "0f" * 16)}
+WAYS = {
+    "as login": LOGIN_USER_LAUNCHER,
+    "sudo": sudo_launcher(None, ""),
+    "sudo with a password": sudo_launcher("!$(exit 9)'\"", "0f" * 16),
+}
 
 
 @pytest.mark.parametrize("way", WAYS)
@@ -236,7 +240,11 @@ def test_every_login_shell_runs_the_command_line(shell: str, way: str, tmp_path:
 def test_a_script_that_arrives_in_part_is_not_started(tmp_path: Path, cut: int) -> None:
     stream = _build_stdin("\n".join([f"echo x > {tmp_path}/file; rm {tmp_path}/other"] * 10), b"")
     done = subprocess.run(  # noqa: S603 - a shell
-        ["/bin/sh", "-c", AS_LOGIN.command], input=stream[:-cut], capture_output=True, timeout=20, check=False
+        ["/bin/sh", "-c", LOGIN_USER_LAUNCHER.command],
+        input=stream[:-cut],
+        capture_output=True,
+        timeout=20,
+        check=False,
     )
     assert done.returncode != 0
     assert list(tmp_path.iterdir()) == []

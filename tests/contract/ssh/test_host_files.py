@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.apply.data.host_files import PrivateFile, files_of_hosts
+from nornir_etcd.apply.data.host_files import PrivateFile, read_files_of_hosts
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.settings import HostVariables
@@ -50,7 +50,7 @@ def cluster(tmp_path: Path) -> Cluster:
 def read(sshd: Server, config: Config, cluster: Cluster) -> tuple[dict[str, PrivateFile], list[str]]:
     host = sshd.host()
     try:
-        files, notes = files_of_hosts({host.name: host}, config, cluster)
+        files, notes = read_files_of_hosts({host.name: host}, config, cluster)
     finally:
         host.close_connections()
     return {one.name: one for one in files}, notes
@@ -100,11 +100,11 @@ def test_a_missing_file_is_reported_and_an_unreadable_one_is_an_error(
 def test_a_host_that_does_not_answer_is_reported(sshd: Server, config: Config, cluster: Cluster) -> None:
     host = sshd.host()
     host.port = 1
-    files, notes = files_of_hosts({host.name: host}, config, cluster)
+    files, notes = read_files_of_hosts({host.name: host}, config, cluster)
     assert files == []
     assert len(notes) == 1
     assert notes[0] == Mentions("node-1:", "files", "not in the backup")
-    assert files_of_hosts({}, config, cluster) == (
+    assert read_files_of_hosts({}, config, cluster) == (
         [],
         [Mentions("node-1:", "files", "not read")],
     )

@@ -20,7 +20,7 @@ from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, CommandTimeout, RemoteError
 from nornir_etcd.ssh.run import _build_stdin, run_script
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.sudo import AS_LOGIN, by_sudo
+from nornir_etcd.ssh.sudo import LOGIN_USER_LAUNCHER, sudo_launcher
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests import proc
 from tests.contract.etcd_cluster import suspend
@@ -276,7 +276,11 @@ SUDO = """#!/bin/sh
 while [ "$1" != sh ]; do shift; done
 exec "$@"
 """
-WAYS = {"as login": AS_LOGIN, "sudo": by_sudo(None, ""), "sudo with a password": by_sudo("not shown", "0f" * 16)}
+WAYS = {
+    "as login": LOGIN_USER_LAUNCHER,
+    "sudo": sudo_launcher(None, ""),
+    "sudo with a password": sudo_launcher("not shown", "0f" * 16),
+}
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.sudo import AS_LOGIN
+from nornir_etcd.ssh.sudo import LOGIN_USER_LAUNCHER
 from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 def test_the_setting_limits_the_reading_and_is_its_remedy(start_sshd: Callable[..., Server]) -> None:
     host = start_sshd("ForceCommand sleep 5").host("master-1")
     with Nornir(Inventory(Hosts({host.name: host})), runner=SerialRunner()) as nr:
-        connect(host, nr.config).launcher = AS_LOGIN  # the test needs no root
+        connect(host, nr.config).launcher = LOGIN_USER_LAUNCHER  # the test needs no root
         observation = nr.run(observe_host, cluster=make_cluster(1, etcd_host_timeout=1))[host.name].result
     assert observation.error.reason == Mentions("timed out", "1 s", "inspect the host")
     assert observation.unreadable.remedy.endswith("or raise etcd_host_timeout")

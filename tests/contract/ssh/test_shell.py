@@ -12,7 +12,7 @@ from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.sudo import by_sudo
+from nornir_etcd.ssh.sudo import sudo_launcher
 from nornir_etcd.tasks import shell
 from tests import proc
 
@@ -84,7 +84,7 @@ def test_a_command_runs_through_sudo_unless_it_is_asked_not_to(
     (tmp_path / "sudo").chmod(0o755)
     host = start_sshd(f'ForceCommand PATH={tmp_path}:$PATH; eval "$SSH_ORIGINAL_COMMAND"').host()
     nr = Nornir(Inventory(Hosts({host.name: host}), Groups(), Defaults()), runner=SerialRunner())
-    connect(host, nr.config).launcher = by_sudo("not shown", "0f" * 16)
+    connect(host, nr.config).launcher = sudo_launcher("not shown", "0f" * 16)
     command = 'cat; echo "$BY_SUDO"; exit 3'
     results = [nr.run(task=shell, command=command, sudo=sudo, on_failed=True)[host.name] for sudo in (True, False)]
     assert [(result.result, result.exit_code) for result in results] == [("yes\n", 3), ("\n", 3)]

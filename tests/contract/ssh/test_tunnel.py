@@ -16,13 +16,13 @@ import pytest
 from nornir.core.inventory import ConnectionOptions
 from nornir.core.plugins.connections import ConnectionPluginRegister
 
-from nornir_etcd.apply.data.database import streamed
+from nornir_etcd.apply.data.database import stream_database
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.etcd_client import rpc, tls
 from nornir_etcd.exceptions import ConnectionLost, EtcdError, EtcdUnreachable, RemoteError
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.tunnel import Tunnel, open_tunnel, opened_tunnel
+from nornir_etcd.ssh.tunnel import Tunnel, existing_tunnel, open_tunnel
 from tests.contract.etcd_cluster import EtcdCluster, Node
 from tests.ports import free_port
 
@@ -62,7 +62,7 @@ def tunnelled(host: Host, config: Config) -> Iterator[Tunnel]:
         yield tunnel
     finally:
         host.close_connections()
-    assert opened_tunnel(host) is None
+    assert existing_tunnel(host) is None
     ends = time.monotonic() + 5
     while time.monotonic() < ends and any(one.name.startswith("tunnel") for one in threading.enumerate()):
         time.sleep(0.01)
@@ -95,12 +95,12 @@ def test_an_open_a_refusing_and_a_filtered_port_are_distinguished(
 ) -> None:
     with tunnelled(sshd.host(), config) as tunnel:
         address = cluster.nodes[0].address
-        assert tls.port_open(address, 2379, timeout=TIMEOUT, dial=tunnel.dial) is True
-        assert tls.port_open("127.0.0.1", unused_port, timeout=TIMEOUT, dial=tunnel.dial) is False
+        assert tls.is_port_open(address, 2379, timeout=TIMEOUT, dial=tunnel.dial) is True
+        assert tls.is_port_open("127.0.0.1", unused_port, timeout=TIMEOUT, dial=tunnel.dial) is False
         with pytest.raises(EtcdUnreachable, match="connection refused"):
-            tls.served_certificate("127.0.0.1", unused_port, timeout=TIMEOUT, dial=tunnel.dial)
+            tls.fetch_certificate("127.0.0.1", unused_port, timeout=TIMEOUT, dial=tunnel.dial)
         with pytest.raises(RemoteError, match=r"checked through SSH.*has another address, set etcd_address"):
-            tls.port_open("no-such-name.invalid", 2379, timeout=TIMEOUT, dial=tunnel.dial)
+            tls.is_port_open("no-such-name.invalid", 2379, timeout=TIMEOUT, dial=tunnel.dial)
     assert sshd.handshakes == 1
 
 
@@ -129,7 +129,7 @@ def test_a_port_that_swallows_connections_is_unknown_in_time(sshd: Server, confi
         waiting = [socket.create_connection(("127.0.0.1", port), 1)]
         started = time.monotonic()
         with pytest.raises(RemoteError, match=r"no answer within 0\.5 s"):
-            tls.port_open("127.0.0.1", port, timeout=0.5, dial=tunnel.dial)
+            tls.is_port_open("127.0.0.1", port, timeout=0.5, dial=tunnel.dial)
         assert time.monotonic() - started < 3
         for one in waiting:
             one.close()
@@ -141,8 +141,8 @@ def test_the_served_certificate_is_the_one_that_is_served_directly(
 ) -> None:
     address = cluster.nodes[0].address
     with tunnelled(sshd.host(), config) as tunnel:
-        through = tls.served_certificate(address, port, timeout=TIMEOUT, dial=tunnel.dial)
-    assert through == tls.served_certificate(address, port, timeout=TIMEOUT)
+        through = tls.fetch_certificate(address, port, timeout=TIMEOUT, dial=tunnel.dial)
+    assert through == tls.fetch_certificate(address, port, timeout=TIMEOUT)
 
 
 @pytest.mark.parametrize(
@@ -155,11 +155,11 @@ def test_forbidden_forwarding_is_named_with_its_remedy(
     sshd = start_sshd(*lines)
     with tunnelled(sshd.host(), config) as tunnel:
         with pytest.raises(RemoteError, match=r"node-1: sshd forwards no connections.*prohibited.*AllowTcpForwarding"):
-            tls.port_open(cluster.nodes[0].address, 2379, timeout=TIMEOUT, dial=tunnel.dial)
+            tls.is_port_open(cluster.nodes[0].address, 2379, timeout=TIMEOUT, dial=tunnel.dial)
         plugin = etcd_through(tunnel, cluster)
         with pytest.raises(EtcdError):
             rpc.member_status(plugin.connection, timeout=TIMEOUT)
-        assert "sshd forwards no connections" in str(tunnel.trouble())
+        assert "sshd forwards no connections" in str(tunnel.last_error())
         plugin.close()
 
 
@@ -190,7 +190,7 @@ def test_many_calls_at_once_run_over_one_session_beside_a_script_and_beyond_max_
                 for plugin in plugins
                 for _ in range(25)
             ]
-            looks = [pool.submit(tls.port_open, node.address, 2380, timeout=10, dial=tunnel.dial) for _ in range(16)]
+            looks = [pool.submit(tls.is_port_open, node.address, 2380, timeout=10, dial=tunnel.dial) for _ in range(16)]
             assert all(call.result() > 0 for call in calls)
             assert all(look.result() is True for look in looks)
             assert script.result().exit_status == 0
@@ -243,7 +243,7 @@ def test_a_member_with_an_ipv6_address_is_asked_like_any_other(sshd: Server, con
         target = tunnel.listen(node.address, node.client_port)
         plugin = one.open(node, target=target, server_name=node.address)
         assert rpc.linearizable_read(plugin.connection, timeout=TIMEOUT) > 0
-        assert tls.port_open(node.address, node.peer_port, timeout=TIMEOUT, dial=tunnel.dial) is True
+        assert tls.is_port_open(node.address, node.peer_port, timeout=TIMEOUT, dial=tunnel.dial) is True
         plugin.close()
 
 
@@ -259,9 +259,9 @@ def test_a_cut_session_ends_the_calls_and_the_next_session_carries_them_again(
         transport = session.remote_conn_pre.get_transport() if session.remote_conn_pre else None
         assert transport is not None
         transport.join(5)
-        ask_until(plugin, lambda answered: not answered and isinstance(tunnel.trouble(), ConnectionLost))
-        assert tls.port_open(cluster.nodes[0].address, 2379, timeout=TIMEOUT, dial=tunnel.dial) is True
-        ask_until(plugin, lambda answered: answered and tunnel.trouble() is None)
+        ask_until(plugin, lambda answered: not answered and isinstance(tunnel.last_error(), ConnectionLost))
+        assert tls.is_port_open(cluster.nodes[0].address, 2379, timeout=TIMEOUT, dial=tunnel.dial) is True
+        ask_until(plugin, lambda answered: answered and tunnel.last_error() is None)
         plugin.close()
     assert sshd.handshakes == 2
 
@@ -305,7 +305,7 @@ def test_a_database_comes_whole_through_the_tunnel_and_a_cut_session_ends_it(
     sshd: Server, config: Config, cluster: EtcdCluster
 ) -> None:
     def take(cut: Callable[[], object]) -> int:
-        with streamed(plugin.connection, timeout=60, patience=TIMEOUT, tell=lambda *_: None) as database:
+        with stream_database(plugin.connection, timeout=60, patience=TIMEOUT, tell=lambda *_: None) as database:
             cut()
             checksum = Checksum()
             for chunk in database.chunks:
@@ -328,7 +328,7 @@ def test_channels_that_are_opened_at_once_each_get_their_own_answer(
 ) -> None:
     def state(target: tuple[str, int]) -> bool | None:
         try:
-            return tls.port_open(*target, timeout=60, dial=tunnel.dial)
+            return tls.is_port_open(*target, timeout=60, dial=tunnel.dial)
         except RemoteError:
             return None
 

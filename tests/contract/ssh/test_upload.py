@@ -61,8 +61,8 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         pytest.skip("needs root: the folder is root's")
     path = tmp_path / "with space" / "images"
     path.parent.mkdir()
-    monkeypatch.setattr(transfer, "FOLDER", str(path))
-    monkeypatch.setattr(transfer, "UPLOAD_CHUNK", CHUNK)
+    monkeypatch.setattr(transfer, "UPLOAD_FOLDER", str(path))
+    monkeypatch.setattr(transfer, "UPLOAD_CHUNK_BYTES", CHUNK)
     return path
 
 
@@ -138,7 +138,7 @@ def test_a_session_that_breaks_again_and_again_ends_it(
     monkeypatch.setattr(transfer, "load_scripts", lambda *path, **values: f"{load_scripts(*path, **values)}\n{broken}")
     with pytest.raises(ConnectionLost):
         upload(host, config, Bytes(b"never brought"), room=0, purpose="load", tell=point_out)
-    assert sshd.handshakes == transfer.TRIES
+    assert sshd.handshakes == transfer.MAX_BROKEN_SESSIONS
     assert folder.exists()
 
 

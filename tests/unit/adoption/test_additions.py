@@ -50,8 +50,8 @@ def found(hosts: Path, live: Sequence[MemberInfo], monkeypatch: pytest.MonkeyPat
     def located(_: object, new: Sequence[MemberInfo], *__: object) -> list[ClusterMember]:
         return [ClusterMember(str(one.id), one, Connection(f"198.51.100.{one.id}", username="core")) for one in new]
 
-    monkeypatch.setattr(additions, "_live", lambda *_: live)
-    monkeypatch.setattr(additions, "hosts_of", located)
+    monkeypatch.setattr(additions, "_query_member_list", lambda *_: live)
+    monkeypatch.setattr(additions, "read_member_hosts", located)
     return additions.find_additions(workspace(hosts, monkeypatch), hosts, {}, [], lambda _: True)
 
 
@@ -66,7 +66,7 @@ def workspace(hosts: Path, monkeypatch: pytest.MonkeyPatch) -> Nornir:
 def test_a_new_member_is_appended_and_all_else_stays_to_the_byte(hosts: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     more = found(hosts, [member(1), member(2), member(3, name="etcd3")], monkeypatch)
     assert hosts.read_text() == HOSTS, "nothing is written before it is confirmed"
-    monkeypatch.setattr(additions, "OWN", hosts.parent / "known_hosts")
+    monkeypatch.setattr(additions, "USER_KNOWN_HOSTS", hosts.parent / "known_hosts")
     additions.append_hosts(more._replace(texts={hosts: more.texts[hosts]}))
     assert hosts.read_text() == HOSTS + (
         "etcd3:\n  hostname: 198.51.100.3\n  username: core\n  groups:\n  - etcd\n"
@@ -106,7 +106,7 @@ def test_an_inventory_of_another_form_is_not_damaged(hosts: Path, monkeypatch: p
 def test_only_hosts_of_its_clusters_belong_to_a_workspace(
     target: str, *, known: bool, hosts: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(additions, "_live", lambda *_: [member(1), member(2), member(9)])
+    monkeypatch.setattr(additions, "_query_member_list", lambda *_: [member(1), member(2), member(9)])
     assert additions.has_member(workspace(hosts, monkeypatch), {"new": Connection(target)}) == known
 
 

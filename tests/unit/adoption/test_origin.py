@@ -16,7 +16,7 @@ from nornir_etcd.adoption.host_facts import (
     parse_facts,
     parse_rows,
 )
-from nornir_etcd.adoption.origin import PLATFORMS, recognised, starting_file, version_and_image
+from nornir_etcd.adoption.origin import PLATFORMS, recognise_origin, starting_file, version_and_image
 from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.exceptions import InventoryError
 from tests.mentions import Mentions
@@ -118,7 +118,7 @@ BY_HAND = "hand, or by another tool"
     ],
 )
 def test_the_builder_is_recognised(found: HostFacts, builder: str, preset: str, mode: str) -> None:
-    origin = recognised("node-1", found)
+    origin = recognise_origin("node-1", found)
     assert (origin.builder, origin.preset, origin.mode) == (builder, preset, mode)
     assert origin.evidence
 
@@ -156,7 +156,7 @@ spec:
 )
 def test_what_cannot_be_taken_over_gets_the_command_to_use(found: HostFacts, told: Mentions) -> None:
     with pytest.raises(InventoryError) as error:
-        recognised("node-1", found)
+        recognise_origin("node-1", found)
     assert str(error.value).startswith("node-1: ")
     assert str(error.value) == told
     assert "\n" not in str(error.value)
@@ -165,7 +165,10 @@ def test_what_cannot_be_taken_over_gets_the_command_to_use(found: HostFacts, tol
 def test_files_that_another_distribution_has_left_do_not_hide_the_etcd_that_runs() -> None:
     command = f"etcd --name=node-1 {LISTEN} --cert-file=/etc/kubernetes/pki/etcd/server.crt"
     texts = {POD: pod("/etc/kubernetes/pki/etcd/server.crt", ANNOTATION)}
-    assert recognised("node-1", host(command, texts=texts, places="/var/lib/rancher/k3s/server")).builder == "kubeadm"
+    assert (
+        recognise_origin("node-1", host(command, texts=texts, places="/var/lib/rancher/k3s/server")).builder
+        == "kubeadm"
+    )
 
 
 def test_the_version_is_that_of_what_starts_etcd() -> None:

@@ -7,9 +7,9 @@ import shlex
 from datetime import datetime, timezone
 from typing import TYPE_CHECKING, cast
 
-from nornir_etcd.adoption.host_facts import POD, UNIT, EtcdProcess, HostFacts, Rows
+from nornir_etcd.adoption.host_facts import POD, UNIT, EtcdProcess, FactRows, HostFacts
 from nornir_etcd.adoption.reading import Credentials, read_credentials, read_host
-from nornir_etcd.deployment.files.unit import joined
+from nornir_etcd.deployment.files.unit import join_parts
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import client_request, issue
 
@@ -40,14 +40,14 @@ class Files:
         self.texts = texts
         self.listed: list[str] = []
 
-    def run(self, _name: str, script: str, _purpose: str) -> Rows:
+    def run(self, _name: str, script: str, _purpose: str) -> FactRows:
         function, *arguments = shlex.split(script.splitlines()[-1])
         if function == "describe":
             shown = ["process 7", "program etcd", *(f"word {word}" for word in self.command.split())]
             shown += [f"config {line}" for line in self.texts.get("/etc/tls/etcd.yml", "").splitlines()]
             shown += ["own 1 1 0:50 / / rw - overlay overlay rw", *self.mounts]
             there = {path: text.encode() for path, text in self.texts.items() if re.match("/etc/(kube|systemd)", path)}
-            services = {UNIT: joined(self.texts).encode()} if UNIT in self.texts else {}
+            services = {UNIT: join_parts(self.texts).encode()} if UNIT in self.texts else {}
             return {"process": {"7": "\n".join(shown).encode()}, "text": there, "service": services}
         if function == "show":
             return {"text": {path: self.texts[path].encode() for path in arguments}}

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd.adoption.adopt import _name
+from nornir_etcd.adoption.adopt import _cluster_name
 from nornir_etcd.adoption.members import ClusterMember, addresses_of, by_host_name, check_urls
 from nornir_etcd.adoption.origin import Origin
 from nornir_etcd.ansible.connection import Connection
@@ -39,9 +39,9 @@ def test_the_token_does_not_choose_a_folder(tmp_path: Path) -> None:
     """Jinja drops the comment, so the setting would be valid."""
     origin = Origin("nornir-etcd", "its annotation", "cfssl", "manifest")
     flag = "initial-cluster-token"
-    assert _name(tmp_path, origin, {"node1": found(1, **{flag: "etcd-east"})}) == "east"
+    assert _cluster_name(tmp_path, origin, {"node1": found(1, **{flag: "etcd-east"})}) == "east"
     with pytest.raises(InventoryError, match=r"^node1: .*name.*--initial-cluster-token"):
-        _name(tmp_path, origin, {"node1": found(1, **{flag: "etcd-{#/../../../../#}east"})})
+        _cluster_name(tmp_path, origin, {"node1": found(1, **{flag: "etcd-{#/../../../../#}east"})})
 
 
 def test_a_host_without_any_valid_name_is_named_after_its_member_id() -> None:

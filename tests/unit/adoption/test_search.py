@@ -20,7 +20,7 @@ def test_a_member_has_the_name_of_its_host_in_ansible(monkeypatch: pytest.Monkey
     monkeypatch.setattr(search, "read_hosts", lambda _, hosts: {name: search.ReadHost(hosts[name]) for name in hosts})
     infos = [MemberInfo(n, f"etcd{n}", (f"https://10.0.0.{n}:2380",), (), is_learner=False) for n in (1, 2)]
     host = search.AnsibleHost("db-1", Connection("192.0.2.1"), frozenset({"192.0.2.1", "10.0.0.1"}), is_etcd=True)
-    members = search.hosts_of(cast("Sessions", None), infos, {}, [host], Connection("10.0.0.9"))
+    members = search.read_member_hosts(cast("Sessions", None), infos, {}, [host], Connection("10.0.0.9"))
     assert {name: one.connection.hostname for name, one in by_host_name(members).items()} == {
         "db-1": "192.0.2.1",
         "etcd2": "10.0.0.2",

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 
-from nornir_etcd.apply.apiserver.pod import ApiServerPod, _outdated
+from nornir_etcd.apply.apiserver.pod import ApiServerPod, _outdated_containers
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd_client import https
 from nornir_etcd.exceptions import ConnectionLost, EtcdUnreachable, NornirEtcdError, RemoteError
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState, HostObservation
-from nornir_etcd.observe.apiserver import readiness
+from nornir_etcd.observe.apiserver import query_readiness
 from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
 
@@ -54,7 +54,7 @@ class Session:
 def ask(response: int | NornirEtcdError, monkeypatch: pytest.MonkeyPatch, server: ApiServer = SERVER) -> object:
     session = Session(response)
     monkeypatch.setattr(https, "session", session.session)
-    return readiness(cast("Tunnel", session), server)
+    return query_readiness(cast("Tunnel", session), server)
 
 
 @pytest.mark.parametrize(
@@ -91,4 +91,4 @@ def test_a_manifest_written_a_moment_ago_replaces_what_is_older(written: int, ou
     manifest = FileState("file", mtime=float(written))
     member = MemberState.of(cluster.members[0], host)
     pod = ApiServerPod(cast("Task", None), cluster, member, manifest, "", containers)
-    assert [one.id for one in _outdated(pod)] == outdated
+    assert [one.id for one in _outdated_containers(pod)] == outdated

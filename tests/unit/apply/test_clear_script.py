@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.apply.members.clear import NAMES, Clearance, clear_script, stop_script
-from nornir_etcd.ssh.push import Item, MakeDirectory, MakeLink, SwitchDirectory, WriteFile, build_script
+from nornir_etcd.apply.members.clear import CERTIFICATE_FILE_NAMES, ClearOptions, clear_script, stop_script
+from nornir_etcd.ssh.push import MakeDirectory, MakeLink, PushItem, SwitchDirectory, WriteFile, build_script
 from nornir_etcd.ssh.run import _build_stdin
 from tests.effort import APART
 from tests.mentions import Mentions
@@ -27,8 +27,10 @@ STAMP = "20260102T030405Z"
 APPLETS = ("chmod", "dd", "grep", "ln", "ls", "mkdir", "mv", "readlink", "rm", "rmdir", "sha256sum", "stat", "wc")
 
 
-def clearance(certificates: tuple[str, ...] = NAMES, *, purge: bool = False, identified: bool = True) -> Clearance:
-    return Clearance(certificates, purge, identified, STAMP)
+def clearance(
+    certificates: tuple[str, ...] = CERTIFICATE_FILE_NAMES, *, purge: bool = False, identified: bool = True
+) -> ClearOptions:
+    return ClearOptions(certificates, purge, identified, STAMP)
 
 
 @dataclass
@@ -63,10 +65,10 @@ class Node:
     def deploy(self) -> None:
         """Put there what a deploy does, and a member's data."""
         paths = self.paths
-        items: list[Item] = [
+        items: list[PushItem] = [
             MakeDirectory(paths.etcd, 0o700),
             MakeDirectory(paths.manifests, 0o700),
-            SwitchDirectory(paths.etcd, tuple((name, name.encode(), 0o600) for name in NAMES)),
+            SwitchDirectory(paths.etcd, tuple((name, name.encode(), 0o600) for name in CERTIFICATE_FILE_NAMES)),
             *(MakeLink(path, target) for path, target in paths.links.items()),
             WriteFile(paths.ca, b"the cluster's", 0o644),
             WriteFile(paths.apiserver_key, b"the API server's", 0o600),
@@ -86,12 +88,12 @@ class Node:
         assert done.returncode == 0, done.stderr
         return self.told(done)
 
-    def script(self, expected: Clearance | None = None, *, dry_run: bool = False, stopped: str = "exit 0") -> str:
+    def script(self, expected: ClearOptions | None = None, *, dry_run: bool = False, stopped: str = "exit 0") -> str:
         return clear_script(self.paths, expected or clearance(), stopped=stopped, dry_run=dry_run)
 
     def clear(
         self,
-        expected: Clearance | None = None,
+        expected: ClearOptions | None = None,
         *,
         dry_run: bool = False,
         stopped: str = "exit 0",

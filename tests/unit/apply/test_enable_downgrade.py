@@ -16,7 +16,7 @@ from nornir_etcd.etcd_client import rpc
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from tests.mentions import Mentions
 from tests.unit.builders import make_cluster
-from tests.unit.run.hosts import nornir
+from tests.unit.engine.hosts import nornir
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -30,7 +30,7 @@ class Etcd:
         self.last: tuple[str, str] | EtcdError = ("", "")
         self.actions: list[str] = []
         monkeypatch.setattr(module, "etcd_client", lambda *_: None)
-        monkeypatch.setattr(module, "STORAGE_PAUSE", 0)
+        monkeypatch.setattr(module, "STORAGE_POLL_SECONDS", 0)
         monkeypatch.setattr(rpc, "member_status", self.status)
         monkeypatch.setattr(rpc, "downgrade", lambda _, **asked: self.actions.append(asked["action"]))
 

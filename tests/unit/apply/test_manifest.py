@@ -36,8 +36,8 @@ def test_a_planned_text_gets_the_new_ca_and_the_members_that_it_joins(
     monkeypatch.setattr(write, "store_of", lambda _cluster: store)
     member = MemberState.of(cluster.members[0], HostObservation("master-1"))
     planned = text_of(cluster, None)
-    assert write.completed(planned, member, cluster) == text_of(cluster, ca)
-    joined = write.completed(planned, member, cluster, START)
+    assert write.complete_definition(planned, member, cluster) == text_of(cluster, ca)
+    joined = write.complete_definition(planned, member, cluster, START)
     assert starts_alike(joined, text_of(cluster, ca, START)), "the next deploy restarts nothing"
 
 

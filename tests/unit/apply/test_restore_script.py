@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.model.paths import REMOVED, REPLACED, RESTORED
+from nornir_etcd.model.paths import REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from tests.unit.tools import need
 
@@ -16,7 +16,12 @@ if TYPE_CHECKING:
 
 
 def run(root: Path, *words: str) -> None:
-    values = {"member": f"{root}/member", "restored": RESTORED, "replaced": REPLACED, "removed": REMOVED}
+    values = {
+        "member": f"{root}/member",
+        "restored": RESTORED_INFIX,
+        "replaced": REPLACED_INFIX,
+        "removed": REMOVED_INFIX,
+    }
     functions = load_scripts(
         "ssh/failing.sh", "ssh/rename.sh", "apply/data/restore.sh", work="restore", stamp="20260102T030405Z", **values
     )

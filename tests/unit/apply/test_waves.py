@@ -15,9 +15,9 @@ from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.applied import Applied
-from nornir_etcd.apply.steps import Context, _Running, error_line, step_report
-from nornir_etcd.apply.turns import finished
-from nornir_etcd.engine.context import never
+from nornir_etcd.apply.steps import ApplyContext, _RunningStep, error_line, step_report
+from nornir_etcd.apply.turns import run_to_end
+from nornir_etcd.engine.context import never_interrupted
 from nornir_etcd.exceptions import BackupError, CommandFailed, EtcdUnreachable, StepFailed
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.members.planner import Removal
@@ -93,13 +93,13 @@ def test_a_member_whose_step_was_refused_is_not_changed() -> None:
     assert Applied([refused]).changed == set()
 
 
-def context(interrupted: Callable[[], bool] = never) -> Context:
+def context(interrupted: Callable[[], bool] = never_interrupted) -> ApplyContext:
     """Return a run's context without hosts."""
-    return Context(None, None, Announcer(None, "deploy"), lambda: "", interrupted)  # type: ignore[arg-type]
+    return ApplyContext(None, None, Announcer(None, "deploy"), lambda: "", interrupted)  # type: ignore[arg-type]
 
 
 def test_a_step_that_fails_reports_when_it_started_and_how_long_it_took() -> None:
-    running = _Running(Step("node-1", Action.AWAIT_MEMBER, "a reason"), context())
+    running = _RunningStep(Step("node-1", Action.AWAIT_MEMBER, "a reason"), context())
     with pytest.raises(ZeroDivisionError):
         running.run(lambda: 1 / 0)
     told = running.report()
@@ -110,9 +110,9 @@ def test_a_step_that_fails_reports_when_it_started_and_how_long_it_took() -> Non
 
 def test_an_interrupt_ends_a_backup_but_no_other_transfer() -> None:
     run = context(interrupted=lambda: True)
-    _Running(Step("node-1", Action.PULL_IMAGE, "a reason"), run).report_progress(1, 2)
+    _RunningStep(Step("node-1", Action.PULL_IMAGE, "a reason"), run).report_progress(1, 2)
     with pytest.raises(StepFailed, match="node-1: the backup was interrupted"):
-        _Running(Step("node-1", Action.SAVE_BACKUP, "a reason"), run).report_progress(1, 2)
+        _RunningStep(Step("node-1", Action.SAVE_BACKUP, "a reason"), run).report_progress(1, 2)
 
 
 def test_a_learner_that_is_taken_back_keeps_its_data_whatever_is_purged(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -120,17 +120,17 @@ def test_a_learner_that_is_taken_back_keeps_its_data_whatever_is_purged(monkeypa
     purged = []
     step = Step("master-3", Action.SET_DATA_ASIDE, "it did not start")
 
-    def on_hosts(chosen: Context, steps: list[Step], _: object, applied: Applied) -> None:
+    def on_hosts(chosen: ApplyContext, steps: list[Step], _: object, applied: Applied) -> None:
         purged.append(chosen.desired.get(Removal).purge)
         applied.steps += [step_report(one, status=StepStatus.DONE) for one in steps]
 
     monkeypatch.setattr(gate, "observe_for_gate", lambda *_, **__: world.observe())
-    monkeypatch.setattr(waves, "withdrawal", lambda *_: (step,))
-    monkeypatch.setattr(waves, "on_hosts", on_hosts)
+    monkeypatch.setattr(waves, "undo_join", lambda *_: (step,))
+    monkeypatch.setattr(waves, "run_host_steps", on_hosts)
     purging = command_of("members_apply", purge=True)
     run = context()._replace(desired=desired_by(purging, world.cluster, world.expected, world.names, NOW))
     assert run.desired.get(Removal).purge
-    assert waves.undo(run, replace(step, action=Action.START_LEARNER), Applied([])) == ""
+    assert waves.plan_and_run_rollback(run, replace(step, action=Action.START_LEARNER), Applied([])) == ""
     assert purged == [False]
 
 
@@ -144,14 +144,14 @@ def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
     world = deployed(3)
     worked_on = list[str]()
 
-    def on_hosts(_: Context, steps: list[Step], __: object, applied: Applied) -> None:
+    def on_hosts(_: ApplyContext, steps: list[Step], __: object, applied: Applied) -> None:
         worked_on.extend(step.host for step in steps)
         applied.steps += [step_report(step, status=StepStatus.DONE) for step in steps]
 
-    monkeypatch.setattr(waves, "on_hosts", on_hosts)
+    monkeypatch.setattr(waves, "run_host_steps", on_hosts)
     run = context(interrupted=lambda: bool(worked_on))._replace(desired=SimpleNamespace(cluster=world.cluster))  # type: ignore[arg-type]
     steps = [Step(f"node-{number}", action, "a reason") for number in (1, 2, 3)]
-    applied = finished(waves.apply_in_turns(run, Plan(tuple((step,) for step in steps)), world.observe()))
+    applied = run_to_end(waves.apply_in_turns(run, Plan(tuple((step,) for step in steps)), world.observe()))
     assert worked_on == done
     assert applied.stopped is (done == ["node-1"])
     assert [step.status for step in applied.steps].count(StepStatus.SKIPPED) == 3 - len(done)
@@ -164,16 +164,16 @@ def test_a_new_host_gets_image_and_files_side_by_side_and_starts_only_with_both(
     world = World(3)
     both = threading.Barrier(2, timeout=20)
 
-    def on_hosts(_: Context, steps: list[Step], __: object, applied: Applied) -> None:
+    def on_hosts(_: ApplyContext, steps: list[Step], __: object, applied: Applied) -> None:
         if steps[0].action is not Action.START_MEMBER:
             both.wait()
         status = StepStatus.FAILED if steps[0].action is failing else StepStatus.DONE
         applied.steps += [step_report(step, status=status) for step in steps]
 
-    monkeypatch.setattr(waves, "on_hosts", on_hosts)
+    monkeypatch.setattr(waves, "run_host_steps", on_hosts)
     actions = [Action.PULL_IMAGE, Action.PREPARE_MEMBER, Action.START_MEMBER]
     run = context()._replace(desired=SimpleNamespace(cluster=world.cluster, accept_downtime=False, definitions={}))  # type: ignore[arg-type]
-    applied = finished(
+    applied = run_to_end(
         waves.apply_in_turns(run, Plan(tuple((Step("master-1", one, "new"),) for one in actions)), world.observe())
     )
     assert [step.action for step in applied.steps] == actions

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive, verify_archive
-from nornir_etcd.backups.catalogue import backup_manifest_of, backups
+from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_manifest
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.model.backup_manifest import DATABASE, File
@@ -24,7 +24,7 @@ from tests.unit.tools import need
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nornir_etcd.backups.files import Output
+    from nornir_etcd.backups.files import WritableFile
 
 TIMEOUT = 60
 
@@ -42,8 +42,8 @@ def silent(_: int) -> None:
 def test_what_is_stored_comes_back_for_its_owner_alone(store: FolderStore, tmp_path: Path, *, encrypted: bool) -> None:
     identity = tmp_path / "key"
     saved = stored(store, [key_file(identity)] if encrypted else [])
-    (found,) = backups(store, "east")
-    assert backup_manifest_of(store, found) == saved
+    (found,) = list_complete_backups(store, "east")
+    assert read_backup_manifest(store, found) == saved
     read: list[int] = []
     files = fetch(store, saved, identity, tmp_path / "out", read.append)
     assert {name: path.read_bytes() for name, path in files.items()} == {
@@ -73,7 +73,7 @@ def test_a_manifest_that_appears_after_an_error_keeps_its_archive(tmp_path: Path
 
     class Forgetful(FolderStore):
         @contextmanager
-        def writing(self, path: str) -> Iterator[Output]:
+        def writing(self, path: str) -> Iterator[WritableFile]:
             with super().writing(path) as file:
                 yield file
             if path.endswith(".json"):
@@ -82,8 +82,8 @@ def test_a_manifest_that_appears_after_an_error_keeps_its_archive(tmp_path: Path
     store = Forgetful(tmp_path / "backups")
     with pytest.raises(BackupError, match=": no answer"):
         stored(store)
-    (found,) = backups(store, "east")
-    assert verify_archive(store, backup_manifest_of(store, found), None, lambda _: None)
+    (found,) = list_complete_backups(store, "east")
+    assert verify_archive(store, read_backup_manifest(store, found), None, lambda _: None)
 
 
 def test_a_restore_only_reads_the_store(store: FolderStore, tmp_path: Path) -> None:
@@ -210,7 +210,7 @@ def test_every_flipped_bit_of_a_manifest_is_found(store: FolderStore, tmp_path: 
     for place in range(0, len(whole), max(1, len(whole) // (10 * LEAST))):
         path.write_bytes(whole[:place] + bytes([whole[place] ^ 1]) + whole[place + 1 :])
         with pytest.raises(BackupDamaged):
-            backup_manifest_of(store, saved.backup)
+            read_backup_manifest(store, saved.backup)
 
 
 def test_without_a_key_the_archive_alone_is_verified(store: FolderStore, tmp_path: Path) -> None:
@@ -265,12 +265,12 @@ def test_an_error_of_the_last_write_is_raised_too(store: FolderStore, tmp_path: 
 
     class Full(FolderStore):
         @contextmanager
-        def writing(self, path: str) -> Iterator[Output]:
+        def writing(self, path: str) -> Iterator[WritableFile]:
             with super().writing(path) as file:
                 yield FullOutput(file)
 
     class FullOutput:
-        def __init__(self, file: Output) -> None:
+        def __init__(self, file: WritableFile) -> None:
             self.file = file
 
         def write(self, data: bytes, /) -> int:

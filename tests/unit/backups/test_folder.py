@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.backups.files import ABANDONED, SMALL
+from nornir_etcd.backups.files import ABANDONED_SECONDS, MAX_SMALL_FILE_BYTES
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.exceptions import BackupDamaged, BackupError
@@ -96,7 +96,7 @@ def test_without_locks_only_old_files_are_abandoned(tmp_path: Path, monkeypatch:
     store = FolderStore(tmp_path / "a" / "backups")
     store.put("east/x", b"")
     folder = tmp_path / "a/backups/east"
-    for name, age in ((".old.incomplete", ABANDONED + 60), (".paused.incomplete", 60)):
+    for name, age in ((".old.incomplete", ABANDONED_SECONDS + 60), (".paused.incomplete", 60)):
         (folder / name).touch()
         before = (folder / name).stat().st_mtime - age
         os.utime(folder / name, (before, before))
@@ -106,7 +106,7 @@ def test_without_locks_only_old_files_are_abandoned(tmp_path: Path, monkeypatch:
 
 @pytest.mark.costly
 def test_a_large_file_is_not_read_at_once(store: FolderStore) -> None:
-    store.put("east/x", bytes(SMALL + 1))
+    store.put("east/x", bytes(MAX_SMALL_FILE_BYTES + 1))
     with pytest.raises(BackupDamaged, match="it is larger than 16 MiB"):
         store.read("east/x")
 

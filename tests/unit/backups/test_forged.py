@@ -6,17 +6,17 @@ import pytest
 
 from nornir_etcd.apply.data.restore_data import fetch_backup, restore_cas
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.catalogue import backup_manifest_of, history_of, save_start
+from nornir_etcd.backups.catalogue import read_backup_history, read_backup_manifest, save_start_record
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import BackupDamaged, BackupError
-from nornir_etcd.model.backup_manifest import Break, File, KeySample, Line
+from nornir_etcd.model.backup_manifest import File, KeySample, LineageBreak, LineageRecord
 from nornir_etcd.model.cluster import Cluster, load_clusters
-from nornir_etcd.model.lineage import Start
+from nornir_etcd.model.lineage import ClusterStartRecord
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.settings import HostVariables
 from tests.unit.backups.samples import database, manifest, stored
 
-GAP = Break.model_construct(after="20260102T030405Z; id", reason="")
+GAP = LineageBreak.model_construct(after="20260102T030405Z; id", reason="")
 CAS = ("trust.json", "ca.pem", "ca-key.pem", "authorities/etcd-1/ca.pem", "authorities/etcd-1/ca-key.pem")
 
 
@@ -26,7 +26,7 @@ CAS = ("trust.json", "ca.pem", "ca-key.pem", "authorities/etcd-1/ca.pem", "autho
         ("archive", File(name="../west/20260102T030405Z.tar.zst", size=1, sha256=""), "expected the archive"),
         ("archive", File(name="20250102T030405Z.tar.zst", size=1, sha256=""), "expected the archive"),
         ("etcd_version", "3.5.16/../..", "expected a release of etcd"),
-        ("line", Line(breaks=(GAP,), raft_index=1, sample=KeySample()), "cannot be read as the manifest"),
+        ("line", LineageRecord(breaks=(GAP,), raft_index=1, sample=KeySample()), "cannot be read as the manifest"),
     ],
 )
 def test_a_manifest_with_a_path_or_a_command_is_damaged(
@@ -37,14 +37,16 @@ def test_a_manifest_with_a_path_or_a_command_is_damaged(
     forged = stored(store, content=database(512)).model_copy(update={field: value})
     store.put(forged.backup.manifest, forged.to_bytes())
     with pytest.raises(BackupDamaged, match=problem):
-        backup_manifest_of(store, forged.backup)
-    assert history_of(store, "east").manifests == (earlier,)
+        read_backup_manifest(store, forged.backup)
+    assert read_backup_history(store, "east").manifests == (earlier,)
 
 
 def test_the_record_of_a_start_with_a_command_is_ignored(tmp_path: Path) -> None:
     store = FolderStore(tmp_path)
-    save_start(store, "east", Start(cluster_id="cd", after="20260102T030405Z", former_id="ab", breaks=(GAP,)))
-    assert not history_of(store, "east").starts
+    save_start_record(
+        store, "east", ClusterStartRecord(cluster_id="cd", after="20260102T030405Z", former_id="ab", breaks=(GAP,))
+    )
+    assert not read_backup_history(store, "east").starts
 
 
 def fetched(folder: Path, *names: str) -> Cluster:

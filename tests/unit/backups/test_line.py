@@ -10,21 +10,33 @@ import pytest
 
 from nornir_etcd import WholeInventory, deploy, restore, verify
 from nornir_etcd.backups.archive import save_archive
-from nornir_etcd.backups.catalogue import Keep, backups, history_of, prune_backups, save_start
+from nornir_etcd.backups.catalogue import (
+    RetentionPolicy,
+    list_complete_backups,
+    prune_backups,
+    read_backup_history,
+    save_start_record,
+)
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.engine import changes, reading
-from nornir_etcd.engine.lineage import own_backups
-from nornir_etcd.model.backup_manifest import BackedUpMember, BackupManifest, Break, KeySample, Line
-from nornir_etcd.model.lineage import EMPTIED, RAISED, History, Present, present_of
-from nornir_etcd.plan.data.lineage import start_of
-from nornir_etcd.plan.data.restoration import BUMP, Restoration
+from nornir_etcd.engine.lineage import read_backup_times
+from nornir_etcd.model.backup_manifest import BackedUpMember, BackupManifest, KeySample, LineageBreak, LineageRecord
+from nornir_etcd.model.lineage import (
+    EMPTY_DEPLOY_REASON,
+    MIN_REVISION_BUMP,
+    BackupHistory,
+    CurrentData,
+    current_data_of,
+)
+from nornir_etcd.plan.data.lineage import cluster_start_record
+from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.backups.samples import database, manifest, sources
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.cli.workspaces import CONFIG, HOSTS, LAST, backup
 from tests.unit.commands import RESTORE, desired_by
-from tests.unit.run.hosts import nornir
+from tests.unit.engine.hosts import nornir
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -33,13 +45,13 @@ if TYPE_CHECKING:
     from nornir.core import Nornir
 
     from nornir_etcd.apply.turns import Turn
-    from nornir_etcd.engine.situation import Progress
+    from nornir_etcd.engine.situation import ClusterProgress
 
-KEEP = Keep(last=1, hourly=0, daily=0, weekly=0)
+KEEP = RetentionPolicy(last=1, hourly=0, daily=0, weekly=0)
 URL = "https://192.0.2.11:2380"
 MEMBERS = (BackedUpMember(name="a", id="1", peer_urls=(URL,), client_urls=()),)
 FIRST, SECOND, THIRD, FOURTH = (f"20260102T0{hour}0405Z" for hour in range(3, 7))
-GAP = Break(after=SECOND, reason=EMPTIED)
+GAP = LineageBreak(after=SECOND, reason=EMPTY_DEPLOY_REASON)
 
 
 def earlier(hours: int, revision: int, **facts: Any) -> BackupManifest:
@@ -47,8 +59,8 @@ def earlier(hours: int, revision: int, **facts: Any) -> BackupManifest:
     return manifest(hours, revision=revision, last_revision=revision, **{"members": MEMBERS, **facts})
 
 
-def recorded(hours: int, revision: int, *breaks: Break, **facts: Any) -> BackupManifest:
-    return earlier(hours, revision, line=Line(breaks=breaks, raft_index=1, sample=KeySample()), **facts)
+def recorded(hours: int, revision: int, *breaks: LineageBreak, **facts: Any) -> BackupManifest:
+    return earlier(hours, revision, line=LineageRecord(breaks=breaks, raft_index=1, sample=KeySample()), **facts)
 
 
 def store_with(folder: Path, *manifests: BackupManifest) -> FolderStore:
@@ -58,8 +70,8 @@ def store_with(folder: Path, *manifests: BackupManifest) -> FolderStore:
     return store
 
 
-def running(cluster_id: str, revision: int) -> Present:
-    return Present(cluster_id, frozenset({URL}), revision)
+def running(cluster_id: str, revision: int) -> CurrentData:
+    return CurrentData(cluster_id, frozenset({URL}), revision)
 
 
 @pytest.mark.parametrize(
@@ -67,32 +79,32 @@ def running(cluster_id: str, revision: int) -> Present:
     [
         (earlier(1, 50), False),
         (earlier(1, 1), True),
-        (earlier(1, 50 + BUMP, cluster_id="cd"), False),
+        (earlier(1, 50 + REVISION_BUMP, cluster_id="cd"), False),
         (earlier(1, 90, cluster_id="cd"), True),
     ],
 )
 def test_backups_of_earlier_releases_are_judged_by_id_and_revision(later: BackupManifest, *, is_break: bool) -> None:
-    assert bool(History((earlier(0, 50), later)).breaks) == is_break
-    assert RAISED == BUMP // 2
+    assert bool(BackupHistory((earlier(0, 50), later)).breaks) == is_break
+    assert MIN_REVISION_BUMP == REVISION_BUMP // 2
 
 
 def test_only_a_recorded_restore_explains_another_id_and_only_once(tmp_path: Path) -> None:
     store = store_with(tmp_path, recorded(0, 50))
-    restored = running("cd", BUMP)
-    history = history_of(store, "east")
+    restored = running("cd", REVISION_BUMP)
+    history = read_backup_history(store, "east")
     (found,) = history.breaks_for(restored)
-    assert found == Break(after=FIRST, reason=found.reason)
+    assert found == LineageBreak(after=FIRST, reason=found.reason)
     assert found.reason == Mentions("cluster ID", "ab to cd")
-    save_start(store, "east", history.start("cd", ()))
+    save_start_record(store, "east", history.start("cd", ()))
     store_with(tmp_path, recorded(1, 60))  # before the restore has stopped the cluster
-    assert history_of(store, "east").breaks_for(restored) == ()
-    store_with(tmp_path, recorded(2, BUMP + 9, cluster_id="cd"))
-    assert [gap.after for gap in history_of(store, "east").breaks_for(restored)] == [THIRD]
+    assert read_backup_history(store, "east").breaks_for(restored) == ()
+    store_with(tmp_path, recorded(2, REVISION_BUMP + 9, cluster_id="cd"))
+    assert [gap.after for gap in read_backup_history(store, "east").breaks_for(restored)] == [THIRD]
 
 
 def test_another_cluster_of_the_same_name_is_no_break(tmp_path: Path) -> None:
     store = store_with(tmp_path, recorded(0, 50), recorded(1, 900, cluster_id="cd", members=()))
-    assert history_of(store, "east", [URL]).breaks_for(running("ab", 60)) == ()
+    assert read_backup_history(store, "east", [URL]).breaks_for(running("ab", 60)) == ()
 
 
 @pytest.mark.costly
@@ -107,42 +119,42 @@ def test_a_new_line_is_shown_and_leaves_the_last_of_the_former(new: tuple[Backup
         listed = json.loads(backup(tmp_path, "list", "--format", "json").out)
         assert (listed[0]["does_not_continue"], listed[-1]["does_not_continue"]) == ([], [SECOND])
         assert backup(tmp_path, "prune", *LAST).code == 0
-        assert {SECOND, FOURTH} <= {kept.id for kept in backups(store, "east")}
-        assert FIRST not in {kept.id for kept in backups(store, "east")}
+        assert {SECOND, FOURTH} <= {kept.id for kept in list_complete_backups(store, "east")}
+        assert FIRST not in {kept.id for kept in list_complete_backups(store, "east")}
 
 
 def test_an_accepted_line_lets_the_former_one_expire(tmp_path: Path) -> None:
     store = store_with(tmp_path, recorded(1, 50), recorded(2, 1, GAP), recorded(3, 1))
     list(prune_backups(store, "east", KEEP))
-    assert [kept.id for kept in backups(store, "east")] == [FOURTH]
+    assert [kept.id for kept in list_complete_backups(store, "east")] == [FOURTH]
 
 
 @pytest.mark.parametrize(("hours", "expected"), [(0, ()), (1, ()), (2, (GAP,))])
-def test_a_restore_continues_the_line_of_its_backup(hours: int, expected: tuple[Break, ...]) -> None:
+def test_a_restore_continues_the_line_of_its_backup(hours: int, expected: tuple[LineageBreak, ...]) -> None:
     world = deployed(deploy_name="east")
-    history = History((recorded(0, 40), recorded(1, 50), recorded(2, 1, GAP)))
+    history = BackupHistory((recorded(0, 40), recorded(1, 50), recorded(2, 1, GAP)))
     restoration = Restoration("backup", "token", 0, "", history.manifests[hours])
     desired = desired_by(RESTORE, world.cluster, {}, world.names, NOW).with_inputs(restoration)
-    assert start_of(desired, world.state, history).breaks == expected
+    assert cluster_start_record(desired, world.state, history).breaks == expected
 
 
 @pytest.mark.costly
 def test_a_backup_of_a_former_cluster_is_not_recent_enough_for_a_change(tmp_path: Path) -> None:
     state = deployed(deploy_name="east", etcd_backup_store=str(tmp_path)).state
-    present = present_of(state)
+    present = current_data_of(state)
     assert present is not None
     own = recorded(0, 1, cluster_id=present.cluster_id)
     store = store_with(tmp_path, own)
-    assert own_backups(state) == (own.created_at,)
-    save_start(store, "east", history_of(store, "east").start(present.cluster_id, [GAP]))
-    assert own_backups(state) == ()
+    assert read_backup_times(state) == (own.created_at,)
+    save_start_record(store, "east", read_backup_history(store, "east").start(present.cluster_id, [GAP]))
+    assert read_backup_times(state) == ()
 
 
 @pytest.fixture
 def empty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Nornir:
     """Hosts without anything on them. A run ends before it takes their locks."""
 
-    def attempt(_: changes.Change, prepared: Progress) -> Generator[Turn, None, Progress]:
+    def attempt(_: changes.ChangeRunner, prepared: ClusterProgress) -> Generator[Turn, None, ClusterProgress]:
         yield from ()
         return replace(prepared, notes=("carried out",)) if prepared.plan.steps else prepared
 
@@ -150,9 +162,9 @@ def empty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Nornir:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     monkeypatch.setattr("nornir_etcd.engine.reading.observe_exposures", lambda *_, **__: {})
-    monkeypatch.setattr(changes, "preflighted", lambda _required, _desired, _observation, planned: (planned, []))
+    monkeypatch.setattr(changes, "run_preflight", lambda _required, _desired, _observation, planned: (planned, []))
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
-    monkeypatch.setattr(changes.Change, "_attempt", attempt)
+    monkeypatch.setattr(changes.ChangeRunner, "_attempt", attempt)
     nr = nornir()
     nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
     return nr

@@ -8,21 +8,21 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.backups.catalogue import Keep, expired_backups
+from nornir_etcd.backups.catalogue import RetentionPolicy, expired_backups
 from nornir_etcd.model.backup_manifest import Backup
 
 START = datetime(2026, 1, 5, tzinfo=timezone.utc)  # a Monday
-NONE = Keep(last=0, hourly=0, daily=0, weekly=0)
+NONE = RetentionPolicy(last=0, hourly=0, daily=0, weekly=0)
 
 backups = st.sets(st.integers(0, 24 * 60 * 60)).map(lambda minutes: [at(minutes / 60) for minutes in sorted(minutes)])
-keeps = st.builds(Keep, *[st.integers(0, 10)] * 4)
+keeps = st.builds(RetentionPolicy, *[st.integers(0, 10)] * 4)
 
 
 def at(hours: float) -> Backup:
     return Backup("east", START + timedelta(hours=hours))
 
 
-def kept(found: list[Backup], keep: Keep, proven: tuple[Backup, ...] = ()) -> list[float]:
+def kept(found: list[Backup], keep: RetentionPolicy, proven: tuple[Backup, ...] = ()) -> list[float]:
     gone = expired_backups(found, proven, keep)
     return [(one.time - START).total_seconds() / 3600 for one in found if one not in gone]
 
@@ -35,11 +35,11 @@ def kept(found: list[Backup], keep: Keep, proven: tuple[Backup, ...] = ()) -> li
         (NONE._replace(daily=3), [191, 215, 239]),
         (NONE._replace(weekly=2), [167, 239]),
         (NONE._replace(weekly=3), [0, 167, 239]),  # there are only two weeks yet, so the oldest stays
-        (Keep(last=2, hourly=3, daily=2, weekly=1), [215, 237, 238, 239]),
+        (RetentionPolicy(last=2, hourly=3, daily=2, weekly=1), [215, 237, 238, 239]),
         (NONE, [239]),
     ],
 )
-def test_the_newest_of_each_period_is_kept(keep: Keep, hours: list[float]) -> None:
+def test_the_newest_of_each_period_is_kept(keep: RetentionPolicy, hours: list[float]) -> None:
     assert kept([at(hour) for hour in range(240)], keep) == hours
 
 
@@ -50,7 +50,9 @@ def test_periods_without_a_backup_do_not_count() -> None:
 
 @pytest.mark.costly
 @given(backups, keeps, st.randoms(use_true_random=False))
-def test_the_newest_backup_and_the_newest_proven_one_always_stay(found: list[Backup], keep: Keep, chance) -> None:  # type: ignore[no-untyped-def]  # noqa: ANN001 - random.Random
+def test_the_newest_backup_and_the_newest_proven_one_always_stay(
+    found: list[Backup], keep: RetentionPolicy, chance
+) -> None:  # type: ignore[no-untyped-def]
     proven = [one for one in found if chance.random() < 0.1]
     gone = expired_backups(found, proven, keep)
     assert not {*found[-1:], *proven[-1:]} & {*gone}
@@ -58,19 +60,19 @@ def test_the_newest_backup_and_the_newest_proven_one_always_stay(found: list[Bac
 
 
 @given(backups, keeps)
-def test_a_second_run_removes_nothing(found: list[Backup], keep: Keep) -> None:
+def test_a_second_run_removes_nothing(found: list[Backup], keep: RetentionPolicy) -> None:
     gone = expired_backups(found, (), keep)
     assert expired_backups([one for one in found if one not in gone], (), keep) == ()
 
 
 @given(backups, keeps)
-def test_a_higher_retention_never_removes_more(found: list[Backup], keep: Keep) -> None:
-    more = Keep(*(count + 1 for count in keep))
+def test_a_higher_retention_never_removes_more(found: list[Backup], keep: RetentionPolicy) -> None:
+    more = RetentionPolicy(*(count + 1 for count in keep))
     assert {*expired_backups(found, (), more)} <= {*expired_backups(found, (), keep)}
 
 
 @given(backups, keeps)
-def test_the_order_and_the_time_zone_do_not_matter(found: list[Backup], keep: Keep) -> None:
+def test_the_order_and_the_time_zone_do_not_matter(found: list[Backup], keep: RetentionPolicy) -> None:
     zone = timezone(timedelta(hours=5, minutes=30))
     elsewhere = [one._replace(time=one.time.astimezone(zone)) for one in reversed(found)]
     assert expired_backups(elsewhere, (), keep) == expired_backups(found, (), keep)

@@ -24,7 +24,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd import usage
 from nornir_etcd.apply.data.restore_data import check_byte_order
-from nornir_etcd.backups.catalogue import backup_manifest_of, backups, named_backup
+from nornir_etcd.backups.catalogue import list_complete_backups, named_backup, read_backup_manifest
 from nornir_etcd.backups.encryption import identities_in
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.snapshot import open_snapshot
@@ -249,7 +249,7 @@ def test_backup_check_verifies_a_file_without_a_workspace(tmp_path: Path) -> Non
 def test_newest_names_the_last_backup(tmp_path: Path) -> None:
     store = FolderStore(tmp_path)
     first, last = (stored(store, hours=hours).backup for hours in (0, 1))
-    saved = backups(store, "east")
+    saved = list_complete_backups(store, "east")
     assert [named_backup(saved, name) for name in ("newest", first.id, "other")] == [last, first, None]
 
 
@@ -263,5 +263,5 @@ def test_manifests_and_keys_are_read_as_windows_saves_them(tmp_path: Path, encod
     (tmp_path / "ssh").write_bytes(Ed25519PrivateKey.generate().private_bytes(*formats))
     for name in ("age", "ssh", manifest.backup.manifest):
         (tmp_path / name).write_text((tmp_path / name).read_text().rstrip(), encoding, newline="\r\n")
-    assert backup_manifest_of(store, manifest.backup) == manifest
+    assert read_backup_manifest(store, manifest.backup) == manifest
     assert len(identities_in(tmp_path / "age", [recipient])) == len(identities_in(tmp_path / "ssh", ())) == 1

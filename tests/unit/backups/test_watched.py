@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.backups import watched
-from nornir_etcd.backups.folder import PART
+from nornir_etcd.backups.folder import PART_BYTES
 from nornir_etcd.backups.upkeep import cluster_stores
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.exceptions import BackupError
@@ -25,8 +25,8 @@ LIMIT = 2.0
 
 @pytest.fixture
 def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> WatchedFolder:
-    monkeypatch.setattr(watched, "LIMIT", LIMIT)
-    monkeypatch.setattr(watched, "_failed", {})
+    monkeypatch.setattr(watched, "TIMEOUT_SECONDS", LIMIT)
+    monkeypatch.setattr(watched, "_timed_out_at", {})
     (tmp_path / "east").mkdir()
     os.mkfifo(tmp_path / "east/pipe")
     return WatchedFolder(tmp_path)
@@ -46,7 +46,7 @@ def test_a_folder_that_does_not_answer_is_an_error_and_not_tried_again_at_once(
         with pytest.raises(BackupError, match=line):
             WatchedFolder(tmp_path).folders()
     assert time.monotonic() - began < waited + LIMIT
-    monkeypatch.setattr(watched, "_failed", {})
+    monkeypatch.setattr(watched, "_timed_out_at", {})
     assert store.folders() == ("east",)
 
 
@@ -73,8 +73,8 @@ def test_the_other_process_ends_with_the_store_and_removes_an_unfinished_file(
     store: WatchedFolder, tmp_path: Path
 ) -> None:
     writing = store.writing("east/x")
-    writing.__enter__().write(bytes(PART))
-    assert (tmp_path / "east/.x.incomplete").stat().st_size == PART
+    writing.__enter__().write(bytes(PART_BYTES))
+    assert (tmp_path / "east/.x.incomplete").stat().st_size == PART_BYTES
     assert store._process is not None
     store._connection.close()  # as at the end of this process, however it ends
     store._process.wait(20)

@@ -56,7 +56,7 @@ def findings(world: World, seen: ClusterObservation | None = None) -> dict[tuple
 def explained(world: World) -> list[Finding]:
     """Return what verify finds, with causes."""
     seen = evidence(world)
-    return causes.explained(check(seen), seen, KINDS, check)
+    return causes.with_causes(check(seen), seen, KINDS, check)
 
 
 def bad(world: World) -> dict[tuple[str, str], Severity]:

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nornir_etcd.checks.data import backups
-from nornir_etcd.model.backup_manifest import Proof
-from nornir_etcd.model.lineage import Newest
+from nornir_etcd.model.backup_manifest import RestoreTestResult
+from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
@@ -20,15 +20,15 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Severity
 
 BROKEN = Unknown("s3://backups: access denied")
-RECENT = Newest(NOW - timedelta(hours=20))
-PROVEN = RECENT._replace(proof=Proof(at=NOW - timedelta(hours=6), seconds=41))
+RECENT = NewestBackups(NOW - timedelta(hours=20))
+PROVEN = RECENT._replace(proof=RestoreTestResult(at=NOW - timedelta(hours=6), seconds=41))
 
 
 @pytest.mark.parametrize(
     ("found", "settings", "expected"),
     [
         (None, {}, {}),
-        (Newest(), {}, {}),
+        (NewestBackups(), {}, {}),
         (BROKEN, {}, {}),
         (
             BROKEN,
@@ -41,7 +41,7 @@ PROVEN = RECENT._replace(proof=Proof(at=NOW - timedelta(hours=6), seconds=41))
             {"backup.age": (UNKNOWN, Mentions("s3://backups: access denied"))},
         ),
         (
-            Newest(),
+            NewestBackups(),
             {"etcd_backup_warning_hours": 26},
             {"backup.age": (WARNING, Mentions("store backups", "no backup", "26 hours"))},
         ),

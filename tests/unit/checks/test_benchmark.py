@@ -15,7 +15,7 @@ from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.observation import ApiServerState
 from tests.unit.builders import deployed
 from tests.unit.checks.seen import ADVICE, DEAD, OK, UNKNOWN, evidence
-from tests.unit.texts.pod_samples import manifest
+from tests.unit.deployment.files.pod_samples import manifest
 
 PATHS = deployed().state.members[0].paths
 

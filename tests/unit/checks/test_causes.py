@@ -173,7 +173,7 @@ def test_another_member_that_fails_beside_a_waived_host_counts(fault: str, size:
 def test_a_warning_that_nothing_can_explain_does_not_run_the_checks_again() -> None:
     warning = Finding(code="member.slow", subject="master-1", severity=Severity.WARNING, message="slow")
     asked: list[object] = []
-    assert causes.explained([warning], evidence(deployed()), KINDS, lambda facts: asked.append(facts) or []) == [
+    assert causes.with_causes([warning], evidence(deployed()), KINDS, lambda facts: asked.append(facts) or []) == [
         warning
     ]
     assert asked == []
@@ -184,5 +184,5 @@ def test_a_check_with_a_bug_is_explained_by_nothing() -> None:
     broken = samples.finding("acme.own", Severity.UNKNOWN, "master-3", "the check failed: ValueError: no")
     broken = broken.model_copy(update={"evidence": {EXCEPTION: "ValueError"}})
     kinds = (*KINDS, Kind("acme.own", "?", HOST, "warning"))
-    (found,) = causes.explained([broken], seen, kinds, check)
+    (found,) = causes.with_causes([broken], seen, kinds, check)
     assert found == broken

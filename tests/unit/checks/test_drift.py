@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.checks.deployment.drift import BACKUP, check
+from nornir_etcd.checks.deployment.drift import BACKUP_NAME_PATTERN, check
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members.membership import MEMBERS
 from nornir_etcd.model.observation import FileState, HostDetails, Manifests
@@ -334,7 +334,7 @@ def test_what_looks_like_a_copy_is_a_warning(name: str) -> None:
     "name", ["kube-apiserver.yaml", "etcd-events.yaml", "kube-vip.json", "haproxy", "backup.yaml", "node-10.0.0.1.yaml"]
 )
 def test_other_static_pods_are_fine(name: str) -> None:
-    assert not re.search(BACKUP, name)
+    assert not re.search(BACKUP_NAME_PATTERN, name)
     world = deployed()
     leftovers(world, "master-1", name)
     assert findings(world)["manifests.leftover", "master-1"].severity is OK

@@ -13,13 +13,13 @@ from nornir_etcd.checks.data import encryption
 from nornir_etcd.checks.nightly import reason_not_to_change
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
-from nornir_etcd.etcd.groups import with_group
+from nornir_etcd.etcd.groups import qualified_resource
 from nornir_etcd.etcd.resources import CLUSTER_WIDE, NAMESPACED, RENAMED
 from nornir_etcd.model.apiserver import parse_apiserver
-from nornir_etcd.model.backup_manifest import Proof
+from nornir_etcd.model.backup_manifest import RestoreTestResult
 from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue
-from nornir_etcd.model.encryption_config import Key
-from nornir_etcd.model.lineage import Newest
+from nornir_etcd.model.encryption_config import EncryptionKey
+from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.observe.encryption import _is_outdated
 from nornir_etcd.plan.apiserver.storage import storing_servers
@@ -30,7 +30,7 @@ from tests.effort import examples
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import ADVICE, CRITICAL, OK, UNKNOWN, WARNING, evidence
-from tests.unit.texts.pod_samples import manifest
+from tests.unit.deployment.files.pod_samples import manifest
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -38,24 +38,24 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Severity
 
 HOSTS = ("master-1", "master-2", "master-3")
-PLAIN = Key()
-OLD = Key("aescbc", "key:1", "a")
-NEW = Key("aescbc", "key:2", "b")
-OTHER = Key("secretbox", "other", "c")
-KMS = Key("kms", "vault")
+PLAIN = EncryptionKey()
+OLD = EncryptionKey("aescbc", "key:1", "a")
+NEW = EncryptionKey("aescbc", "key:2", "b")
+OTHER = EncryptionKey("secretbox", "other", "c")
+KMS = EncryptionKey("kms", "vault")
 FACTS = evidence(deployed())
 
 
-def server(*keys: Key, host: str = HOSTS[0], **fields: Any) -> ServerKeys:
+def server(*keys: EncryptionKey, host: str = HOSTS[0], **fields: Any) -> ServerKeys:
     return ServerKeys(host, path="/etc/keys.yaml" if keys else "", config={"secrets": keys} if keys else {}, **fields)
 
 
-def value(key: Key, resource: str = "secrets") -> StoredValue:
+def value(key: EncryptionKey, resource: str = "secrets") -> StoredValue:
     head = b"" if key == PLAIN else key.header + b"\xff:ciphertext"
     return StoredValue("/registry", resource, f"/registry/{resource}/shop/db", key.encryption, head)
 
 
-def row(key: Key, resource: str = "secrets") -> EncryptionCount:
+def row(key: EncryptionKey, resource: str = "secrets") -> EncryptionCount:
     provider, name = key.encryption
     return EncryptionCount(resource=resource, provider=provider, key=name, count=12, example=value(key, resource).name)
 
@@ -64,7 +64,7 @@ def findings(
     servers: Sequence[ServerKeys], sample: Sequence[StoredValue] | Unknown, *counts: EncryptionCount
 ) -> list[Finding]:
     seen = EncryptionState(tuple(servers), sample if isinstance(sample, Unknown) else tuple(sample))
-    backups = Newest(NOW, Proof(at=NOW, seconds=1, encryption=counts))
+    backups = NewestBackups(NOW, RestoreTestResult(at=NOW, seconds=1, encryption=counts))
     return list(encryption.check(replace(FACTS, encryption=seen, backups=backups)))
 
 
@@ -75,7 +75,7 @@ def amiss(found: Sequence[Finding]) -> dict[str, Severity]:
 @pytest.mark.costly
 @examples(500)
 @given(st.permutations([PLAIN, OLD, NEW, OTHER, KMS]), st.lists(st.permutations(HOSTS), min_size=3, max_size=3))
-def test_a_correct_rotation_only_warns_until_each_restart(keys: list[Key], orders: list[list[str]]) -> None:
+def test_a_correct_rotation_only_warns_until_each_restart(keys: list[EncryptionKey], orders: list[list[str]]) -> None:
     old, new = keys[:2]
     servers = {host: server(old, host=host) for host in HOSTS}
     stages = (((old, new), [old]), ((new, old), [old, new]), ((new,), [new]))
@@ -89,7 +89,7 @@ def test_a_correct_rotation_only_warns_until_each_restart(keys: list[Key], order
 
 
 @given(st.permutations([PLAIN, OLD, NEW, OTHER]), st.permutations(HOSTS))
-def test_a_key_that_writes_before_all_have_it_is_critical(keys: list[Key], hosts: list[str]) -> None:
+def test_a_key_that_writes_before_all_have_it_is_critical(keys: list[EncryptionKey], hosts: list[str]) -> None:
     old, new = keys[:2]
     servers = [server(new, old, host=hosts[0]), server(old, new, host=hosts[1]), server(old, host=hosts[2])]
     (finding,) = (one for one in findings(servers, [value(old)]) if one.severity is CRITICAL)
@@ -120,7 +120,7 @@ def test_one_name_for_two_keys_is_critical_unless_both_have_both() -> None:
         (server(NEW), KMS, OK, ""),
     ],
 )
-def test_a_stored_value_is_judged(reader: ServerKeys, stored: Key, severity: Severity, remedy: str) -> None:
+def test_a_stored_value_is_judged(reader: ServerKeys, stored: EncryptionKey, severity: Severity, remedy: str) -> None:
     finding = findings([reader], [value(stored)])[0]
     assert (finding.code, finding.subject, finding.severity) == ("encryption.unreadable", HOSTS[0], severity)
     assert remedy in finding.remedy
@@ -192,7 +192,9 @@ def test_a_file_that_is_newer_than_its_api_server_is_a_warning(
 
 def test_every_built_in_resource_has_its_group() -> None:
     resources = {RENAMED.get(folder, folder).decode() for folder in NAMESPACED | CLUSTER_WIDE}
-    assert {resource for resource in resources if not with_group(resource)} == {"podsecuritypolicies"}  # until 1.24
+    assert {resource for resource in resources if not qualified_resource(resource)} == {
+        "podsecuritypolicies"
+    }  # until 1.24
 
 
 def test_the_nightly_job_still_maintains() -> None:

@@ -10,12 +10,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.checks.nightly import reason_not_to_change
-from nornir_etcd.engine.fleet import _counted
+from nornir_etcd.engine.fleet import _add_to_tally
 from nornir_etcd.engine.outcome import with_harm
-from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST, Access, Exposure, Target
+from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST, Access, Exposure, ExposureTarget
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.model.targets import known_targets, listening_targets, with_answers
-from nornir_etcd.plan.rollout import Tally
+from nornir_etcd.plan.rollout import RolloutProgress
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import deployed
@@ -33,7 +33,7 @@ NO_FORWARDING = Unknown("sshd forwards no connections")
 
 
 def plain(address: str, answer: Maybe[Answer] = "open", port: Port = "client") -> Access:
-    return Access(Target(address, 4001, port, ("http",), "none"), port, "http", answer, "3.5.28")
+    return Access(ExposureTarget(address, 4001, port, ("http",), "none"), port, "http", answer, "3.5.28")
 
 
 def exposed(*accesses: Access, is_complete: Maybe[bool] = True) -> World:
@@ -99,7 +99,7 @@ def test_a_refusal_only_counts_for_the_sockets_with_the_same_tls(
     [("open", CRITICAL, "anyone"), ("closed", OK, "clients need"), (NO_FORWARDING, OK, "the port could not be tried")],
 )
 def test_flags_only_count_if_the_port_gives_no_answer(answer: Maybe[Answer], severity: Severity, start: str) -> None:
-    access = Access(Target("10.0.0.1", 2379, "client", TLS_FIRST, "mutual"), "client", "https", answer)
+    access = Access(ExposureTarget("10.0.0.1", 2379, "client", TLS_FIRST, "mutual"), "client", "https", answer)
     finding = found(exposed(access), "tls.open.client")
     assert finding.severity is severity
     assert finding.message.startswith(start)
@@ -128,7 +128,7 @@ def test_the_address_decides_the_severity(port: Port, address: str, severity: Se
         ([plain("10.0.0.1", NO_FORWARDING)], UNKNOWN),
         ([plain("10.0.0.1", NO_FORWARDING), plain("127.0.0.1")], UNKNOWN),
         ([plain("10.0.0.1"), plain("127.0.0.1", NO_FORWARDING)], CRITICAL),
-        ([Access(Target("127.0.0.1", 2379, "client", SCHEMES, "mutual"), "client", "http", NO_FORWARDING)], OK),
+        ([Access(ExposureTarget("127.0.0.1", 2379, "client", SCHEMES, "mutual"), "client", "http", NO_FORWARDING)], OK),
     ],
 )
 def test_only_a_read_that_was_served_is_open(accesses: list[Access], severity: Severity) -> None:
@@ -178,9 +178,9 @@ def test_an_open_member_fails_verify_but_stops_no_work_and_hides_no_harm() -> No
     report = ClusterReport(name="example", outcome=Outcome.CHECKED, members=[], findings=every)
     assert report.exit_code == 1
     assert reason_not_to_change(report, []) == ""
-    assert _counted(Tally(), report).bad == ()
+    assert _add_to_tally(RolloutProgress(), report).bad == ()
     assert with_harm(report, "no quorum answers").outcome is Outcome.FAILED
     other = found(exposed(plain("::")), "tls.open.client").model_copy(update={"code": "cluster.hash"})
     unwell = report.model_copy(update={"findings": [*every, other]})
     assert reason_not_to_change(unwell, []) == "the cluster is not well (cluster.hash)"
-    assert _counted(Tally(), unwell).bad == ("example",)
+    assert _add_to_tally(RolloutProgress(), unwell).bad == ("example",)

@@ -290,7 +290,7 @@ def test_a_member_that_two_endpoints_lead_to_is_healthy_if_one_of_them_answers()
     twin = replace(state.members[2], name="another address", endpoint=unasked)
     for members in ((*state.members, twin), (twin, *state.members)):
         seen = ClusterFacts(replace(state, members=members), {}, NOW)
-        assert membership._quorum(Check("cluster.quorum", "example", seen)).severity is OK
+        assert membership._check_quorum(Check("cluster.quorum", "example", seen)).severity is OK
 
 
 @pytest.mark.parametrize(("outdated", "severity"), [(["master-1"], OK), (["master-1", "master-2"], CRITICAL)])

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.checks.preflight import concern, preflight, preflight_refusals
+from nornir_etcd.checks.preflight import affected_hosts, preflight, preflight_refusals
 from nornir_etcd.deployment.runtimes.container import Container
-from nornir_etcd.engine.preflight import ready_to_start
+from nornir_etcd.engine.preflight import check_ready_to_start
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Listener, Manifests, Volume
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment.images import image_difference
@@ -82,7 +82,7 @@ class Ground:
         desired = desired_by(command, self.world.cluster, self.world.expected, self.world.names, NOW)
         found = preflight(
             ClusterFacts(cluster_state(self.world.cluster, observation), {}, NOW),
-            concern(desired, planned, starts_members=ready_to_start in command.preflight.checks),
+            affected_hosts(desired, planned, starts_members=check_ready_to_start in command.preflight.checks),
         )
         by_subject = {(one.code, one.subject): one for one in found}
         assert len(by_subject) == len(found)

@@ -9,7 +9,7 @@ import pytest
 
 from nornir_etcd.checks import upgrade
 from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.checks.preflight import concern, preflight
+from nornir_etcd.checks.preflight import affected_hosts, preflight
 from nornir_etcd.etcd.answers import Alarm, HashKv
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.unknown import Unknown
@@ -130,7 +130,7 @@ def test_hosts_of_which_only_etcd_is_asked_are_held_to_nothing() -> None:
     planned = world.plan({"master-1"}, command=UPGRADE)
     assert {step.host for step in planned.steps} == {"master-1", "master-2", "master-3"}
     desired = desired_by(UPGRADE, world.cluster, world.expected, frozenset({"master-1"}), NOW)
-    concerned = concern(desired, planned)
+    concerned = affected_hosts(desired, planned)
     assert (concerned.written, concerned.started) == ({"master-1"}, {"master-1"})
     told = preflight(ClusterFacts(world.state, {}, NOW), concerned)
     assert {one.subject for one in told if one.code == "preflight.kubelet"} == {"master-1"}

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from nornir_etcd.plan.certificates.ca_rotation import Rotation
+from nornir_etcd.plan.certificates.ca_rotation import RotationOptions
 from tests.mentions import Mentions
 from tests.unit.builders import World, deployed, empty_store
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, findings
@@ -48,7 +48,7 @@ def test_nothing_is_critical_after_any_step_of_a_rotation_and_it_is_reported_as_
 def test_a_rotation_that_waits_is_one_warning_that_shows_how_to_continue() -> None:
     world = deployed(etcd_ca="dedicated")
     for _ in range(MAX_ROUNDS):
-        planned = next_plan(world, Rotation())
+        planned = next_plan(world, RotationOptions())
         world.carry_out(planned)
         if not planned.steps:
             break

@@ -10,7 +10,7 @@ import pytest
 
 from nornir_etcd.checks.certificates import authorities, served, transport
 from nornir_etcd.engine.preflight import Preflight
-from nornir_etcd.etcd.transport import WITH_FILES, Tls
+from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES, Tls
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.member import NO_CERTIFICATE
@@ -61,14 +61,14 @@ def facts_of(*ports: tuple[str, str], listed_scheme: str = "") -> ClusterFacts:
         observation.endpoints[member.name] = endpoint._replace(
             members=listed._replace(members=entries),  # type: ignore[union-attr]  # as above
             served_client=NO_CERTIFICATE if member.tls("client") == "none" else endpoint.served_client,
-            served_peer=endpoint.served_peer if member.tls("peer") in WITH_FILES else NO_CERTIFICATE,
+            served_peer=endpoint.served_peer if member.tls("peer") in MODES_WITH_CERT_FILES else NO_CERTIFICATE,
         )
         kinds = {member.tls("client"), member.tls("peer")}
         unused = () if "mutual" in kinds else ("ca.pem",) if "server" in kinds else (".pem",)
         texts = {path: text for path, text in host.texts.items() if not path.endswith(unused)}
         observation.hosts[member.name] = replace(host, texts=texts)
     clients = {member.tls("client") for member in members}
-    ca = world.store.trusted if clients & set(WITH_FILES) else None
+    ca = world.store.trusted if clients & set(MODES_WITH_CERT_FILES) else None
     state = cluster_state(replace(world.cluster, members=tuple(members), ca=ca), observation)
     return replace(facts, state=state, client=facts.client if "mutual" in clients else None)
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from nornir_etcd.cli.completion import FILES
-from nornir_etcd.cli.main import COMPLETED
+from nornir_etcd.cli.main import COMPLETION_VARIABLE
 from tests.unit.program import HEAVY_MODULES, PROGRAM, ROOT, run
 
 SHELLS = ("bash", "zsh", "fish")
@@ -123,7 +123,7 @@ def test_a_shell_completes_after_an_installation_and_a_second_one_changes_nothin
 
 def offered(folder: Path, *words: str) -> tuple[int, list[str]]:
     """Return how the program answers a shell: the exit code, and the values."""
-    done = run(PROGRAM, *words, cwd=folder, env={COMPLETED: "1"})
+    done = run(PROGRAM, *words, cwd=folder, env={COMPLETION_VARIABLE: "1"})
     assert done.err == ""
     return done.code, [line.partition("\t")[0] for line in done.out.splitlines()]
 
@@ -185,5 +185,5 @@ def test_a_completion_loads_nothing_that_it_does_not_need(tmp_path: Path) -> Non
         "try: main()\n"
         f"except SystemExit: print('loaded:', [name for name in {NOT_LOADED} if name in sys.modules])"
     )
-    done = run(sys.executable, "-c", code, cwd=tmp_path, env={COMPLETED: "1"})
+    done = run(sys.executable, "-c", code, cwd=tmp_path, env={COMPLETION_VARIABLE: "1"})
     assert done.out.splitlines()[-1] == "loaded: []"

@@ -18,8 +18,8 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.certificate import load_certificate
 from nornir_etcd.pki.leaf import client_request, issue, member_request
-from nornir_etcd.settings.addresses import endpoint
-from nornir_etcd.settings.problems import Unwanted
+from nornir_etcd.settings.addresses import parse_endpoint
+from nornir_etcd.settings.problems import InvalidValue
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -228,8 +228,8 @@ def test_all_faults_are_reported_at_once(files: dict[str, Path]) -> None:
 @given(st.text(max_size=40))
 def test_whatever_is_given_is_an_endpoint_or_is_refused(text: str) -> None:
     try:
-        address, port = endpoint(text, 2379)
-    except Unwanted:
+        address, port = parse_endpoint(text, 2379)
+    except InvalidValue:
         return
     assert address.isprintable()
     assert address.strip()

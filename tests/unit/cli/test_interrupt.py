@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.cli.progress_bars import Transfers
+from nornir_etcd.cli.progress_bars import TransferBars
 from tests.mentions import Mentions
 from tests.unit.cli.terminal import Terminal
 from tests.unit.program import PROGRAM, run, start
@@ -118,7 +118,7 @@ def test_it_removes_the_progress_display_and_names_what_was_in_progress(tmp_path
 
 
 def test_files_that_are_being_sent_are_named() -> None:
-    with Transfers() as transfers:
+    with TransferBars() as transfers:
         transfers.begin("node-1", 10)(10)
         transfers.begin("node-2", 10)(5)
         assert transfers.stop_and_describe() == "node-2: sending"

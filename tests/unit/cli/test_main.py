@@ -129,7 +129,7 @@ BAD_FILES = {
         Mentions("config.yaml:", "Nornir", "No such file or directory"),
     ),
 }
-"""A selection: tests/unit/run/test_nornir_config.py has them all."""
+"""A selection: tests/unit/engine/test_nornir_config.py has them all."""
 
 
 @pytest.mark.parametrize(("name", "content", "said"), BAD_FILES.values(), ids=BAD_FILES)

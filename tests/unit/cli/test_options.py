@@ -16,7 +16,13 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.cli.handlers.arguments import arguments_for
 from nornir_etcd.cli.handlers.startup import check_command_options
 from nornir_etcd.cli.options import CommonOptions
-from nornir_etcd.cli.parameters import ALSO, FOR_JOBS, JOBS, NEEDS, offered
+from nornir_etcd.cli.parameters import (
+    EXTRA_OPTIONS,
+    REQUIRED_ARGUMENTS,
+    SCHEDULED_RUNBOOKS,
+    SCHEDULER_OPTIONS,
+    typer_parameters,
+)
 from nornir_etcd.cli.progress import ProgressProcessor
 from nornir_etcd.exceptions import InventoryError
 from tests.mentions import Mentions
@@ -180,12 +186,14 @@ def test_what_was_agreed_to_is_handed_on(nr: Nornir, monkeypatch: pytest.MonkeyP
 def test_a_runbook_offers_every_option_that_applies_to_it_and_no_other(nr: Nornir, name: str) -> None:
     runbook = getattr(runbooks, name)
     keywords = set(signature(runbook).parameters) - {"nr"}
-    shown = {option.name: option.default.default for option in offered(runbook) if not option.default.hidden}
+    shown = {option.name: option.default.default for option in typer_parameters(runbook) if not option.default.hidden}
     no_options = {"ask", "offer", "executor", "results", *(() if name == "usage" else ["last"])}
     assert set(shown) - set(CommonOptions._fields) == keywords - no_options
-    also = {*ALSO, *((job, option) for job in JOBS for option in FOR_JOBS)}
+    also = {*EXTRA_OPTIONS, *((job, option) for job in SCHEDULED_RUNBOOKS for option in SCHEDULER_OPTIONS)}
     session = {option for option in shown if option in CommonOptions._fields and (name, option) not in also}
-    assert session == {option for option in CommonOptions._fields if NEEDS.get(option, "events") in keywords}
+    assert session == {
+        option for option in CommonOptions._fields if REQUIRED_ARGUMENTS.get(option, "events") in keywords
+    }
     values = {option: shown.get(option) for option in keywords - {"ask", "offer", "last"}}
     assert set(given(nr, runbook=runbook, session=CommonOptions(only_changes=Path("none.json")), **values)) == keywords
 
@@ -194,6 +202,6 @@ def test_a_function_of_a_user_has_the_options_of_its_arguments() -> None:
     def mine(nr, hosts=None, dry_run=None, mood="good"):  # type: ignore[no-untyped-def]  # noqa: ANN001, ANN202
         """Do it."""
 
-    options = {option.name for option in offered(mine)}
+    options = {option.name for option in typer_parameters(mine)}
     assert {"hosts", "filters", "dry_run", "events", "output"} <= options
     assert not {"mood", "purge", "lock"} & options

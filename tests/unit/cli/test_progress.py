@@ -279,11 +279,11 @@ def test_a_processor_tolerates_a_failing_task_and_an_end_without_a_start(
 SENT = """
 import sys, time
 from rich.live import Live
-from nornir_etcd.cli.progress_bars import Transfers
+from nornir_etcd.cli.progress_bars import TransferBars
 
 refresh, drawn = Live.refresh, []
 Live.refresh = lambda live: (refresh(live), drawn.append(live))
-with Transfers() as transfers:
+with TransferBars() as transfers:
     tell = transfers.begin("[red]node-1\\x1b[2J", 5_000_000)
     for done in (0, 2_500_000, 5_000_000):
         tell(done)

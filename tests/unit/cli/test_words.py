@@ -10,7 +10,7 @@ from typer.core import TyperOption
 from typer.main import get_command
 
 from nornir_etcd.cli.main import app
-from nornir_etcd.cli.words import read_words
+from nornir_etcd.cli.words import preprocess_arguments
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, RUNBOOKS, run
 
@@ -52,7 +52,7 @@ def test_every_list_can_be_repeated_and_every_other_option_warns() -> None:
     for path, names in single.items():
         loud = [name for name in names if name != "--only-changes"]
         words = [word for name in loud for word in (name, "1", f"{name}=2")]
-        warnings = read_words(app, [*path, *words]).warnings
+        warnings = preprocess_arguments(app, [*path, *words]).warnings
         assert warnings == [Mentions(f"{name}:", "'1', '2'", "last") for name in loud]
 
 
@@ -68,7 +68,7 @@ def test_every_list_can_be_repeated_and_every_other_option_warns() -> None:
     ],
 )
 def test_what_has_no_effect_or_another_one_is_a_warning(words: list[str], start: str) -> None:
-    (warning,) = read_words(app, words).warnings
+    (warning,) = preprocess_arguments(app, words).warnings
     assert warning.startswith(start)
 
 
@@ -83,14 +83,14 @@ def test_what_has_no_effect_or_another_one_is_a_warning(words: list[str], start:
     ],
 )
 def test_other_command_lines_are_left_as_they_are(words: list[str]) -> None:
-    assert read_words(app, words) == (words, [])
+    assert preprocess_arguments(app, words) == (words, [])
 
 
 def test_the_home_folder_is_expanded_in_paths_only(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/me")
-    words = read_words(app, ["usage", "--output=~/a.json", "--from", "~/db", "--hosts", "~"]).words
+    words = preprocess_arguments(app, ["usage", "--output=~/a.json", "--from", "~/db", "--hosts", "~"]).words
     assert words == ["usage", "--output=/home/me/a.json", "--from", "/home/me/db", "--hosts", "~"]
-    assert read_words(app, ["init", "~/etcd"]).words == ["init", "/home/me/etcd"]
+    assert preprocess_arguments(app, ["init", "~/etcd"]).words == ["init", "/home/me/etcd"]
 
 
 @pytest.mark.costly

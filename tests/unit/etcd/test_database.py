@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.etcd.database import BIG_ENDIAN, LITTLE_ENDIAN, Layout, Meta, _fnv, last_applied_entry, read_meta
+from nornir_etcd.etcd.database import BIG_ENDIAN, LITTLE_ENDIAN, BoltLayout, Meta, _fnv, last_applied_entry, read_meta
 
 
 @given(st.binary(max_size=500))
@@ -18,7 +18,7 @@ def test_what_is_no_database_is_refused(data: bytes) -> None:
 
 
 @pytest.mark.parametrize("layout", [LITTLE_ENDIAN, BIG_ENDIAN])
-def test_the_later_of_both_meta_pages_holds_in_either_byte_order(layout: Layout) -> None:
+def test_the_later_of_both_meta_pages_holds_in_either_byte_order(layout: BoltLayout) -> None:
     content = b""
     for pages, transaction in ((5, 7), (6, 8)):
         meta = layout.meta.pack(0xED0CDAED, 2, 4096, 0, 3, 0, 2, pages, transaction, 0)[:-8]

@@ -6,7 +6,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.etcd.flags import FLAG_LIVES, OWN_FLAGS, flag_faults, knows_flag, server_flags, unrecognized_flags
+from nornir_etcd.etcd.flags import (
+    FLAG_SUPPORT,
+    MANAGED_FLAGS,
+    flag_faults,
+    knows_flag,
+    server_flags,
+    unrecognized_flags,
+)
 from nornir_etcd.etcd.versions import Version, parse_version
 
 releases = st.builds(Version, st.just(3), st.integers(4, 7), st.integers(0, 60))
@@ -43,15 +50,15 @@ def test_a_flag_is_held_against_the_release(flag: str, value: str, version: str,
 
 @given(releases)
 def test_a_release_knows_the_flags_that_the_manifest_gives_it(version: Version) -> None:
-    flags = dict.fromkeys(OWN_FLAGS & set(server_flags(version, "TLS1.2")), "true")
-    common = {name: "" for name in OWN_FLAGS if not name.startswith(("experimental-", "feature-", "tls-", "wat"))}
+    flags = dict.fromkeys(MANAGED_FLAGS & set(server_flags(version, "TLS1.2")), "true")
+    common = {name: "" for name in MANAGED_FLAGS if not name.startswith(("experimental-", "feature-", "tls-", "wat"))}
     assert not list(flag_faults(flags | common, version))
     assert unrecognized_flags(flags | common, version) == ()
 
 
-@given(st.sampled_from(sorted(FLAG_LIVES)), releases, releases)
+@given(st.sampled_from(sorted(FLAG_SUPPORT)), releases, releases)
 def test_a_flag_that_is_gone_stays_gone(name: str, one: Version, other: Version) -> None:
-    until = FLAG_LIVES[name].until
+    until = FLAG_SUPPORT[name].until
     low, high = sorted((one, other))
     if until and low >= until:
         assert knows_flag(high, name) is False

@@ -4,7 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from nornir_etcd.etcd.log import damage, fatal_messages, initial_check, quoted_message, unnamed_addresses
+from nornir_etcd.etcd.log import (
+    fatal_messages,
+    find_damage,
+    initial_check_hashes,
+    quoted_message,
+    rejected_peer_addresses,
+)
 from tests.mentions import Mentions
 from tests.unit.etcd.log_samples import DAMAGED, END, NEW, OLD, capnslog, differs, zap
 
@@ -36,29 +42,34 @@ ELSE = (
 @pytest.mark.parametrize("line", DAMAGED)
 def test_the_crash_messages_of_an_etcd_with_damaged_data_are_recognized(line: str) -> None:
     lines = [zap("info", "starting an etcd server"), line, "goroutine 1 [running]:", "\tmain.main"]
-    assert damage(lines)
-    assert "\n" not in str(damage(lines))
+    assert find_damage(lines)
+    assert "\n" not in str(find_damage(lines))
 
 
 @pytest.mark.parametrize("line", ELSE)
 def test_what_may_mean_something_else_is_no_damage(line: str) -> None:
-    assert damage([zap("info", "starting an etcd server"), line]) is None
+    assert find_damage([zap("info", "starting an etcd server"), line]) is None
 
 
 @pytest.mark.parametrize("line", DAMAGED)
 def test_a_member_that_had_started_has_not_refused_to(line: str) -> None:
-    assert damage([zap("info", "ready to serve client requests"), line]) is None
+    assert find_damage([zap("info", "ready to serve client requests"), line]) is None
 
 
 def test_the_evidence_quotes_etcd() -> None:
-    assert damage([zap("fatal", "discovery failed", "walpb: crc mismatch")]) == Mentions(
+    assert find_damage([zap("fatal", "discovery failed", "walpb: crc mismatch")]) == Mentions(
         "WAL", "checksum", "discovery failed: walpb: crc mismatch", lines=1
     )
 
 
 def test_a_log_without_a_crash_message_gives_no_verdict() -> None:
     lines = [zap("info", "received signal; shutting down"), zap("error", "it goes on"), "text"]
-    assert (fatal_messages(lines), damage(lines), initial_check(lines), damage([])) == ([], None, None, None)
+    assert (fatal_messages(lines), find_damage(lines), initial_check_hashes(lines), find_damage([])) == (
+        [],
+        None,
+        None,
+        None,
+    )
 
 
 def test_what_is_quoted_is_one_line_of_bearable_length() -> None:
@@ -68,7 +79,7 @@ def test_what_is_quoted_is_one_line_of_bearable_length() -> None:
 
 def test_the_initial_check_gives_the_hashes_of_the_peers() -> None:
     lines = [differs(1, ["https://a"]), differs(1, ["https://b"]), differs(2, ["https://c"]), END]
-    assert initial_check(lines) == {1: {"https://a", "https://b"}, 2: {"https://c"}}
+    assert initial_check_hashes(lines) == {1: {"https://a", "https://b"}, 2: {"https://c"}}
 
 
 @pytest.mark.parametrize(
@@ -82,13 +93,13 @@ def test_the_initial_check_gives_the_hashes_of_the_peers() -> None:
     ],
 )
 def test_a_log_without_a_peers_hash_has_no_initial_check(lines: list[str]) -> None:
-    assert initial_check(lines) is None
+    assert initial_check_hashes(lines) is None
 
 
 def test_addresses_that_a_peers_certificate_does_not_name_are_found_in_the_log() -> None:
     """As 3.5.16 and 3.4.23 write them; the names of the hosts and their addresses are others."""
     other = '{"level":"warn","msg":"rejected connection","remote-addr":"10.77.0.1:1","error":"EOF"}'
-    assert unnamed_addresses((NEW, OLD, other)) == {"node-2": {"10.77.0.121"}, "node-3": {"10.77.0.122"}}
+    assert rejected_peer_addresses((NEW, OLD, other)) == {"node-2": {"10.77.0.121"}, "node-3": {"10.77.0.122"}}
 
 
 def test_a_crash_of_3_7_is_damage_only_after_a_wal_without_a_member_id() -> None:
@@ -96,5 +107,5 @@ def test_a_crash_of_3_7_is_damage_only_after_a_wal_without_a_member_id() -> None
     empty = zap("info", "restarting local member", **{"cluster-id": "0", "local-member-id": "0"})
     whole = zap("info", "restarting local member", **{"cluster-id": "c1", "local-member-id": "a1"})
     other = zap("info", "recovered/added member from store", **{"cluster-id": "0", "local-member-id": "0"})
-    assert str(damage([empty, crash])) == Mentions("WAL", "member ID 0", "runtime error")
-    assert [damage(lines) for lines in ([crash], [empty], [whole, crash], [other, crash])] == [None] * 4
+    assert str(find_damage([empty, crash])) == Mentions("WAL", "member ID 0", "runtime error")
+    assert [find_damage(lines) for lines in ([crash], [empty], [whole, crash], [other, crash])] == [None] * 4

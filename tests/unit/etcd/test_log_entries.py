@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd import MemberLog
-from nornir_etcd.etcd.log_entries import PROBED, LogEntry, entries, folded, lost_at, raised_at
+from nornir_etcd.etcd.log_entries import PROBE_FAILED, LogEntry, alarm_raised_at, fold_repeats, parse_log, peer_lost_at
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests.effort import examples
 from tests.unit.etcd.log_samples import line
@@ -31,7 +31,7 @@ REACHED = "peer became active"
     ],
 )
 def test_zap_has_time_level_message_and_fields(text: str) -> None:
-    assert list(entries([text])) == [LogEntry("slow", AT, "warn", {"error": "EOF"})]
+    assert list(parse_log([text])) == [LogEntry("slow", AT, "warn", {"error": "EOF"})]
 
 
 def test_formats_without_fields() -> None:
@@ -41,7 +41,7 @@ def test_formats_without_fields() -> None:
         "",
         "other",
     ]
-    assert list(entries(lines)) == [
+    assert list(parse_log(lines)) == [
         LogEntry("rafthttp: lost", AT, "warn"),
         LogEntry("ready", AT, "info"),
         LogEntry("other"),
@@ -60,7 +60,7 @@ def test_the_stacks_of_a_panic_do_not_hide_it() -> None:
 
 def test_a_repeated_message_is_counted_but_hides_no_other_error() -> None:
     errors = ["dial 10.0.0.1:40001: EOF", "bad certificate", "dial 10.0.0.1:40002: EOF"]
-    rows = folded(entries(line("rejected", second, error=error) for second, error in enumerate(errors)))
+    rows = fold_repeats(parse_log(line("rejected", second, error=error) for second, error in enumerate(errors)))
     assert [(entry.time.second, entry.error, count) for entry, count in rows] == [(1, errors[1], 1), (2, errors[2], 2)]
 
 
@@ -68,33 +68,38 @@ def test_a_repeated_message_is_counted_but_hides_no_other_error() -> None:
     ("events", "second"),
     [
         ([(LOST, 1), (REACHED, 2), (LOST, 30)], 30),
-        ([(PROBED, 20), (PROBED, 25), (PROBED, 30), (LOST, 33), (PROBED, 35)], 20),
-        ([(PROBED, 5), (LOST, 33), (PROBED, 35)], 33),  # an earlier failure
-        ([(LOST, 20), (PROBED, 25), (REACHED, 28), (LOST, 33)], 33),
-        ([(REACHED, 2), (PROBED, 45), (PROBED, 50), (PROBED, 55)], 45),  # no power, and no timeout yet
-        ([(REACHED, 2), (PROBED, 10)], None),
-        ([(PROBED, 50), (PROBED, 55)], None),  # it may have begun before the log
+        ([(PROBE_FAILED, 20), (PROBE_FAILED, 25), (PROBE_FAILED, 30), (LOST, 33), (PROBE_FAILED, 35)], 20),
+        ([(PROBE_FAILED, 5), (LOST, 33), (PROBE_FAILED, 35)], 33),  # an earlier failure
+        ([(LOST, 20), (PROBE_FAILED, 25), (REACHED, 28), (LOST, 33)], 33),
+        (
+            [(REACHED, 2), (PROBE_FAILED, 45), (PROBE_FAILED, 50), (PROBE_FAILED, 55)],
+            45,
+        ),  # no power, and no timeout yet
+        ([(REACHED, 2), (PROBE_FAILED, 10)], None),
+        ([(PROBE_FAILED, 50), (PROBE_FAILED, 55)], None),  # it may have begun before the log
         ([], None),
     ],
 )
 def test_a_peer_is_gone_since_the_first_sign_of_its_last_failure(
     events: list[tuple[str, int]], second: int | None
 ) -> None:
-    lines = [line(*event, **{"remote_peer_id" if event[0] == PROBED else "peer_id": "a"}) for event in events]
-    log = list(entries([*lines, line(LOST, 1, peer_id="b")]))
-    assert lost_at(log, "a", AT.replace(second=59).timestamp()) == (second and AT.replace(second=second))
+    lines = [line(*event, **{"remote_peer_id" if event[0] == PROBE_FAILED else "peer_id": "a"}) for event in events]
+    log = list(parse_log([*lines, line(LOST, 1, peer_id="b")]))
+    assert peer_lost_at(log, "a", AT.replace(second=59).timestamp()) == (second and AT.replace(second=second))
 
 
 def test_an_alarm_is_raised_since_the_last_time() -> None:
     times = ((1, "NOSPACE"), (37, "NOSPACE"), (50, "CORRUPT"))
-    log = list(entries(line("alarm raised", second, alarm=kind) for second, kind in times))
-    assert (raised_at(log, "NOSPACE"), raised_at(log[:2], "CORRUPT")) == (AT, None)
+    log = list(parse_log(line("alarm raised", second, alarm=kind) for second, kind in times))
+    assert (alarm_raised_at(log, "NOSPACE"), alarm_raised_at(log[:2], "CORRUPT")) == (AT, None)
 
 
 def test_a_flood_of_probes_does_not_displace_what_came_before() -> None:
     before = [line("alarm raised", alarm="NOSPACE"), line(LOST, peer_id="a"), line("other")]
-    flood = [line(PROBED, remote_peer_id="a")] * 5000
-    script = load_scripts("observe/milestones.sh", lost=LOST, reached=REACHED, probed=PROBED, raised="alarm raised")
+    flood = [line(PROBE_FAILED, remote_peer_id="a")] * 5000
+    script = load_scripts(
+        "observe/milestones.sh", lost=LOST, reached=REACHED, probed=PROBE_FAILED, raised="alarm raised"
+    )
     log = "\n".join([*before, *flood, line(REACHED, peer_id="a"), *flood])
     done = subprocess.run(  # noqa: S603 - the script under test
         ["/bin/sh", "-c", f"{script}\nmilestones"], input=log, capture_output=True, text=True, check=True
@@ -103,8 +108,8 @@ def test_a_flood_of_probes_does_not_displace_what_came_before() -> None:
 
 
 def test_a_key_that_quotes_such_a_message_dates_nothing() -> None:
-    log = list(entries([line("apply request took too long", request=line(LOST, peer_id="a"), peer_id="a")]))
-    assert lost_at(log, "a", 0) is None
+    log = list(parse_log([line("apply request took too long", request=line(LOST, peer_id="a"), peer_id="a")]))
+    assert peer_lost_at(log, "a", 0) is None
 
 
 VALUES = st.recursive(st.none() | st.floats() | st.text() | st.just("9999-99-99T00:00:00Z"), st.lists, max_leaves=3)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from nornir_etcd.etcd.transport import tls_in
+from nornir_etcd.etcd.transport import port_tls_mode
 
 HTTP = "http://10.0.0.1:2379"
 HTTPS = "https://10.0.0.1:2379"
@@ -30,6 +30,6 @@ FILES = {"cert-file": "a.crt", "trusted-ca-file": "ca.crt"}
 )
 def test_the_url_that_others_use_decides(listen: str, advertised: str, flags: dict[str, str], expected: str) -> None:
     urls = {"listen-client-urls": listen, "advertise-client-urls": advertised}
-    assert tls_in(urls | flags, "client") == expected
+    assert port_tls_mode(urls | flags, "client") == expected
     peer_urls = {"listen-peer-urls": listen, "initial-advertise-peer-urls": advertised}
-    assert tls_in(peer_urls | {f"peer-{name}": value for name, value in flags.items()}, "peer") == expected
+    assert port_tls_mode(peer_urls | {f"peer-{name}": value for name, value in flags.items()}, "peer") == expected

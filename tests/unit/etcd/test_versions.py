@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.etcd import versions
-from nornir_etcd.etcd.flags import OWN_FLAGS, server_flags
+from nornir_etcd.etcd.flags import MANAGED_FLAGS, server_flags
 from nornir_etcd.etcd.versions import Version, live_path, parse_version, ready_path
 
 COMPACT_HASH = "experimental-compact-hash-check-enabled"
@@ -69,7 +69,7 @@ def test_no_experimental_flag_is_given_to_3_6_and_later(version: Version) -> Non
 
 @given(releases)
 def test_what_depends_on_the_release_is_refused_as_an_extra_argument(version: Version) -> None:
-    assert set(server_flags(version, "TLS1.2")) <= OWN_FLAGS
+    assert set(server_flags(version, "TLS1.2")) <= MANAGED_FLAGS
 
 
 @pytest.mark.parametrize(
@@ -95,14 +95,14 @@ def test_no_probe_that_restarts_a_container_asks_plain_health(version: Version) 
 
 @given(releases)
 def test_a_release_without_a_security_floor_has_ended(version: Version) -> None:
-    assert versions.has_ended(version) == (versions.security_floor(version) is None)
+    assert versions.is_end_of_life(version) == (versions.security_floor(version) is None)
 
 
 def test_the_release_to_use_instead_of_a_bad_one_is_good_and_of_the_same_minor() -> None:
     for bad in versions.KNOWN_BAD:
         assert bad.first <= bad.last < bad.fixed_in
-        assert versions.known_bad(bad.first) is versions.known_bad(bad.last) is bad
-        assert versions.known_bad(bad.fixed_in) is None
+        assert versions.find_bad_release(bad.first) is versions.find_bad_release(bad.last) is bad
+        assert versions.find_bad_release(bad.fixed_in) is None
         assert (bad.fixed_in.major, bad.fixed_in.minor) == (bad.first.major, bad.first.minor)
 
 

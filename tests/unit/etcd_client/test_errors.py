@@ -50,4 +50,4 @@ def test_transient_errors_and_uncertain_outcomes_are_distinguished(
     code: str, text: str, *, ripens: bool, doubtful: bool
 ) -> None:
     error = refused(text, code)
-    assert (errors.is_temporary(error), errors.is_doubtful(error)) == (ripens, doubtful)
+    assert (errors.is_temporary(error), errors.may_have_taken_effect(error)) == (ripens, doubtful)

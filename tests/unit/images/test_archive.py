@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
-from nornir_etcd.images.archive import Image, archives_in, digest_of, images_in
-from nornir_etcd.images.blob import blobs
+from nornir_etcd.images.archive import Image, archives_in, digest_of, read_archive_images
+from nornir_etcd.images.blob import list_blobs
 from tests.unit.images.archives import NAME, blob_files, layout_files, make, pack, saved_files, sha
 
 if TYPE_CHECKING:
@@ -26,14 +26,14 @@ OF_ONE_FOLDER = settings(suppress_health_check=[HealthCheck.function_scoped_fixt
 
 
 def only(path: Path) -> Image:
-    (image,) = images_in(path)
+    (image,) = read_archive_images(path)
     return image
 
 
 def refused(path: Path) -> str:
     """The line by which an archive is refused."""
     with pytest.raises(ImageError) as caught:
-        images_in(path)
+        read_archive_images(path)
     line = str(caught.value)
     assert line.startswith((f"{path}: expected ", f"{path}: cannot be read: ", f"{path}: it has more than "))
     assert "\n" not in line
@@ -97,7 +97,7 @@ def test_a_layer_that_is_a_link_to_another_is_that_other(tmp_path: Path) -> None
 
 def test_a_link_to_a_link_is_what_both_lead_to(tmp_path: Path) -> None:
     path = pack(tmp_path / "a.tar", {"file": b"content"}, {"one": "two", "two": "file"})
-    read_by_name = {name: blob.read() for name, blob in blobs(path).items()}
+    read_by_name = {name: blob.read() for name, blob in list_blobs(path).items()}
     assert read_by_name == dict.fromkeys(("file", "one", "two"), b"content")
 
 

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from nornir_etcd.images.archive import images_in
+from nornir_etcd.images.archive import read_archive_images
 from nornir_etcd.images.bundle import Bundle
 from nornir_etcd.images.reference import parse_reference
 from tests.unit.images.archives import layout_files, make, pack, saved_files
@@ -22,7 +22,7 @@ WANTED = parse_reference("registry.ikubeops.local/ikubeops/etcd:3.5.16-0")
 
 
 def bundle_of(path: Path) -> Bundle:
-    (image,) = images_in(path)
+    (image,) = read_archive_images(path)
     return Bundle(WANTED, image.builds[0])
 
 
@@ -37,7 +37,7 @@ def test_it_is_the_same_image_under_the_name_of_the_inventory_in_both_forms(tmp_
     bundle = bundle_of(pack(tmp_path / "a.tar", layout_files(made, make("arm64"))))
     for left_out in ("index.json", "manifest.json"):
         path = _without(bundle, tmp_path, left_out)
-        (image,) = images_in(path)
+        (image,) = read_archive_images(path)
         assert (image.names, [build.config_digest for build in image.builds]) == ((WANTED.tagged,), [made.id])
         assert [
             build.blobs[one.digest].read() for build in image.builds for one in build.image_manifest.layers

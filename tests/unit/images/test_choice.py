@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import ImageError
-from nornir_etcd.images.archive import images_in
-from nornir_etcd.images.choice import choose
-from nornir_etcd.images.provide import of_machine
-from nornir_etcd.images.reference import parse_reference, short
+from nornir_etcd.images.archive import read_archive_images
+from nornir_etcd.images.choice import choose_image
+from nornir_etcd.images.provide import platform_from_uname
+from nornir_etcd.images.reference import name_and_tag, parse_reference
 from tests.mentions import Mentions
 from tests.unit.images.archives import NAME, Made, layout_files, make, pack, saved_files
 
@@ -25,7 +25,7 @@ WANTED = parse_reference("registry.ikubeops.local/ikubeops/etcd:3.5.16-0")
 
 
 def image(folder: Path, made: Made, name: str = NAME) -> Image:
-    (found,) = images_in(pack(folder / f"{len(list(folder.iterdir()))}.tar", saved_files(made, name)))
+    (found,) = read_archive_images(pack(folder / f"{len(list(folder.iterdir()))}.tar", saved_files(made, name)))
     return found
 
 
@@ -41,15 +41,15 @@ def test_a_reference_is_taken_apart_and_put_together_again(text: str, parts: tup
     found = parse_reference(text)
     assert (found.registry, found.repository, found.tag, found.digest) == parts
     assert str(found) == text
-    assert short(text) == short(found.tagged)
+    assert name_and_tag(text) == name_and_tag(found.tagged)
 
 
 def test_an_image_of_the_whole_name_is_preferred_to_one_of_another_registry(tmp_path: Path) -> None:
     ours = make(contents=[b"ours"])
     theirs = make(contents=[b"theirs"])
-    found = choose(WANTED, [image(tmp_path, theirs), image(tmp_path, ours, WANTED.tagged)])
+    found = choose_image(WANTED, [image(tmp_path, theirs), image(tmp_path, ours, WANTED.tagged)])
     assert [build.config_digest for build in found.builds] == [ours.id]
-    assert choose(WANTED, [image(tmp_path, theirs)]).builds[0].config_digest == theirs.id
+    assert choose_image(WANTED, [image(tmp_path, theirs)]).builds[0].config_digest == theirs.id
 
 
 def test_another_tag_or_name_is_not_taken(tmp_path: Path) -> None:
@@ -57,39 +57,39 @@ def test_another_tag_or_name_is_not_taken(tmp_path: Path) -> None:
     with pytest.raises(
         ImageError, match=r"expected an archive with .*\.\.\./etcd:3\.5\.16-0, found quay\.io"
     ) as caught:
-        choose(WANTED, images)
+        choose_image(WANTED, images)
     assert "\n" not in str(caught.value)
 
 
 def test_an_archive_that_does_not_name_its_image_is_answered_with_how_to_name_it(tmp_path: Path) -> None:
     with pytest.raises(ImageError, match=r"images without a name; .*oci-archive:FILE:IMAGE"):
-        choose(WANTED, [replace(image(tmp_path, make()), names=())])
+        choose_image(WANTED, [replace(image(tmp_path, make()), names=())])
 
 
 def test_archives_of_different_platforms_go_together_under_one_index(tmp_path: Path) -> None:
-    found = choose(WANTED, [image(tmp_path, make()), image(tmp_path, make("arm64"))])
+    found = choose_image(WANTED, [image(tmp_path, make()), image(tmp_path, make("arm64"))])
     assert found.platforms == "linux/amd64, linux/arm64"
     assert [one["platform"]["architecture"] for one in json.loads(found.index)["manifests"]] == ["amd64", "arm64"]
-    assert found.build_for("node-1", of_machine("aarch64")).platform == "linux/arm64"
+    assert found.build_for("node-1", platform_from_uname("aarch64")).platform == "linux/arm64"
 
 
 def test_the_index_of_an_archive_is_kept(tmp_path: Path) -> None:
-    (whole,) = images_in(pack(tmp_path / "a.tar", layout_files(make(), make("arm64"))))
-    assert choose(WANTED, [whole]).index == whole.index
-    assert choose(WANTED, [whole, whole]).index == whole.index
+    (whole,) = read_archive_images(pack(tmp_path / "a.tar", layout_files(make(), make("arm64"))))
+    assert choose_image(WANTED, [whole]).index == whole.index
+    assert choose_image(WANTED, [whole, whole]).index == whole.index
 
 
 def test_two_images_for_one_platform_are_refused_and_the_same_twice_is_not(tmp_path: Path) -> None:
     one = image(tmp_path, make())
-    assert choose(WANTED, [one, image(tmp_path, make())]).builds == one.builds
+    assert choose_image(WANTED, [one, image(tmp_path, make())]).builds == one.builds
     with pytest.raises(ImageError, match=r"linux/amd64.*different"):
-        choose(WANTED, [one, image(tmp_path, make(contents=[b"another"]))])
+        choose_image(WANTED, [one, image(tmp_path, make(contents=[b"another"]))])
 
 
 def test_an_image_of_another_architecture_is_refused_with_both_named(tmp_path: Path) -> None:
-    chosen = choose(WANTED, [image(tmp_path, make("arm64"))])
+    chosen = choose_image(WANTED, [image(tmp_path, make("arm64"))])
     with pytest.raises(ImageError) as caught:
-        chosen.build_for("node-1", of_machine("x86_64"))
+        chosen.build_for("node-1", platform_from_uname("x86_64"))
     line = str(caught.value)
     assert line == Mentions(f"node-1: {WANTED}:", "linux/amd64", "platform")
     assert "linux/arm64" in line
@@ -97,8 +97,8 @@ def test_an_image_of_another_architecture_is_refused_with_both_named(tmp_path: P
 
 def test_a_digest_of_the_inventory_is_held(tmp_path: Path) -> None:
     made = make()
-    (kept,) = images_in(pack(tmp_path / "a.tar", layout_files(made)))
+    (kept,) = read_archive_images(pack(tmp_path / "a.tar", layout_files(made)))
     digest = kept.builds[0].digest
-    assert choose(parse_reference(f"{WANTED}@{digest}"), [kept]).digest == digest
+    assert choose_image(parse_reference(f"{WANTED}@{digest}"), [kept]).digest == digest
     with pytest.raises(ImageError, match=r"digest.*inventory"):
-        choose(parse_reference(f"{WANTED}@sha256:{'0' * 64}"), [kept])
+        choose_image(parse_reference(f"{WANTED}@sha256:{'0' * 64}"), [kept])

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import ImageError
-from nornir_etcd.images.programs import from_path
+from nornir_etcd.images.programs import pack_from_path
 from tests.mentions import Mentions
 from tests.unit.images.archives import program
 
@@ -46,11 +46,11 @@ def test_a_directory_and_an_archive_with_the_same_programs_give_the_same_bytes(t
     folder.mkdir()
     for name, one in files.items():
         (folder / name).write_bytes(one)
-    packed = [from_path(folder, PLATFORM), from_path(released(tmp_path / "etcd.tar.gz", files), PLATFORM)]
+    packed = [pack_from_path(folder, PLATFORM), pack_from_path(released(tmp_path / "etcd.tar.gz", files), PLATFORM)]
     assert content(packed[0]) == {"etcd": (files["etcd"], 0o755), "etcdctl": (files["etcdctl"], 0o755)}
     assert packed[0].read_bytes() == packed[1].read_bytes()
     changed = packed[0].stat().st_ino
-    assert from_path(folder, PLATFORM).stat().st_ino == changed
+    assert pack_from_path(folder, PLATFORM).stat().st_ino == changed
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_what_is_no_etcd_for_the_host_is_refused_in_one_line(
 ) -> None:
     path = released(tmp_path / "etcd.tar.gz", files)
     with pytest.raises(ImageError) as refused:
-        from_path(path, PLATFORM)
+        pack_from_path(path, PLATFORM)
     assert str(refused.value).startswith(f"{path}: ")
     assert str(refused.value) == line
 
@@ -75,4 +75,4 @@ def test_a_path_without_an_archive_is_refused(tmp_path: Path) -> None:
     (tmp_path / "page").write_text("<html>")
     for name, line in (("page", "expected a tar"), ("none", "No such file or directory")):
         with pytest.raises(ImageError, match=line):
-            from_path(tmp_path / name, PLATFORM)
+            pack_from_path(tmp_path / name, PLATFORM)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab import LabError
-from nornir_etcd.lab.archives import add_etcd_image, find_archives, unpack_programs
+from nornir_etcd.lab.archives import add_etcd_image, find_archives, unpack_binaries
 from nornir_etcd.lab.debian import REPOSITORY
 from nornir_etcd.lab.registry_storage import RegistryStorage
 from tests.mentions import Mentions
@@ -43,7 +43,7 @@ def refusal(path: Path) -> str:
     """Return why an archive is not unpacked, and hold that nothing of it is."""
     target = path.with_name("programs")
     with pytest.raises(LabError) as caught:
-        unpack_programs(path, target)
+        unpack_binaries(path, target)
     assert not target.exists()
     assert "\n" not in str(caught.value)
     return str(caught.value).removeprefix(f"lab: {path}: ")
@@ -93,7 +93,7 @@ def test_an_empty_folder_a_missing_one_and_a_file_are_refused(name: str, tmp_pat
 
 
 def test_only_the_programs_are_unpacked_and_can_be_run(tmp_path: Path) -> None:
-    written = unpack_programs(archive(tmp_path, RELEASE), tmp_path / "bin")
+    written = unpack_binaries(archive(tmp_path, RELEASE), tmp_path / "bin")
     assert written == sorted((tmp_path / "bin").iterdir())
     assert {path.name: path.read_text() for path in written} == {name: name for name in ("etcd", "etcdctl", "etcdutl")}
     assert {stat.S_IMODE(path.stat().st_mode) for path in written} == {0o755}
@@ -101,7 +101,7 @@ def test_only_the_programs_are_unpacked_and_can_be_run(tmp_path: Path) -> None:
 
 def test_an_archive_of_3_4_has_no_etcdutl(tmp_path: Path) -> None:
     files = {name: content for name, content in RELEASE.items() if content != b"etcdutl"}
-    assert [path.name for path in unpack_programs(archive(tmp_path, files), tmp_path / "bin")] == ["etcd", "etcdctl"]
+    assert [path.name for path in unpack_binaries(archive(tmp_path, files), tmp_path / "bin")] == ["etcd", "etcdctl"]
 
 
 @pytest.mark.parametrize("kept", [0, 5, 200, 60_000, -4])

@@ -56,17 +56,17 @@ def test_a_damaged_build_is_not_used_and_the_reason_why_no_other_could_be_made_i
 
 @pytest.mark.costly
 def test_an_old_build_stays_in_use_if_no_new_one_can_be_made_and_is_tried_again_later(kept: Path) -> None:
-    set_age(kept, debian.MAX_AGE + 3600)
+    set_age(kept, debian.MAX_AGE_SECONDS + 3600)
     assert debian.ready_build().tags == [TAG]
     age = time.time() - (kept / "build.json").stat().st_mtime
-    assert debian.MAX_AGE - debian.RETRY - 60 < age < debian.MAX_AGE
+    assert debian.MAX_AGE_SECONDS - debian.RETRY_SECONDS - 60 < age < debian.MAX_AGE_SECONDS
 
 
 @pytest.mark.costly
 def test_what_a_killed_build_has_left_goes_with_the_next(kept: Path) -> None:
     left = kept.parent / f"{kept.name}.new-killed"
     left.mkdir()
-    set_age(kept, debian.MAX_AGE + 3600)
+    set_age(kept, debian.MAX_AGE_SECONDS + 3600)
     debian.ready_build()
     assert not left.exists()
 
@@ -77,7 +77,7 @@ def test_a_build_is_not_replaced_by_one_that_lacks_a_suite(kept: Path, monkeypat
         (directory / "build/build.json").write_text(json.dumps({"tags": [], "missing": {"sid": "404"}, "files": {}}))
 
     monkeypatch.setattr(debian, "_build_from_packages", build_without_sid)
-    set_age(kept, debian.MAX_AGE + 3600)
+    set_age(kept, debian.MAX_AGE_SECONDS + 3600)
     assert debian.ready_build().tags == [TAG]
 
 
@@ -94,7 +94,7 @@ def test_one_stable_suite_is_enough_and_the_others_are_tried_again(
     assert "apt-get" in build.missing["no-such-suite"]
     assert [tool.name for tool in build.tools] == ["etcdctl", "etcdutl"]
     age = time.time() - (debian.build_directory() / "build.json").stat().st_mtime
-    assert debian.MAX_AGE - debian.RETRY - 60 < age < debian.MAX_AGE
+    assert debian.MAX_AGE_SECONDS - debian.RETRY_SECONDS - 60 < age < debian.MAX_AGE_SECONDS
 
 
 def test_the_user_can_name_a_mirror(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,13 +10,20 @@ from typer.testing import CliRunner
 
 from nornir_etcd.lab import Lab, LabError
 from nornir_etcd.lab.cli import app
-from nornir_etcd.lab.kubernetes.programs import IN_IMAGES, ON_HOSTS, RELEASE, VARIABLE, Programs, find_programs
+from nornir_etcd.lab.kubernetes.programs import (
+    FOLDER_VARIABLE,
+    HOST_BINARIES,
+    IMAGE_BINARIES,
+    RELEASE,
+    KubernetesBinaries,
+    find_programs,
+)
 from tests.needs import kubernetes_programs
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-ALL = (*ON_HOSTS, *IN_IMAGES)
+ALL = (*HOST_BINARIES, *IMAGE_BINARIES)
 
 
 @pytest.fixture
@@ -28,7 +35,7 @@ def path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         (folder / name).symlink_to(shutil.which(name))
     monkeypatch.setenv("PATH", str(folder))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.delenv(VARIABLE, raising=False)
+    monkeypatch.delenv(FOLDER_VARIABLE, raising=False)
     return folder
 
 
@@ -46,7 +53,7 @@ def folder_with(folder: Path, names: tuple[str, ...]) -> Path:
 
 def test_a_named_folder_is_used_with_its_own_version(tmp_path: Path) -> None:
     folder = folder_with(tmp_path / "bin", ALL)
-    assert find_programs(folder) == Programs(folder, "v1.35.1")
+    assert find_programs(folder) == KubernetesBinaries(folder, "v1.35.1")
 
 
 def test_every_program_that_a_folder_lacks_is_named(tmp_path: Path) -> None:
@@ -78,7 +85,7 @@ def test_without_them_tests_are_skipped_and_in_ci_they_fail(
     ci: str, end: type[BaseException], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("CI", ci)
-    with pytest.raises(end, match=f"install micromamba or conda, or set {VARIABLE} to a folder"):
+    with pytest.raises(end, match=f"install micromamba or conda, or set {FOLDER_VARIABLE} to a folder"):
         kubernetes_programs()
 
 
@@ -94,7 +101,7 @@ def test_the_command_refuses_in_one_line(words: list[str], problem: str) -> None
 
 
 def test_a_real_kubelet_gets_systemd_and_no_docker(tmp_path: Path) -> None:
-    programs = Programs(tmp_path, "v1.35.1")
+    programs = KubernetesBinaries(tmp_path, "v1.35.1")
     assert Lab("x", kubernetes=programs).systemd
     with pytest.raises(LabError, match="needs containerd"):
         Lab("x", docker=1, kubernetes=programs)

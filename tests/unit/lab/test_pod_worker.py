@@ -89,7 +89,7 @@ class Runtime:
 def runtime(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Runtime:
     found = Runtime()
     monkeypatch.setattr(pod_worker, "call_cri", found.call)
-    monkeypatch.setattr(pod_worker, "PERIOD", 0.01)
+    monkeypatch.setattr(pod_worker, "SYNC_SECONDS", 0.01)
     monkeypatch.setattr(static_pod, "LOG_ROOT", str(tmp_path / "log"))
     monkeypatch.setattr(static_pod, "POD_ROOT", str(tmp_path / "pods"))
     return found

@@ -20,7 +20,7 @@ TAGS = ["3.4.23-0", "3.5.16-0", "3.5.30-0"]
 def _new_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.delenv("CI", raising=False)
-    monkeypatch.delenv(archives.VARIABLE, raising=False)
+    monkeypatch.delenv(archives.FOLDER_VARIABLE, raising=False)
     monkeypatch.setattr("tests.effort.TRIES", "some")
     assert debian.valid_build(debian.build_directory()) is None
 

@@ -10,13 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.deployment.files.pod_edit import edited_manifest
-from nornir_etcd.model.apiserver import ApiServer, Mount, expected_flags, parse_apiserver, sees
+from nornir_etcd.model.apiserver import ApiServer, Mount, expected_flags, mounts_at_same_path, parse_apiserver
 from nornir_etcd.model.observation import FileState, HostObservation
 from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.apiserver.certificates import apiserver_file_differences, obstacles
 from tests.mentions import Mentions
 from tests.unit.builders import make_layout
-from tests.unit.texts.pod_samples import ARGS, FLAGS, JSON, KUBEADM, TRUST
+from tests.unit.deployment.files.pod_samples import ARGS, FLAGS, JSON, KUBEADM, TRUST
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -157,7 +157,7 @@ def test_a_dollar_is_doubled_for_the_kubelet_and_read_back() -> None:
 )
 def test_a_path_is_seen_through_its_nearest_mount(mounts: tuple[tuple[str, str], ...], path: str, seen: bool) -> None:
     server = ApiServer({}, (), "", tuple(Mount(*mount) for mount in mounts))
-    assert sees(server, path) is seen
+    assert mounts_at_same_path(server, path) is seen
 
 
 def test_what_would_keep_it_from_starting_is_reported_at_once() -> None:

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import settings as hypothesis_settings
 from hypothesis import strategies as st
 
-from nornir_etcd.etcd.flags import OWN_FLAGS
+from nornir_etcd.etcd.flags import MANAGED_FLAGS
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import (
@@ -145,13 +145,13 @@ def test_settings_reach_their_flags() -> None:
 
 @pytest.mark.parametrize("version", ["3.4.0", "3.4.23", "3.5.0", "3.5.16", "3.6.0", "3.7.1"])
 def test_every_flag_of_the_manifest_is_refused_as_an_extra_argument(version: str) -> None:
-    assert set(command_flags(text_of(cluster(etcd_version=version)))) <= OWN_FLAGS
+    assert set(command_flags(text_of(cluster(etcd_version=version)))) <= MANAGED_FLAGS
 
 
 def test_no_flag_is_refused_as_an_extra_argument_without_being_set_on_some_release() -> None:
     releases = ("3.4.30", "3.5.30", "3.6.0")
     set_on_some = set().union(*(command_flags(text_of(cluster(etcd_version=version))) for version in releases))
-    assert set_on_some == OWN_FLAGS
+    assert set_on_some == MANAGED_FLAGS
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import yaml
 
-from nornir_etcd.deployment.files.unit import joined
+from nornir_etcd.deployment.files.unit import join_parts
 from nornir_etcd.model.host_paths import host_flags, mounts_of
 
 UNIT = "/etc/systemd/system/etcd.service"
@@ -80,6 +80,6 @@ def test_a_container_of_docker_has_the_volumes_of_its_script(option: str, data: 
         f"#!/bin/bash\n/usr/bin/docker run \\\n  --net=host \\\n  {option} \\\n  quay.io/coreos/etcd:v3.5.21 etcd\n"
     )
     unit = f"[Service]\nExecStart={SCRIPT} --data-dir=/var/lib/etcd\n"
-    assert host_flags(joined({UNIT: unit, SCRIPT: script}))["data-dir"] == data
-    assert [one.host_path for one in mounts_of(joined({UNIT: unit}))] == ["/"]
-    assert host_flags(joined({UNIT: unit}))["data-dir"] == "/var/lib/etcd"
+    assert host_flags(join_parts({UNIT: unit, SCRIPT: script}))["data-dir"] == data
+    assert [one.host_path for one in mounts_of(join_parts({UNIT: unit}))] == ["/"]
+    assert host_flags(join_parts({UNIT: unit}))["data-dir"] == "/var/lib/etcd"

@@ -12,20 +12,20 @@ from nornir_etcd.deployment.files.service import has_host_network
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.definition import command_flags
-from nornir_etcd.model.in_place import kept
+from nornir_etcd.model.in_place import edited_in_place
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.metrics_urls import ALL, FLAG, bound_addresses, metrics_urls
-from nornir_etcd.model.new_texts import joining
+from nornir_etcd.model.metrics_urls import ALL_ADDRESSES, FLAG, bound_addresses, metrics_urls
+from nornir_etcd.model.new_definitions import joining_definition
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.settings import HostVariables
 from tests.mentions import Mentions
 from tests.unit.builders import make_cluster, template_of
-from tests.unit.forms.members import changes, member
+from tests.unit.deployment.files.pod_samples import KUBEADM_ETCD
+from tests.unit.deployment.files.unit_samples import KUBESPRAY
+from tests.unit.deployment.modes.members import changes, member
 from tests.unit.program import ROOT
 from tests.unit.rendered import render
-from tests.unit.texts.pod_samples import KUBEADM_ETCD
-from tests.unit.texts.unit_samples import KUBESPRAY
 
 LOCAL = "http://127.0.0.1:2381"
 OWN = "http://192.0.2.1:2381"
@@ -40,7 +40,7 @@ TEMPLATES = [*ROOT.glob("templates/etcd.*.j2"), *ROOT.glob("tests/data/releases/
         ("member", f"{LOCAL},http://192.0.2.11:2381"),
         ("198.51.100.7", f"{LOCAL},http://198.51.100.7:2381"),
         ("2001:DB8:0::7", f"{LOCAL},http://[2001:db8::7]:2381"),
-        *((value, "http://0.0.0.0:2381") for value in ("all", "All", ALL, "::", "[::]")),
+        *((value, "http://0.0.0.0:2381") for value in ("all", "All", ALL_ADDRESSES, "::", "[::]")),
     ],
 )
 def test_only_the_flag_changes_in_our_texts(mode: str, value: str, urls: str) -> None:
@@ -87,16 +87,16 @@ def test_a_value_that_etcd_cannot_bind_is_refused(data: dict[str, Any], problem:
         load_clusters([HostVariables("cp1", "192.0.2.1", (("host cp1", data),))])
 
 
-HOSTS = st.sampled_from(["127.0.0.1", "localhost", "[::1]", ALL, "[::]", "192.0.2.1", "[2001:DB8::1]"])
+HOSTS = st.sampled_from(["127.0.0.1", "localhost", "[::1]", ALL_ADDRESSES, "[::]", "192.0.2.1", "[2001:DB8::1]"])
 URLS = st.lists(st.builds("http://{}:{}".format, HOSTS, st.sampled_from([2381, 12381])), unique=True, max_size=4)
 
 
-@given(st.sampled_from([ALL, "127.0.0.1", "192.0.2.1", "2001:db8::1"]), URLS)
+@given(st.sampled_from([ALL_ADDRESSES, "127.0.0.1", "192.0.2.1", "2001:db8::1"]), URLS)
 def test_each_socket_is_bound_once_and_other_ports_stay(address: str, present: list[str]) -> None:
     urls = metrics_urls(address, ",".join(present))
     bound = bound_addresses(urls)
     assert len(bound) == len(set(bound))
-    assert set(bound) - {"::1"} == ({ALL} if address == ALL else {"127.0.0.1", address})
+    assert set(bound) - {"::1"} == ({ALL_ADDRESSES} if address == ALL_ADDRESSES else {"127.0.0.1", address})
     assert [url for url in urls.split(",") if "12381" in url] == [url for url in present if "12381" in url]
     assert metrics_urls(address, urls) == urls
 
@@ -114,14 +114,14 @@ def kubeadms(urls: str, probed: str = "127.0.0.1") -> str:
         (OWN, "192.0.2.1", "all", "http://0.0.0.0:2381"),
         ("http://[::]:2381", "::", "all", "http://[::]:2381"),
         ("http://[::]:2381", "::", "127.0.0.1", f"{LOCAL},http://[::1]:2381"),
-        ("http://0.0.0.0:2381", ALL, "member", f"{LOCAL},{OWN}"),
+        ("http://0.0.0.0:2381", ALL_ADDRESSES, "member", f"{LOCAL},{OWN}"),
         (f"{LOCAL},https://192.0.2.1:9979", "127.0.0.1", "all", "http://0.0.0.0:2381,https://192.0.2.1:9979"),
     ],
 )
 def test_an_adopted_pod_keeps_its_probes_working(present: str, probed: str, value: str, urls: str) -> None:
     text = kubeadms(present, probed)
-    assert kept(member(text)) == text
-    after = kept(member(text, etcd_metrics_address=value))
+    assert edited_in_place(member(text)) == text
+    after = edited_in_place(member(text, etcd_metrics_address=value))
     assert command_flags(after)[FLAG] == urls
     assert [line for line in changes(text, after) if FLAG not in line] == []
     assert (after == text) == (urls == present)
@@ -140,14 +140,14 @@ def test_an_adopted_pod_keeps_its_probes_working(present: str, probed: str, valu
     ids=["probe", "probe of the node", "tls", "variable", "network", "clients"],
 )
 def test_an_adopted_pod_that_would_break_is_refused(text: str, problem: str) -> None:
-    assert kept(member(text)) == text
+    assert edited_in_place(member(text)) == text
     with pytest.raises(Uneditable, match=problem):
-        kept(member(text, etcd_metrics_address="127.0.0.1"))
+        edited_in_place(member(text, etcd_metrics_address="127.0.0.1"))
 
 
 def test_kubesprays_service_gets_a_variable() -> None:
     found = member(KUBESPRAY, etcd_preset="found", etcd_deploy_mode="systemd", etcd_metrics_address="all")
-    assert changes(KUBESPRAY, kept(found)) == ["+ ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2381"]
+    assert changes(KUBESPRAY, edited_in_place(found)) == ["+ ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2381"]
 
 
 @pytest.mark.parametrize(
@@ -162,4 +162,4 @@ def test_a_new_member_gets_its_own_address_and_not_that_of_its_sibling() -> None
     data = {"etcd_preset": "kubeadm", "etcd_metrics_address": "198.51.100.2"}
     (cluster,), _ = load_clusters([HostVariables("cp2", "192.0.2.2", (("host cp2", data),))])
     new = MemberState.of(cluster.members[0], HostObservation("cp2"))
-    assert command_flags(joining(new, [sibling], None) or "")[FLAG] == f"{LOCAL},http://198.51.100.2:2381"
+    assert command_flags(joining_definition(new, [sibling], None) or "")[FLAG] == f"{LOCAL},http://198.51.100.2:2381"

@@ -15,7 +15,7 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.model.encryption_config import EncryptionConfig, Key, keys_for
+from nornir_etcd.model.encryption_config import EncryptionConfig, EncryptionKey, keys_for
 from nornir_etcd.observe.encryption import config_script, parse_output
 from tests.effort import SHELLS, examples
 
@@ -46,8 +46,8 @@ def read(folder: Path, text: str, shell: str = "dash") -> EncryptionConfig:
     return parse_output(done.stdout)[0]
 
 
-def key(provider: str, name: str, secret: str) -> Key:
-    return Key(provider, name, hashlib.sha256(f"{SALT}{secret.rstrip('=')}\n".encode()).hexdigest())
+def key(provider: str, name: str, secret: str) -> EncryptionKey:
+    return EncryptionKey(provider, name, hashlib.sha256(f"{SALT}{secret.rstrip('=')}\n".encode()).hexdigest())
 
 
 SECRETS = st.sampled_from([16, 24, 32]).flatmap(lambda size: st.binary(min_size=size, max_size=size))
@@ -83,10 +83,10 @@ WRITERS = [
 ]
 
 
-def keys_in(provider: dict[str, Any]) -> list[Key]:
+def keys_in(provider: dict[str, Any]) -> list[EncryptionKey]:
     ((kind, options),) = provider.items()
     if "keys" not in options:
-        return [Key(kind, options.get("name", ""))]
+        return [EncryptionKey(kind, options.get("name", ""))]
     return [key(kind, one["name"], one["secret"]) for one in options["keys"]]
 
 
@@ -98,7 +98,7 @@ def test_any_configuration_is_read_in_its_order(
     tmp_path_factory: pytest.TempPathFactory, shell: str, entries: list[dict[str, Any]], writer: int
 ) -> None:
     config = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": entries}
-    expected: dict[str, tuple[Key, ...]] = {}
+    expected: dict[str, tuple[EncryptionKey, ...]] = {}
     for entry in entries:
         for resource in entry["resources"]:
             name = "*" if resource == "*." else resource
@@ -128,7 +128,7 @@ resources:
 @pytest.mark.parametrize("form", ["{}", "'{}' # new", "|\n                {}", ">-\n                {}", "&first {}"])
 def test_a_key_has_one_fingerprint_however_it_is_written(tmp_path: Path, shell: str, form: str) -> None:
     text = by_hand(f"secret: {form.format(SECRET)}")
-    assert read(tmp_path, text, shell) == {"secrets": (key("aescbc", "key1", SECRET), Key())}
+    assert read(tmp_path, text, shell) == {"secrets": (key("aescbc", "key1", SECRET), EncryptionKey())}
 
 
 @pytest.mark.costly
@@ -175,7 +175,7 @@ def test_an_alias_stands_for_its_own_key(tmp_path: Path, shell: str) -> None:
     keys = [f"&{first} {SECRET}", f"&{second} {LOWER}", f"*{second}", f"*{first}"]
     text = by_hand("\n            - name: key1\n              ".join(f"secret: {one}" for one in keys))
     expected = [key("aescbc", "key1", secret) for secret in (SECRET, LOWER, LOWER, SECRET)]
-    assert read(tmp_path, text, shell) == {"secrets": (*expected, Key())}
+    assert read(tmp_path, text, shell) == {"secrets": (*expected, EncryptionKey())}
 
 
 @pytest.mark.parametrize("text", ["", "resources: []", "resources:\n- resources: [secrets]", by_hand("secrte: x")])
@@ -198,7 +198,7 @@ NOTATIONS = {
 @pytest.mark.parametrize("shell", SHELLS)
 @pytest.mark.parametrize("notation", NOTATIONS)
 def test_the_first_document_is_read_in_any_notation(tmp_path: Path, shell: str, notation: str) -> None:
-    assert read(tmp_path, NOTATIONS[notation], shell) == {"secrets": (key("aescbc", "key1", SECRET), Key())}
+    assert read(tmp_path, NOTATIONS[notation], shell) == {"secrets": (key("aescbc", "key1", SECRET), EncryptionKey())}
 
 
 @pytest.mark.parametrize("shell", SHELLS)
@@ -221,10 +221,10 @@ def test_a_large_file_is_not_cut_off(tmp_path: Path) -> None:
 
 
 def test_a_resource_comes_before_its_group_and_that_before_all() -> None:
-    config = {name: (Key("aescbc", name),) for name in ("events", "*", "*.apps", "*.*")}
+    config = {name: (EncryptionKey("aescbc", name),) for name in ("events", "*", "*.apps", "*.*")}
     resources = ("events", "secrets", "deployments.apps", "jobs.batch")
     assert [keys_for(config, resource)[0].name for resource in resources] == list(config)
-    assert keys_for({"deployments": config["*"], "*": config["*"]}, "deployments.apps") == (Key(),)
+    assert keys_for({"deployments": config["*"], "*": config["*"]}, "deployments.apps") == (EncryptionKey(),)
 
 
 @pytest.mark.costly

@@ -9,7 +9,7 @@ import pytest
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.observation import HostObservation
-from nornir_etcd.observe.host import with_program
+from nornir_etcd.observe.host import with_binary_as_image
 from nornir_etcd.settings import HostVariables, load_settings
 
 UNIT = "/etc/systemd/system/etcd.service"
@@ -31,5 +31,5 @@ def test_the_program_of_others_is_the_image_of_its_release(variables: dict[str, 
     run = Container("run", "CONTAINER_RUNNING", "", 0, "ab", 0)
     seen = HostObservation("a", texts={UNIT: TEXT}, containers=(run,), images={})
     member = Member("a", "10.0.0.1", settings, set_variables=frozenset(variables))
-    assert with_program(seen, member).images == found
-    assert with_program(replace(seen, containers=()), member).images == {}
+    assert with_binary_as_image(seen, member).images == found
+    assert with_binary_as_image(replace(seen, containers=()), member).images == {}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nornir_etcd.observe.disks import v2store_verdict
-from nornir_etcd.ssh.result import Completed
+from nornir_etcd.ssh.result import CompletedScript
 from nornir_etcd.unknown import Unknown
 
 LOGGED = b'2026-12-18T01:53:44Z\twarn\twal/util.go:90\tignored file in WAL directory\t{"path": "0.tmp"}\n'
@@ -25,4 +25,4 @@ LOGGED = b'2026-12-18T01:53:44Z\twarn\twal/util.go:90\tignored file in WAL direc
 def test_custom_data_are_distinguished_from_an_error_by_the_message_alone(
     code: int, out: bytes, err: bytes, found: object
 ) -> None:
-    assert v2store_verdict(Completed(code, out, err, 0)) == found
+    assert v2store_verdict(CompletedScript(code, out, err, 0)) == found

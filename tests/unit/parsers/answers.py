@@ -10,20 +10,20 @@ from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.deployment.runtimes.systemd import Systemd
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput
 from nornir_etcd.observe.scripts.processes import parse_processes
+from tests.unit.deployment.runtimes.samples import RUN
 from tests.unit.observe.scripts.hosts import TOKEN, answer, listing
 from tests.unit.parsers.mutations import as_text, of_text, rough
 from tests.unit.parsers.reader import Reader
 from tests.unit.parsers.scenes import scenes
 from tests.unit.parsers.texts import DATA, PER_BYTE
 from tests.unit.parsers.trees import of_json
-from tests.unit.runtimes.samples import RUN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from random import Random
 
     from nornir_etcd.deployment.runtimes import Runtime
-    from nornir_etcd.observe.scripts.processes import EtcdProcess
+    from nornir_etcd.observe.scripts.processes import ObservedProcess
     from tests.unit.parsers.reader import Mutation
     from tests.unit.parsers.scenes import Scene
 
@@ -91,7 +91,7 @@ def processes() -> list[Reader]:
         listing(more="variable ETCD_NAME=a\ndirectory /\n") + listing("gateway"),
     )
 
-    def use(running: list[EtcdProcess], _chance: Random) -> None:
+    def use(running: list[ObservedProcess], _chance: Random) -> None:
         for process in running:
             assert process.label
             assert process.peer_urls

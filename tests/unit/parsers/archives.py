@@ -16,15 +16,15 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.backups import catalogue
 from nornir_etcd.backups.archive import verify_archive
-from nornir_etcd.backups.containers import MOST_TAR_HEADERS, decompressed
-from nornir_etcd.backups.files import SMALL
+from nornir_etcd.backups.containers import MAX_TAR_HEADER_BYTES, open_compressed
+from nornir_etcd.backups.files import MAX_SMALL_FILE_BYTES
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.stream import Stream
 from nornir_etcd.cli.handlers import backup as cli
 from nornir_etcd.engine.backup_ages import backup_lines, backup_report
 from nornir_etcd.exceptions import BackupError, ImageError
-from nornir_etcd.images.archive import images_in
-from nornir_etcd.images.blob import HEADERS, blobs
+from nornir_etcd.images.archive import read_archive_images
+from nornir_etcd.images.blob import MAX_HEADER_BYTES, list_blobs
 from nornir_etcd.model.backup_manifest import Backup, BackupManifest, _with_sha256
 from tests.unit.backups.snapshots import SNAPSHOT, age, sha256_of, tar, zipped, zstd
 from tests.unit.builders import NOW
@@ -102,7 +102,7 @@ def packed_snapshots() -> list[Reader]:
     def use(sha256: str, _chance: Random) -> None:
         assert len(sha256) == 64
 
-    common = {"errors": (BackupError,), "use": use, "memory": MEMORY + 3 * MOST_TAR_HEADERS}
+    common = {"errors": (BackupError,), "use": use, "memory": MEMORY + 3 * MAX_TAR_HEADER_BYTES}
     return [
         Reader(in_tar, of_tar, sha256_of, **common),
         Reader(in_tar[:1], of_tar, partial(_then, lambda content: age(zstd(content))), **common),
@@ -124,10 +124,10 @@ def _in_store(files: Mapping[str, bytes]) -> None:
         for name, content in files.items():
             Path(folder, name).write_bytes(content)
         store = FolderStore(Path(folder))
-        list(backup_lines(backup_report(catalogue.newest(store, "example")), NOW))
-        list(catalogue.prune_backups(store, "example", catalogue.Keep(0, 0, 0, 0), dry_run=True))
-        manifest = catalogue.backup_manifest_of(store, _BACKUP)
-        cli._cells(manifest, catalogue.proof_of(store, _BACKUP))
+        list(backup_lines(backup_report(catalogue.read_newest_backups(store, "example")), NOW))
+        list(catalogue.prune_backups(store, "example", catalogue.RetentionPolicy(0, 0, 0, 0), dry_run=True))
+        manifest = catalogue.read_backup_manifest(store, _BACKUP)
+        cli._cells(manifest, catalogue.read_test_restore_result(store, _BACKUP))
         verify_archive(store, manifest, None, lambda _: None)
 
 
@@ -142,7 +142,7 @@ def backup_manifests() -> list[Reader]:
     def read(name: str, content: bytes) -> None:
         _in_store(files | {name: content})
 
-    common = {"errors": (BackupError,), "memory": MEMORY + SMALL, "memory_per_byte": 1000}
+    common = {"errors": (BackupError,), "memory": MEMORY + MAX_SMALL_FILE_BYTES, "memory_per_byte": 1000}
     return [
         Reader([files[_BACKUP.manifest]], of_json(), partial(read, _BACKUP.manifest), repair=signed, **common),
         Reader([files[_BACKUP.proof]], of_json(), partial(read, _BACKUP.proof), **common),
@@ -160,8 +160,8 @@ def backup_archives() -> list[Reader]:
             files | {name: content, _BACKUP.manifest: manifest.model_copy(update={"archive": archive}).to_bytes()}
         )
 
-    common = {"errors": (BackupError,), "memory": MEMORY + SMALL}
-    content = decompressed(Stream(io.BytesIO(files[name]), name), "zstd").read(SMALL)
+    common = {"errors": (BackupError,), "memory": MEMORY + MAX_SMALL_FILE_BYTES}
+    content = open_compressed(Stream(io.BytesIO(files[name]), name), "zstd").read(MAX_SMALL_FILE_BYTES)
     return [
         Reader([files[name]], (rough, flipped, binary_number), read, **common),
         Reader([content], (rough, flipped, _tar_header), lambda tarred: read(zstd(tarred)), **common),
@@ -171,7 +171,7 @@ def backup_archives() -> list[Reader]:
 def _document(content: bytes, chance: Random) -> bytes:
     """Change a document of an image, and the digests in all that lead to it."""
     with suppress(ImageError, ValueError), as_path(content) as path:
-        files = {name: blob.read() for name, blob in blobs(path).items()}
+        files = {name: blob.read() for name, blob in list_blobs(path).items()}
         name = chance.choice([name for name, raw in files.items() if raw.startswith((b"{", b"["))] or [""])
         changes = [(files.get(name, b""), json_value(files.get(name, b""), chance))]
         for old, new in changes:
@@ -191,7 +191,7 @@ def _document(content: bytes, chance: Random) -> bytes:
 def image_archives() -> list[Reader]:
     def read(content: bytes) -> None:
         with as_path(content) as path:
-            images_in(path)
+            read_archive_images(path)
 
     layouts = (saved_files(make(zipped=True)), layout_files(make(zipped=True), make("arm64", zipped=True)))
     mutations = (rough, flipped, *[_tar_header] * 3, *[_document] * 5)
@@ -201,7 +201,7 @@ def image_archives() -> list[Reader]:
             mutations,
             read,
             (ImageError,),
-            memory=MEMORY + 3 * HEADERS,
+            memory=MEMORY + 3 * MAX_HEADER_BYTES,
             memory_per_byte=100,
         )
     ]

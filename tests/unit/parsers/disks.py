@@ -17,7 +17,7 @@ from nornir_etcd.backups.stored_values import StoredValues
 from nornir_etcd.etcd import wal
 from nornir_etcd.etcd.database import (
     LITTLE_ENDIAN,
-    MOST_PAGE_BYTES,
+    MAX_PAGE_BYTES,
     _fnv,
     last_applied_entry,
     members_in_database,
@@ -26,7 +26,7 @@ from nornir_etcd.etcd.database import (
 from nornir_etcd.etcd.raft_log import read_raft_log
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.report.console import report_view
-from nornir_etcd.report.outputs import FORMS
+from nornir_etcd.report.outputs import RENDERERS
 from nornir_etcd.runbooks.commands.saved_usage import file_usage
 from tests.unit.etcd import wal_files
 from tests.unit.etcd.wal_files import Wal, put, varint
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from nornir_etcd.etcd.answers import MemberInfo
-    from nornir_etcd.etcd.database import Layout
+    from nornir_etcd.etcd.database import BoltLayout
     from nornir_etcd.etcd.raft_log import RaftLog
     from nornir_etcd.report.model import Report
 
@@ -79,7 +79,7 @@ def leaf(number: int, pairs: Sequence[tuple[bytes, bytes]]) -> bytes:
     return LITTLE_ENDIAN.head.pack(number, 2, len(pairs), 0) + elements + data
 
 
-def branch(number: int, children: Sequence[int], layout: Layout = LITTLE_ENDIAN) -> bytes:
+def branch(number: int, children: Sequence[int], layout: BoltLayout = LITTLE_ENDIAN) -> bytes:
     return layout.head.pack(number, 1, len(children), 0) + b"".join(layout.branch.pack(0, 0, to) for to in children)
 
 
@@ -129,7 +129,7 @@ def with_page(content: bytes, number: int, page: bytes) -> bytes:
     return content[: number * PAGE] + page + content[number * PAGE + len(page) :]
 
 
-def _layout(content: bytes) -> Layout:
+def _layout(content: bytes) -> BoltLayout:
     with suppress(ValueError):
         return read_meta(lambda start, size: content[start : start + size]).layout
     return LITTLE_ENDIAN
@@ -183,7 +183,7 @@ PAGE_MUTATIONS = (rough, flipped, _other_children, *[_inside_a_page] * 3, *[_num
 def members_disks() -> list[Reader]:
     def read(content: bytes) -> tuple[MemberInfo, ...]:
         def part(start: int, size: int) -> bytes:
-            assert size <= MOST_PAGE_BYTES, f"a host is asked for {size:,} bytes"
+            assert size <= MAX_PAGE_BYTES, f"a host is asked for {size:,} bytes"
             return content[start : start + size]
 
         last_applied_entry(part)
@@ -203,7 +203,7 @@ def counted_databases() -> list[Reader]:
             return file_usage(None, path, {}, None)
 
     def use(report: Report, chance: Random) -> None:
-        chance.choice((*FORMS.values(), report_view))(report)
+        chance.choice((*RENDERERS.values(), report_view))(report)
 
     return [Reader([database(), *snapshots()], PAGE_MUTATIONS, read, (BackupError,), use, with_checksums)]
 

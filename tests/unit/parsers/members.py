@@ -13,10 +13,10 @@ from nornir_etcd.etcd import log, log_entries, metrics
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.observe.containers import LINES, lines_of
+from nornir_etcd.observe.containers import MAX_LOG_LINES, truncated_lines
 from nornir_etcd.pki import certificate, keys
 from nornir_etcd.runbooks.commands.member_log import MemberLog
-from nornir_etcd.ssh.result import Completed
+from nornir_etcd.ssh.result import CompletedScript
 from nornir_etcd.unknown import Unknown
 from tests.unit.etcd import log_samples, metric_samples
 from tests.unit.parsers.disks import as_path
@@ -80,17 +80,17 @@ def checked_scrapes() -> list[Reader]:
 
 
 def _log_lines(content: bytes) -> list[str]:
-    return lines_of(Completed(0, content, b"", 0.0))[-LINES:]
+    return truncated_lines(CompletedScript(0, content, b"", 0.0))[-MAX_LOG_LINES:]
 
 
 def _logs() -> list[bytes]:
     peer = hexadecimal(scene().world.ids[1][HOST])
     line = log_samples.line
     milestones = (
-        line(log_entries.REACHED, 1, peer_id=peer),
-        line(log_entries.PROBED, 30, remote_peer_id=peer),
-        line(log_entries.LOST, peer_id=peer),
-        line(log_entries.RAISED, alarm="NOSPACE"),
+        line(log_entries.PEER_ACTIVE, 1, peer_id=peer),
+        line(log_entries.PROBE_FAILED, 30, remote_peer_id=peer),
+        line(log_entries.PEER_INACTIVE, peer_id=peer),
+        line(log_entries.ALARM_RAISED, alarm="NOSPACE"),
     )
     console = f"2026-12-25T18:22:37.5Z\twarn\traft\ta.go:7\tslow\t{json.dumps({'error': 'EOF'})}"
     differs = (log_samples.differs(1, ["https://192.0.2.12:2380"]), log_samples.END)
@@ -101,10 +101,10 @@ def _logs() -> list[bytes]:
 def logs() -> list[Reader]:
     def read(content: bytes) -> list[str]:
         lines = _log_lines(content)
-        for reason in (log.exit_reason(lines), log.damage(lines) or ""):
+        for reason in (log.exit_reason(lines), log.find_damage(lines) or ""):
             assert "\n" not in reason
-        log.initial_check(lines)
-        log.unnamed_addresses(lines)
+        log.initial_check_hashes(lines)
+        log.rejected_peer_addresses(lines)
         return lines
 
     def use(lines: list[str], chance: Random) -> None:
@@ -119,7 +119,7 @@ def checked_logs() -> list[Reader]:
         host = scene().healthy.hosts[HOST]
         crashed = replace(host, containers=(replace(host.container, state="CONTAINER_EXITED"),), listeners=())
         observation = scene().observation(crashed, is_silent=True)
-        milestones = {"master-2": tuple(log_entries.entries(lines)), "master-3": ()}
+        milestones = {"master-2": tuple(log_entries.parse_log(lines)), "master-3": ()}
         observation = replace(observation, crash_logs={HOST: tuple(lines)}, milestones=milestones)
         scene().verify(observation, chance)
         scene().plan("members apply", observation)

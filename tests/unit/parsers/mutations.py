@@ -6,7 +6,7 @@ import codecs
 import re
 from typing import TYPE_CHECKING
 
-from nornir_etcd.deployment.files.pod import SIZE_LIMIT
+from nornir_etcd.deployment.files.pod import MAX_FILE_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -45,7 +45,7 @@ def replaced(content: bytes, pattern: bytes, chance: Random, by: Callable[[bytes
 
 def many(part: bytes, chance: Random) -> bytes:
     if chance.randrange(_LARGE) == 0:
-        return part * (SIZE_LIMIT * 9 // 10 // max(1, len(part)))
+        return part * (MAX_FILE_BYTES * 9 // 10 // max(1, len(part)))
     return part * min(chance.choice((2, 2, 3, 20, 120, 1100)), 2 + 4000 // max(1, len(part)))
 
 
@@ -169,4 +169,4 @@ def as_text(content: bytes) -> str:
 
 def as_file(content: bytes) -> str:
     """Return as much of a file as a host's script prints."""
-    return as_text(content[: SIZE_LIMIT + 1])
+    return as_text(content[: MAX_FILE_BYTES + 1])

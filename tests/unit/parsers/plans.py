@@ -14,7 +14,7 @@ import yaml
 
 from nornir_etcd.model.definition import trusted_ca
 from nornir_etcd.unknown import Unknown
-from nornir_etcd.util.yaml_text import BROKEN, LOADER
+from nornir_etcd.util.yaml_text import LOADER, YAML_ERRORS
 from tests.unit.observe.scripts.hosts import answer
 from tests.unit.parsers.answers import PART_MUTATIONS, in_part
 from tests.unit.parsers.mutations import as_file, as_text, cut
@@ -87,7 +87,7 @@ def _starts_etcd(scene: Scene, text: str) -> bool:
         return pod["kind"] == "Pod" and any(
             isinstance(container, dict) and container.get("name") == "etcd" for container in pod["spec"]["containers"]
         )
-    except BROKEN:
+    except YAML_ERRORS:
         return False
 
 
@@ -124,7 +124,10 @@ def _of_part(scene: Scene, name: str, mutations: Any, use: Any) -> Reader:
 def containers() -> list[Reader]:
     return [
         _of_part(
-            scene, "containers", of_json() if scene.survey.paths.deploy_mode.is_run_by_kubelet else PART_MUTATIONS, _follow_containers
+            scene,
+            "containers",
+            of_json() if scene.survey.paths.deploy_mode.is_run_by_kubelet else PART_MUTATIONS,
+            _follow_containers,
         )
         for scene in scenes()
     ]

@@ -13,10 +13,10 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.console import print_report
 from nornir_etcd.report.diff import differences, differences_to_json, to_text
 from nornir_etcd.report.disk_counters import scrapes_in
+from nornir_etcd.report.growth import with_growth
 from nornir_etcd.report.json_text import to_json, to_json_lines
 from nornir_etcd.report.news import news
-from nornir_etcd.report.outputs import FORMS
-from nornir_etcd.report.usage.growth import with_growth
+from nornir_etcd.report.outputs import RENDERERS
 from tests.unit.parsers.disks import as_path
 from tests.unit.parsers.reader import Reader
 from tests.unit.parsers.texts import DATA
@@ -78,7 +78,7 @@ def _as_last_run(valid: Report, report: Report, chance: Random) -> None:
             metrics.may_be_slow(metrics.WAL_FSYNC, 0.01, last, first)
             metrics.read_metrics(last, first, window=last.at - first.at)
     if any(cluster.usage for cluster in valid.clusters):
-        chance.choice(list(FORMS.values()))(with_growth(valid, report))
+        chance.choice(list(RENDERERS.values()))(with_growth(valid, report))
 
 
 def _reader(sample: bytes) -> Reader:
@@ -87,7 +87,7 @@ def _reader(sample: bytes) -> Reader:
     def use(report: Report, chance: Random) -> None:
         _compared(valid, report)
         _as_last_run(valid, report, chance)
-        for form in chance.sample(list(FORMS.values()), 2):
+        for form in chance.sample(list(RENDERERS.values()), 2):
             form(report)
         if chance.randrange(2):
             _shown(report, chance)

@@ -11,20 +11,20 @@ from nornir.core import Nornir
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host, Hosts, Inventory
 
-from nornir_etcd.apply.deployment.render import definitions_of
+from nornir_etcd.apply.deployment.render import render_definitions
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.onset import with_onset
 from nornir_etcd.deployment.modes import require_changeable
-from nornir_etcd.engine.preflight import Preflight, preflighted
+from nornir_etcd.engine.preflight import Preflight, run_preflight
 from nornir_etcd.engine.situation import with_host_details
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.observe.host import with_program
+from nornir_etcd.observe.host import with_binary_as_image
 from nornir_etcd.observe.scripts.survey import Survey
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
-from nornir_etcd.report.outputs import FORMS
+from nornir_etcd.report.outputs import RENDERERS
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit import commands
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from nornir_etcd.model.observation import ClusterObservation, FileState, HostObservation
-    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.plan.desired import DesiredState
     from nornir_etcd.plan.step import Plan
 
 HOST = "master-1"
@@ -78,7 +78,9 @@ class Scene:
     def survey(self) -> Survey:
         member, *others = self.world.cluster.members
         peers = [other.address for other in others]
-        return Survey(layout(member.settings), member.deploy_mode.runtime, TOKEN, member.address, peers, host_details=True)
+        return Survey(
+            layout(member.settings), member.deploy_mode.runtime, TOKEN, member.address, peers, host_details=True
+        )
 
     @property
     def definition(self) -> str:
@@ -104,7 +106,7 @@ class Scene:
 
     def parse(self, stdout: bytes) -> HostObservation:
         seconds = NOW.timestamp()
-        return with_program(self.survey.parse(HOST, stdout, (seconds, seconds + 0.1)), self.world[1].member)
+        return with_binary_as_image(self.survey.parse(HOST, stdout, (seconds, seconds + 0.1)), self.world[1].member)
 
     def read(self, changed: Parts) -> HostObservation:
         """Return what is made of the host's answer, with other parts."""
@@ -117,12 +119,14 @@ class Scene:
             endpoints[HOST] = type(endpoints[HOST])(*[_SILENT] * 8)
         return replace(self.healthy, hosts=self.healthy.hosts | ({HOST: host} if host else {}), endpoints=endpoints)
 
-    def _desired(self, work: str, observation: ClusterObservation) -> Desired:
+    def _desired(self, work: str, observation: ClusterObservation) -> DesiredState:
         """Return what `engine.situation.desired_state` does."""
         command, changes = WORK[work]
         cluster = with_host_details(make_cluster(3, **dict(self.variables) | changes), observation)
-        templates = {require_changeable(member.deploy_mode).template: template_of(member) for member in cluster.members[:1]}
-        definitions, uneditable = definitions_of(_nornir(), cluster, templates, self.world.store, observation)
+        templates = {
+            require_changeable(member.deploy_mode).template: template_of(member) for member in cluster.members[:1]
+        }
+        definitions, uneditable = render_definitions(_nornir(), cluster, templates, self.world.store, observation)
         desired = commands.desired_by(command, cluster, definitions, self.world.names, NOW)
         return desired._replace(uneditable=uneditable, names_version="etcd_version" in changes)
 
@@ -131,7 +135,7 @@ class Scene:
         command, _ = WORK[work]
         desired = self._desired(work, observation)
         planned = commands.plan_of(command, desired, observation, self.world.store)
-        checked, _ = preflighted(command.preflight or Preflight(), desired, observation, planned)
+        checked, _ = run_preflight(command.preflight or Preflight(), desired, observation, planned)
         if {refusal.code for refusal in checked.refusals} != {"ca.cannot_sign"}:  # it looks for the key on the disk
             planned = checked
         assert not (planned.refusals and planned.steps)
@@ -148,7 +152,7 @@ class Scene:
         findings = [with_onset(finding, state) for finding in check(facts)]
         members = member_reports(cluster, observation, changed=(), now=NOW)
         report = ClusterReport(name="example", outcome=Outcome.CHECKED, members=members, findings=findings)
-        chance.choice(list(FORMS.values()))(samples.report("verify", report))
+        chance.choice(list(RENDERERS.values()))(samples.report("verify", report))
 
 
 @cache

@@ -17,7 +17,7 @@ from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.etcd import database, log, metrics
 from nornir_etcd.etcd.database import LITTLE_ENDIAN
 from nornir_etcd.exceptions import BackupDamaged, ImageError, InventoryError
-from nornir_etcd.images.archive import images_in
+from nornir_etcd.images.archive import read_archive_images
 from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.model.encryption_config import parse_config
 from nornir_etcd.model.refusal import Refusal
@@ -27,6 +27,8 @@ from nornir_etcd.unknown import Unknown
 from nornir_etcd.util import yaml_document
 from tests.unit.backups import samples as backups
 from tests.unit.backups.snapshots import header
+from tests.unit.deployment.files.services import ETCD, READS, VARIABLES, service
+from tests.unit.deployment.runtimes.samples import RUN, SYSTEMD
 from tests.unit.etcd import metric_samples
 from tests.unit.etcd.wal_files import Wal
 from tests.unit.parsers import disks
@@ -35,8 +37,6 @@ from tests.unit.parsers.reader import watchdog
 from tests.unit.parsers.scenes import HOST, scene, scenes
 from tests.unit.parsers.texts import DATA
 from tests.unit.report.samples import deep_verify
-from tests.unit.runtimes.samples import RUN, SYSTEMD
-from tests.unit.texts.services import ETCD, READS, VARIABLES, service
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -223,7 +223,7 @@ def test_an_archive_of_images_with_an_impossible_size_is_refused(content: bytes,
     (tmp_path / "a.tar").write_bytes(content)
     os.truncate(tmp_path / "a.tar", 2**26)  # newer Pythons read a name in pieces, and would first notice a short file
     with pytest.raises(ImageError, match=cause):
-        images_in(tmp_path / "a.tar")
+        read_archive_images(tmp_path / "a.tar")
 
 
 def test_a_time_without_a_zone_counts_as_utc_in_a_report_and_is_in_no_backup() -> None:

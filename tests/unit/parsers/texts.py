@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 from nornir_etcd.deployment.files.config_edit import edited_config
 from nornir_etcd.deployment.files.config_file import config_flags
 from nornir_etcd.deployment.files.pod_edit import edited_manifest
-from nornir_etcd.deployment.modes import reader_of
+from nornir_etcd.deployment.modes import mode_of_definition
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model import definition, kubeadm_config
 from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.observe.encryption import parse_output
 from nornir_etcd.util import textfile, yaml_document
 from tests.unit.builders import manifests
+from tests.unit.deployment.files import config_samples, pod_samples, services, unit_samples
 from tests.unit.parsers.mutations import as_file, of_text
 from tests.unit.parsers.reader import Reader
 from tests.unit.parsers.trees import of_yaml
 from tests.unit.program import ROOT
-from tests.unit.texts import config_samples, pod_samples, services, unit_samples
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -119,7 +119,7 @@ def _definition(content: bytes) -> str:
 
 
 def _use_definition(text: str, chance: Random) -> None:
-    form = reader_of(text)
+    form = mode_of_definition(text)
     definition.advertised_address(text)
     form.strict_flags(text)
     form.mounts(text)
@@ -203,7 +203,7 @@ def encryption_configurations() -> list[Reader]:
 
 def users_yaml() -> list[Reader]:
     def read(kind: str, content: bytes) -> object:
-        return yaml_document.load(textfile.decoded(content, "file"), "file", kind)
+        return yaml_document.load(textfile.decode_text(content, "file"), "file", kind)
 
     workspace = DATA / "releases/aa3f642/workspace"
     paths = (workspace / "config.yaml", workspace / "inventory/hosts.yaml", DATA / "ansible/playbook/etcd.yml")

@@ -13,7 +13,7 @@ from nornir_etcd.pki import authority as authorities
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.authority import Authority
 from nornir_etcd.pki.certificate import USAGES
-from nornir_etcd.pki.leaf import USAGES_OF, Leaf, LeafRequest, alternative_names
+from nornir_etcd.pki.leaf import REQUIRED_USAGES, Leaf, LeafRequest, alternative_names
 
 if TYPE_CHECKING:
     from nornir_etcd.pki.keys import PrivateKey
@@ -69,7 +69,7 @@ class Recipe:
         """Return how `issue` makes it."""
         ends = min(now + timedelta(days=request.days), authority.not_after)
         key = keys.make_key(request.key_type)
-        return cls(authority, request, key, now - timedelta(minutes=5), ends, USAGES_OF[request.usage])
+        return cls(authority, request, key, now - timedelta(minutes=5), ends, REQUIRED_USAGES[request.usage])
 
     def but(self, **changes: object) -> Recipe:
         """Return it with parts replaced."""

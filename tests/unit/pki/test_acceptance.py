@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.acceptance import faults
+from nornir_etcd.pki.acceptance import certificate_faults
 from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.leaf import Leaf, LeafRequest, client_request, issue, member_request, signing_request
 from tests.effort import examples
@@ -41,7 +41,9 @@ requests = members | st.builds(client_request, dns_names, st.integers(1, 4000))
 def of(
     leaf: Leaf, authority: Authority, now: datetime, request: LeafRequest = REQUEST, trusted: bytes = b""
 ) -> list[str]:
-    return faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=trusted or authority.pem, request=request, now=now)
+    return certificate_faults(
+        leaf.certificate_pem, leaf.key_pem, trusted_pem=trusted or authority.pem, request=request, now=now
+    )
 
 
 @pytest.mark.costly

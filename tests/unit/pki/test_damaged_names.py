@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, pkcs7
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import pem
-from nornir_etcd.pki.acceptance import faults
+from nornir_etcd.pki.acceptance import certificate_faults
 from nornir_etcd.pki.leaf import client_request, issue
 from tests.mentions import Mentions
 
@@ -40,7 +40,7 @@ def test_it_is_not_described(damaged: bytes) -> None:
 def test_it_is_nobodys_ca(authority: Authority, now: datetime, damaged: bytes) -> None:
     leaf = issue(authority, REQUEST, now=now)
     assert certificates.trust_anchors(leaf.certificate_pem, damaged + authority.pem) == [authority.pem]
-    (fault,) = faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=damaged, request=REQUEST, now=now)
+    (fault,) = certificate_faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=damaged, request=REQUEST, now=now)
     assert fault == Mentions("not signed", "CA '(unreadable name)'")
 
 
@@ -48,9 +48,9 @@ def test_a_root_with_a_damaged_issuer_ends_no_chain(authority: Authority, now: d
     der = ssl.PEM_cert_to_DER_cert(authority.pem.decode())
     root = ssl.DER_cert_to_PEM_cert(der.replace(COMMON_NAME + UTF8_STRING, COMMON_NAME + b"\x03", 1)).encode()
     leaf = issue(authority, REQUEST, now=now)
-    (fault,) = faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=root, request=REQUEST, now=now)
+    (fault,) = certificate_faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=root, request=REQUEST, now=now)
     assert "does not chain to a root" in fault
 
 
 def test_a_pkcs7_file_with_it_has_no_certificate(damaged: bytes) -> None:
-    assert pem.text(pkcs7.serialize_certificates(certificates.load_all(damaged), Encoding.DER), "ca.p7b") == b""
+    assert pem.to_pem(pkcs7.serialize_certificates(certificates.load_all(damaged), Encoding.DER), "ca.p7b") == b""

@@ -16,8 +16,15 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.authority import Authority, make_authority
-from nornir_etcd.pki.leaf import LeafRequest, apiserver_request, client_request, issue, member_request, shortfall
-from nornir_etcd.pki.renewal import due
+from nornir_etcd.pki.leaf import (
+    LeafRequest,
+    apiserver_request,
+    client_request,
+    issue,
+    member_request,
+    short_lifetime_warning,
+)
+from nornir_etcd.pki.renewal import renewal_reason
 from tests.effort import examples
 from tests.mentions import Mentions
 
@@ -83,7 +90,9 @@ def test_what_was_asked_for_is_in_the_leaf_and_the_leaf_then_stays(
     assert len({san.lower() for san in everything}) == len(everything)
     expected = {name, "localhost", address, "127.0.0.1", "::1", *extra}
     assert {_equal(san) for san in expected} == {_equal(san) for san in everything}
-    reason = due(leaf.certificate_pem, leaf.key_pem, ca_pem=authority.pem, request=request, now=now, renew_days=30)
+    reason = renewal_reason(
+        leaf.certificate_pem, leaf.key_pem, ca_pem=authority.pem, request=request, now=now, renew_days=30
+    )
     assert reason is None
 
 
@@ -174,10 +183,10 @@ def test_a_leaf_never_outlives_its_ca_and_the_shorter_validity_is_reported(now: 
     info = certificates.describe(issue(authority, request, now=now).certificate_pem)
     assert info.not_after == ca.not_after
     assert info.not_before >= ca.not_before
-    assert shortfall(ca, request, now=now) == Mentions(
+    assert short_lifetime_warning(ca, request, now=now) == Mentions(
         "for 9", "365 days", "'short'", f"{ca.not_after:%Y-%m-%d}", lines=1
     )
-    assert shortfall(ca, client_request("c", days=5), now=now) is None
+    assert short_lifetime_warning(ca, client_request("c", days=5), now=now) is None
 
 
 def test_an_expired_ca_issues_nothing(now: datetime) -> None:

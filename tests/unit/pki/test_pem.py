@@ -38,7 +38,7 @@ ENCODINGS: dict[str, tuple[bytes, str]] = {
 
 def parts(content: bytes) -> tuple[bytes, bytes]:
     """Return the certificates and the key of a file."""
-    text = pem.text(content, "file.pem")
+    text = pem.to_pem(content, "file.pem")
     return certificate.only_certificates(text), keys.first_key(text)
 
 
@@ -75,9 +75,9 @@ def test_a_file_means_the_same_however_it_was_saved(  # noqa: PLR0913, PLR0917 -
 def test_a_clean_key_stays_the_same_file(command: tuple[str, ...], openssl: OpenSsl, tmp_path: Path) -> None:
     openssl(command[0], "-out", "key.pem", *command[1:])
     content = (tmp_path / "key.pem").read_bytes()
-    assert keys.first_key(pem.text(content, "key.pem")) == content
+    assert keys.first_key(pem.to_pem(content, "key.pem")) == content
     saved_by_notepad = BOM_UTF8 + content.replace(b"\n", b"\r\n")
-    assert keys.first_key(pem.text(saved_by_notepad, "key.pem")) == content
+    assert keys.first_key(pem.to_pem(saved_by_notepad, "key.pem")) == content
 
 
 @pytest.fixture
@@ -92,14 +92,14 @@ def test_der_is_read(openssl: OpenSsl, files: Path) -> None:
     openssl("x509", "-in", "cert.pem", "-outform", "DER", "-out", "cert.der")
     openssl("pkey", "-in", "key.pem", "-outform", "DER", "-out", "key.der")
     first = certificate.split_certificates(LEAF.certificate_pem)[0]
-    assert certificate.only_certificates(pem.text((files / "cert.der").read_bytes(), "cert.der")) == first
-    key = keys.first_key(pem.text((files / "key.der").read_bytes(), "key.der"))
+    assert certificate.only_certificates(pem.to_pem((files / "cert.der").read_bytes(), "cert.der")) == first
+    key = keys.first_key(pem.to_pem((files / "key.der").read_bytes(), "key.der"))
     assert keys.load_key(key).public_key() == keys.load_key(LEAF.key_pem).public_key()
 
 
 def test_a_key_in_der_keeps_its_passphrase(openssl: OpenSsl, files: Path) -> None:
     openssl("pkcs8", "-topk8", "-in", "key.pem", "-outform", "DER", "-out", "key.der", "-passout", "pass:secret")
-    key = keys.first_key(pem.text((files / "key.der").read_bytes(), "key.der"))
+    key = keys.first_key(pem.to_pem((files / "key.der").read_bytes(), "key.der"))
     assert keys.load_key(key, b"secret").public_key() == keys.load_key(LEAF.key_pem).public_key()
 
 
@@ -108,7 +108,7 @@ def test_pkcs7_is_read_and_the_leaf_comes_first(form: str, openssl: OpenSsl, fil
     given = certificate.split_certificates((files / "cert.pem").read_bytes())
     (files / "reversed.pem").write_bytes(b"".join(reversed(given)))
     openssl("crl2pkcs7", "-nocrl", "-certfile", "reversed.pem", "-outform", form, "-out", "chain.p7b")
-    text = pem.text((files / "chain.p7b").read_bytes(), "chain.p7b")
+    text = pem.to_pem((files / "chain.p7b").read_bytes(), "chain.p7b")
     assert certificate.split_certificates(text) == given
     assert len(given) == 3
 
@@ -116,7 +116,7 @@ def test_pkcs7_is_read_and_the_leaf_comes_first(form: str, openssl: OpenSsl, fil
 def test_pkcs12_is_refused_with_the_command_that_converts_it(openssl: OpenSsl, files: Path) -> None:
     openssl("pkcs12", "-export", "-in", "cert.pem", "-inkey", "key.pem", "-passout", "pass:x", "-out", "my client.pfx")
     with pytest.raises(PkiError) as caught:
-        pem.text((files / "my client.pfx").read_bytes(), "my client.pfx")
+        pem.to_pem((files / "my client.pfx").read_bytes(), "my client.pfx")
     assert str(caught.value) == Mentions(
         "my client.pfx:", "PKCS#12", "openssl pkcs12 -nodes -in 'my client.pfx' -out NEWFILE", lines=1
     )
@@ -129,4 +129,4 @@ def test_pkcs12_is_refused_with_the_command_that_converts_it(openssl: OpenSsl, f
 @given(st.binary(max_size=60))
 def test_anything_else_is_empty(content: bytes) -> None:
     assume(b"-----BEGIN " not in content.replace(b"\0", b""))
-    assert pem.text(content, "file") == b""
+    assert pem.to_pem(content, "file") == b""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 from OpenSSL import SSL
 
-from nornir_etcd.etcd_client.tls import presenting
+from nornir_etcd.etcd_client.tls import context_with_certificate
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import keys
 
@@ -31,7 +31,7 @@ def test_each_type_of_key_is_presented_with_its_certificate(
     kind: tuple[str, ...], openssl: OpenSsl, tmp_path: Path
 ) -> None:
     certificate, key = pair(openssl, tmp_path, kind)
-    presented = SSL.Connection(presenting(certificate, key)).get_certificate(as_cryptography=True)
+    presented = SSL.Connection(context_with_certificate(certificate, key)).get_certificate(as_cryptography=True)
     assert presented.public_key() == keys.public_key_of(key)
 
 
@@ -39,10 +39,10 @@ def test_each_type_of_key_is_presented_with_its_certificate(
 def test_the_key_of_another_certificate_is_refused(other: keys.KeyType, openssl: OpenSsl, tmp_path: Path) -> None:
     certificate, _ = pair(openssl, tmp_path, ECDSA)
     with pytest.raises(SSL.Error):
-        presenting(certificate, keys.dump_key(keys.make_key(other)))
+        context_with_certificate(certificate, keys.dump_key(keys.make_key(other)))
 
 
 def test_a_key_with_a_passphrase_is_refused_without_a_prompt(openssl: OpenSsl, tmp_path: Path) -> None:
     certificate, key = pair(openssl, tmp_path, ECDSA)
     with pytest.raises(PkiError, match="its passphrase"):
-        presenting(certificate, keys.dump_key(keys.load_key(key), b"secret"))
+        context_with_certificate(certificate, keys.dump_key(keys.load_key(key), b"secret"))

@@ -8,7 +8,7 @@ import pytest
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.leaf import Leaf, LeafRequest, client_request, issue, member_request
-from nornir_etcd.pki.renewal import due
+from nornir_etcd.pki.renewal import renewal_reason
 from tests.mentions import Mentions
 from tests.unit.pki.made import Recipe, intermediate
 
@@ -31,7 +31,7 @@ class Asked:
     def __call__(
         self, request: LeafRequest = REQUEST, *, days: float = 0, renew_days: int = 30, force: bool = False
     ) -> str | None:
-        return due(
+        return renewal_reason(
             self.leaf.certificate_pem,
             self.leaf.key_pem,
             ca_pem=self.ca_pem,
@@ -57,7 +57,7 @@ def test_a_good_leaf_stays(asked: Asked) -> None:
 )
 def test_a_missing_file_is_a_reason(leaf: Leaf, now: datetime, *, certificate: bool, key: bool, reason: str) -> None:
     pems = (leaf.certificate_pem if certificate else None, leaf.key_pem if key else None)
-    assert due(*pems, ca_pem=None, request=REQUEST, now=now, renew_days=30) == reason
+    assert renewal_reason(*pems, ca_pem=None, request=REQUEST, now=now, renew_days=30) == reason
 
 
 def test_an_unreadable_file_is_a_reason(asked: Asked, leaf: Leaf) -> None:
@@ -130,14 +130,14 @@ def test_a_leaf_that_ends_with_its_ca_is_not_reissued_at_each_run(now: datetime)
     for days in (0, 5, 9):
         later = now + timedelta(days=days)
         pems = (leaf.certificate_pem, leaf.key_pem)
-        assert due(*pems, ca_pem=authority.pem, request=request, now=later, renew_days=30) is None
+        assert renewal_reason(*pems, ca_pem=authority.pem, request=request, now=later, renew_days=30) is None
 
 
 def test_a_leaf_shorter_than_its_ca_is_renewed_up_to_the_end_of_the_ca(now: datetime) -> None:
     authority = make_authority("short", days=20, now=now)
     leaf = issue(authority, client_request("c", days=10), now=now)
     pems = (leaf.certificate_pem, leaf.key_pem)
-    reason = due(*pems, ca_pem=authority.pem, request=client_request("c"), now=now, renew_days=30)
+    reason = renewal_reason(*pems, ca_pem=authority.pem, request=client_request("c"), now=now, renew_days=30)
     assert reason == Mentions("expires", "9 days", "30", lines=1)
 
 
@@ -162,7 +162,7 @@ def test_a_leaf_under_an_intermediate_ca_stays_as_long_as_its_chain_is_valid(
     pems = (leaf.certificate_pem, leaf.key_pem)
     for days in (0, 10, 19):  # it ends with its CA, and so would a new one
         later = now + timedelta(days=days)
-        assert due(*pems, ca_pem=lower.pem, request=REQUEST, now=later, renew_days=30) is None
+        assert renewal_reason(*pems, ca_pem=lower.pem, request=REQUEST, now=later, renew_days=30) is None
 
 
 def test_a_leaf_of_the_second_ca_of_a_bundle_stays(asked: Asked, authority: Authority, now: datetime) -> None:

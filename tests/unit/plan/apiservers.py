@@ -10,7 +10,7 @@ from nornir_etcd.model.observation import ApiServerState, FileState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.pki.leaf import apiserver_request
 from tests.unit.builders import World, pair
-from tests.unit.texts.pod_samples import KUBEADM
+from tests.unit.deployment.files.pod_samples import KUBEADM
 
 if TYPE_CHECKING:
     from nornir_etcd.model.observation import ClusterObservation

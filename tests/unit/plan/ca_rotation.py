@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.plan.certificates.ca_rotation import Rotation
+from nornir_etcd.plan.certificates.ca_rotation import RotationOptions
 from tests.unit.builders import World
 from tests.unit.commands import command_of
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.step import Plan
 
-ALL = Rotation(clients_trust_new=True, clients_use_new=True)
+ALL = RotationOptions(clients_trust_new=True, clients_use_new=True)
 
 
-def next_plan(world: World, said: Rotation = ALL) -> Plan:
+def next_plan(world: World, said: RotationOptions = ALL) -> Plan:
     return world.plan(command=command_of("certs_rotate_ca", **said._asdict()), accept_downtime=len(world.nodes) == 1)

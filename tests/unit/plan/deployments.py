@@ -59,7 +59,7 @@ def service(manifest: str, **more: str) -> str:
     """Return the text of a service with the flags of a static Pod."""
     words = [PROGRAM, *(f"--{name}={value}" for name, value in (command_flags(manifest) | more).items())]
     content = f"[Service]\nUser=etcd\nExecStart={' '.join(words)}\n\n[X-nornir-etcd]\nTrustedCA=x\n"
-    return unit.joined({UNIT: content, PROGRAM: "etcd Version: 3.5.16\n"})
+    return unit.join_parts({UNIT: content, PROGRAM: "etcd Version: 3.5.16\n"})
 
 
 def as_service(host: HostObservation, text: str) -> HostObservation:

@@ -22,7 +22,7 @@ from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, DataDirectory, EndpointObservation
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.members.planner import withdrawal
+from nornir_etcd.plan.members.planner import undo_join
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.settings.addresses import initial_cluster_entries
 from nornir_etcd.unknown import Unknown
@@ -539,7 +539,7 @@ class _Walk:
         """Remove a learner again that did not come up."""
         world = self.world
         if failed.action in JOINS:
-            steps = withdrawal(cluster_state(world.cluster, world.observed(command)), failed)
+            steps = undo_join(cluster_state(world.cluster, world.observed(command)), failed)
             if isinstance(steps, str):
                 return End("failed", f"{why}; {steps}")
             for step in steps:

@@ -12,7 +12,7 @@ from tests.unit.commands import MAINTAIN, desired_by, plan_of
 
 if TYPE_CHECKING:
     from nornir_etcd.engine.command import Command
-    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.plan.desired import DesiredState
 
 MIB = 2**20
 QUOTA = 2048
@@ -29,7 +29,7 @@ def cluster(total: int, in_use: int, *, size: int = 3, alarm: bool = False, worl
     return world
 
 
-def desired(world: World, *inputs: object, command: Command = MAINTAIN, **options: object) -> Desired:
+def desired(world: World, *inputs: object, command: Command = MAINTAIN, **options: object) -> DesiredState:
     return desired_by(command, world.cluster, world.expected, world.names, NOW).with_inputs(*inputs)._replace(**options)
 
 

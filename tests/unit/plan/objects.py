@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource, Stored
+from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource, StoredObject
 from nornir_etcd.plan.undelete.choice import choose
-from nornir_etcd.plan.undelete.item import VOLUMES, Item, Present
+from nornir_etcd.plan.undelete.item import VOLUMES, LiveObjects, UndeleteItem
 
 CATALOGUE = Catalogue(
     (
@@ -24,18 +24,18 @@ WIDGETS = "widgets.example.com"
 VERSIONS = {"Widget": "example.com/v1", "Job": "batch/v1", "Pod": "v1"}
 
 
-def stored(resource: str, name: str = "a", owners: tuple[str, ...] = (), **fields: Any) -> Stored:
+def stored(resource: str, name: str = "a", owners: tuple[str, ...] = (), **fields: Any) -> StoredObject:
     references = [
         {"apiVersion": VERSIONS.get(kind, "apps/v1"), "kind": kind, "name": owner, "uid": "old", "controller": True}
         for kind, _, owner in (text.partition("/") for text in owners)
     ]
     metadata = {"name": name, "uid": "old", "ownerReferences": references, **fields.pop("metadata", {})}
     namespace = "" if resource in {VOLUMES, DEFINITIONS, "namespaces"} else "shop"
-    return Stored(ObjectId(resource, namespace, name), "backup", {"metadata": metadata, **fields})
+    return StoredObject(ObjectId(resource, namespace, name), "backup", {"metadata": metadata, **fields})
 
 
-def chosen(*objects: Stored, creates: bool = True, **present: Any) -> dict[str, Item]:
-    return {str(item.id): item for item in choose(objects, Present(CATALOGUE, **present), creates=creates)}
+def chosen(*objects: StoredObject, creates: bool = True, **present: Any) -> dict[str, UndeleteItem]:
+    return {str(item.id): item for item in choose(objects, LiveObjects(CATALOGUE, **present), creates=creates)}
 
 
 def volume(policy: str = "Retain", **reference: str) -> dict[str, Any]:

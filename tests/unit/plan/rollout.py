@@ -14,7 +14,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.plan.upgrade.planner import judge_upgrade, unfinished
+from nornir_etcd.plan.upgrade.planner import evaluate_upgrade, unfinished_upgrades
 from nornir_etcd.plan.upgrade.rollback import undo_definition
 from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, STARTING
@@ -56,8 +56,8 @@ def planned(
     desired = desired_by(
         command, world.cluster, world.expected, world.names if scope is None else frozenset(scope), NOW
     )
-    begun = unfinished(desired, state)
-    verdict = judge_upgrade(desired, state, begun)
+    begun = unfinished_upgrades(desired, state)
+    verdict = evaluate_upgrade(desired, state, begun)
     findings = list(upgrade.upgrade_findings(ClusterFacts(state, {}, NOW), begun, started=verdict.started))
     refused = (*found.refusals, *upgrade.upgrade_refusals(findings))
     return Plan(refusals=refused, notes=found.notes) if refused else found

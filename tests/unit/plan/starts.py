@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from nornir_etcd.deployment.files.invocation import named_files
+from nornir_etcd.deployment.files.invocation import files_read_at_start
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.scripts.start import parse_start
@@ -33,7 +33,7 @@ class Started:
         self.rows = ["LoadState loaded", "ActiveState active", "ids 99:99", "directory /", f"word {PROGRAM}"]
         self.rows += [f"word --{name}={value}" for name, value in flags.items()]
         self.rows += ["contained yes"] if mode == "manifest" else []
-        paths = (self.paths.definition, self.paths.data, *named_files(flags))
+        paths = (self.paths.definition, self.paths.data, *files_read_at_start(flags))
         self.files = {path: (inode, 100, LONG_AGO) for inode, path in enumerate(paths, 2)}
         self.files |= dict.fromkeys((PROGRAM, "/proc/7/exe"), (1, 100, LONG_AGO))
 

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.engine.preflight import Preflight
-from nornir_etcd.etcd_client.access import refusal_in
+from nornir_etcd.etcd_client.access import denial_from_error
 from nornir_etcd.etcd_client.errors import explain_rpc_error
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.gate.question import Question
-from nornir_etcd.plan.safe_to_stop import judge_stop
+from nornir_etcd.plan.safe_to_stop import evaluate_stop
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_line
@@ -75,7 +75,7 @@ def test_every_change_but_of_certificates_is_refused_with_the_cause(refusal: Den
         assert as_line(access_refusal(state, command, Plan())) == f"example: {refusal.fault}"
     for command in (CERTS, command_of("certs")):
         assert as_line(access_refusal(state, command, Plan())) == ""
-    judgement = judge_stop(Question("machine", state, "master-1"), accept_unknown=True)
+    judgement = evaluate_stop(Question("machine", state, "master-1"), accept_unknown=True)
     assert not judgement.safe
     assert str(refusal.fault) in judgement.reason
 
@@ -126,4 +126,4 @@ def test_no_repair_begins_that_only_root_could_finish() -> None:
     ],
 )
 def test_only_errors_about_the_client_or_the_load_are_refusals(code: str, text: str, refusal: Denial | None) -> None:
-    assert refusal_in(explain_rpc_error(code, text, endpoint="192.0.2.11:2379", timeout=1), None) == refusal
+    assert denial_from_error(explain_rpc_error(code, text, endpoint="192.0.2.11:2379", timeout=1), None) == refusal

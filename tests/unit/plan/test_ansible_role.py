@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
@@ -83,7 +83,7 @@ def test_a_run_that_is_ended_after_any_step_is_resumed(steps: int) -> None:
             world.carry_out_step(step)
     world.settle()
     again = world.plan()
-    left = {member.name for member in world.state.members if is_roles(member)}
+    left = {member.name for member in world.state.members if is_deployed_by_role(member)}
     assert {step.host for step in again.steps if step.action == "replace-manifest"} == left
     assert bool(again.notes) == bool(left)
     world.carry_out(again)
@@ -108,7 +108,7 @@ def test_the_selected_host_alone_is_changed_and_the_rest_stays_the_roles() -> No
     world = RolesWorld()
     planned = world.plan({"master-1"})
     world.carry_out(planned)
-    assert [is_roles(member) for member in world.state.members] == [False, True, True]
+    assert [is_deployed_by_role(member) for member in world.state.members] == [False, True, True]
     assert Mentions("master-2, master-3:", "Ansible role") in told(world).splitlines()
 
 
@@ -143,9 +143,9 @@ def test_data_at_another_path_than_the_inventorys_is_refused() -> None:
 def test_what_is_not_the_roles_is_not_taken_for_it(text: str) -> None:
     world = deployed()
     member = world.state.member("master-1")
-    assert not is_roles(member)
-    assert not is_roles(replace(member, host=replace(member.host, texts={member.paths.definition: text})))
-    assert not is_roles(replace(member, host=replace(member.host, texts={})))
+    assert not is_deployed_by_role(member)
+    assert not is_deployed_by_role(replace(member, host=replace(member.host, texts={member.paths.definition: text})))
+    assert not is_deployed_by_role(replace(member, host=replace(member.host, texts={})))
     assert world.plan().notes == ()
 
 

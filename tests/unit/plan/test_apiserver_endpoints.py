@@ -12,21 +12,21 @@ from hypothesis import strategies as st
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.model.observation import ApiServerState, FileState
 from nornir_etcd.model.paths import layout
-from nornir_etcd.model.state import cluster_state, live_list
+from nornir_etcd.model.state import cluster_state, quorum_member_list
 from nornir_etcd.plan.apiserver.endpoints import (
     StaleClient,
     apiserver_lines,
-    plan_clients,
+    plan_endpoint_updates,
     stale_client,
     stale_clients,
 )
-from nornir_etcd.plan.apiserver.owners import endpoint_owners, place_of
+from nornir_etcd.plan.apiserver.owners import endpoint_owners, parse_endpoint
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import EMPTY, World, deployed, make_cluster
+from tests.unit.deployment.files.pod_samples import KUBEADM
 from tests.unit.plan.apiservers import BALANCER, M1, M2, M3, M4, OWN, with_manifest
-from tests.unit.texts.pod_samples import KUBEADM
 
 if TYPE_CHECKING:
     from nornir_etcd.model.observation import ClusterObservation
@@ -166,8 +166,8 @@ def test_a_member_at_a_new_address_leaves_its_old_one() -> None:
     (found,) = stale_clients(cluster_state(world.cluster, observation))
     assert (found.leaving, found.expected) == ((BALANCER,), (M1, M2, M3))
     # After the change, with what was known before it.
-    before = live_list(observation)
-    after = live_list(deployed().observe())
+    before = quorum_member_list(observation)
+    after = quorum_member_list(deployed().observe())
     assert before is not None
     assert after is not None
     known = endpoint_owners(world.cluster, (after, before), observation.hosts)
@@ -204,7 +204,7 @@ def test_without_a_quorum_nothing_is_judged() -> None:
         world[number].up = False
     observation = seen(world, M1, GONE)
     assert stale_clients(cluster_state(world.cluster, observation)) == ()
-    assert plan_clients(cluster_state(world.cluster, observation), world.names) == ()
+    assert plan_endpoint_updates(cluster_state(world.cluster, observation), world.names) == ()
     assert Mentions("without a quorum", "compared") in lines(world, observation).splitlines()
 
 
@@ -214,7 +214,7 @@ def test_one_api_server_a_wave_in_inventory_order_and_within_the_scope() -> None
     for number in (2, 3):
         text = KUBEADM.replace("https://127.0.0.1:2379", f"{M1},{M2}")
         observation = with_manifest(world, text, number, observation)
-    waves = plan_clients(cluster_state(world.cluster, observation), world.names)
+    waves = plan_endpoint_updates(cluster_state(world.cluster, observation), world.names)
     assert [[step.id for step in wave] for wave in waves] == [
         [f"master-{number}/replace-etcd-servers"] for number in (1, 2, 3)
     ]
@@ -225,21 +225,21 @@ def test_one_api_server_a_wave_in_inventory_order_and_within_the_scope() -> None
         f"-    - --etcd-servers={M1},{M2},{GONE}",
         f"+    - --etcd-servers={M1},{M2},{M3}",
     ]
-    assert [wave[0].host for wave in plan_clients(cluster_state(world.cluster, observation), {"master-2"})] == [
-        "master-2"
-    ]
+    assert [
+        wave[0].host for wave in plan_endpoint_updates(cluster_state(world.cluster, observation), {"master-2"})
+    ] == ["master-2"]
 
 
 def test_a_manifest_that_cannot_be_edited_is_named_and_has_no_step() -> None:
     world = deployed()
     observation = seen(world, M1, M2, more=f"\n    - --etcd-servers={GONE}")
-    assert not plan_clients(cluster_state(world.cluster, observation), world.names)
+    assert not plan_endpoint_updates(cluster_state(world.cluster, observation), world.names)
     assert "set it by hand, since" in lines(world, observation)
     assert Mentions("cannot edit", "--etcd-servers", "2 times") in lines(world, observation).splitlines()
     path = layout(world[1].member.settings).apiserver_manifest
     observation = seen(world, M1, M2)
     observation.hosts["master-1"].files[path] = FileState("link")
-    assert not plan_clients(cluster_state(world.cluster, observation), world.names)
+    assert not plan_endpoint_updates(cluster_state(world.cluster, observation), world.names)
     assert Mentions("by hand", path, "found link") in lines(world, observation).splitlines()
 
 
@@ -250,7 +250,7 @@ def test_the_api_server_of_a_cluster_that_others_built_gets_its_members_too() ->
     observation = replace(
         observation, hosts={name: replace(host, texts=dict(host.texts)) for name, host in observation.hosts.items()}
     )
-    ((step,),) = plan_clients(cluster_state(cluster, observation), world.names)
+    ((step,),) = plan_endpoint_updates(cluster_state(cluster, observation), world.names)
     assert (step.host, step.action) == ("master-1", "replace-etcd-servers")
 
 
@@ -298,7 +298,7 @@ def test_one_that_could_not_be_read_is_named(state: Maybe[ApiServerState | None]
     world = deployed()
     world[2].apiserver = state
     assert Mentions("master-2", "kube-apiserver", *words) in lines(world, world.observe()).splitlines()
-    assert not plan_clients(world.state, world.names)
+    assert not plan_endpoint_updates(world.state, world.names)
 
 
 texts = (
@@ -314,9 +314,9 @@ def test_what_a_list_becomes_is_left_alone_and_loses_nothing_but_members(servers
     found = stale_client(world[1].member, servers, known)
     if found is None:
         return
-    local = [url for url in servers if (place := place_of(url)) and is_loopback(place.host)]
+    local = [url for url in servers if (place := parse_endpoint(url)) and is_loopback(place.host)]
     assert found.expected[0] in {M1, *local}, "a loopback address of its own member stays"
     assert found.expected[1:3] == (M2, M3)
     assert stale_client(world[1].member, found.expected, known) is None
-    dropped = [place_of(url) for url in servers if url not in found.expected]
+    dropped = [parse_endpoint(url) for url in servers if url not in found.expected]
     assert all(place is not None and (place.scheme, place.port) == ("https", 2379) for place in dropped)

@@ -12,7 +12,7 @@ from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.definition import trusted_ca
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.pki.certificate import trust_anchors
-from nornir_etcd.plan.certificates.ca_rotation import Rotation
+from nornir_etcd.plan.certificates.ca_rotation import RotationOptions
 from nornir_etcd.plan.certificates.issue import ca_to_make
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
@@ -89,7 +89,7 @@ def carry_out(world: World, planned: Plan, limit: int) -> int:
     return done
 
 
-def complete(world: World, said: Rotation = ALL) -> list[str]:
+def complete(world: World, said: RotationOptions = ALL) -> list[str]:
     """Plan and carry out until nothing is left; return the steps."""
     for _ in range(MAX_ROUNDS):
         planned = next_plan(world, said)
@@ -132,7 +132,7 @@ def test_the_same_command_again_begins_no_other_rotation() -> None:
     again = next_plan(world)
     assert not again.steps
     assert again.notes == (Mentions("'etcd CA 0'", "0.1 hours", "24 hours", "force=True"),)
-    assert [step.action for step in next_plan(world, Rotation(force=True)).steps] == ["add-ca"]
+    assert [step.action for step in next_plan(world, RotationOptions(force=True)).steps] == ["add-ca"]
 
 
 @pytest.mark.costly
@@ -159,8 +159,8 @@ def test_a_rotation_that_is_killed_after_any_steps_is_completed_by_the_same_comm
 
 def test_without_confirmation_about_clients_it_stops_before_new_certificates_are_served() -> None:
     world = rotating()
-    complete(world, Rotation())
-    planned = next_plan(world, Rotation())
+    complete(world, RotationOptions())
+    planned = next_plan(world, RotationOptions())
     assert "clients_trust_new=True" in planned.notes[0]
     assert "trusted.pem" in planned.notes[0]
     assert world.store.trust.phase == "trust-both"
@@ -170,7 +170,7 @@ def test_without_confirmation_about_clients_it_stops_before_new_certificates_are
 
 def test_and_again_before_the_former_ca_is_dropped() -> None:
     world = rotating()
-    said = Rotation(clients_trust_new=True)
+    said = RotationOptions(clients_trust_new=True)
     complete(world, said)
     planned = next_plan(world, said)
     assert "clients_use_new=True" in planned.notes[0]
@@ -190,7 +190,7 @@ def test_deploy_in_the_middle_of_a_rotation_goes_no_phase_further() -> None:
 
 def test_no_phase_begins_while_a_container_is_older_than_its_manifest() -> None:
     world = rotating()
-    complete(world, Rotation())
+    complete(world, RotationOptions())
     world[2].manifest_age = 100.0
     world[2].late = -50.0
     (refused,) = next_plan(world).refusals
@@ -199,7 +199,7 @@ def test_no_phase_begins_while_a_container_is_older_than_its_manifest() -> None:
 
 def test_a_manifest_that_was_only_touched_stops_no_rotation() -> None:
     world = rotating()
-    complete(world, Rotation())
+    complete(world, RotationOptions())
     world[2].former_age = 5000.0
     world[2].manifest_age = 100.0
     world[2].late = -50.0
@@ -208,7 +208,7 @@ def test_a_manifest_that_was_only_touched_stops_no_rotation() -> None:
 
 def test_a_member_that_its_kubelet_is_about_to_restart_is_waited_for() -> None:
     world = rotating()
-    complete(world, Rotation())
+    complete(world, RotationOptions())
     world[2].manifest_age = 10.0
     world[2].late = -50.0
     planned = next_plan(world)
@@ -217,7 +217,7 @@ def test_a_member_that_its_kubelet_is_about_to_restart_is_waited_for() -> None:
 
 def test_no_phase_begins_while_a_member_is_down_or_its_containers_unknown() -> None:
     world = rotating()
-    complete(world, Rotation())
+    complete(world, RotationOptions())
     world[3].up = False
     world[3].manifest_age = 1000.0
     assert "master-3: does not answer" in as_lines(next_plan(world).refusals)[0]
@@ -301,7 +301,7 @@ def with_apiserver(world: World, *numbers: int) -> None:
 def test_api_servers_get_certificates_and_both_cas_before_new_certificates_are_served() -> None:
     world = rotating()
     with_apiserver(world, 1, 2, 3)
-    steps = complete(world, Rotation())
+    steps = complete(world, RotationOptions())
     assert is_rotated(world), "nobody else is waited for"
     at = {
         step: [i for i, one in enumerate(steps) if one.endswith(step)]
@@ -317,7 +317,7 @@ def test_api_servers_get_certificates_and_both_cas_before_new_certificates_are_s
     assert switch < min(at["issue-apiserver"][3:]) < max(at["place-apiserver-files"][3:]) < retire
     new = more_authorities()[0].pem
     assert all(pair.certificate and trust_anchors(pair.certificate, new) for pair in world.store.apiservers.values())
-    assert not next_plan(world, Rotation()).steps
+    assert not next_plan(world, RotationOptions()).steps
 
 
 def test_an_api_server_that_cannot_see_our_files_is_named_and_waited_for() -> None:
@@ -326,8 +326,8 @@ def test_an_api_server_that_cannot_see_our_files_is_named_and_waited_for() -> No
     world[1].apiserver = ApiServerState(
         parse_apiserver(KUBEADM.replace("path: /etc/kubernetes/pki", "path: /elsewhere")), ()
     )
-    complete(world, Rotation())
-    notes = next_plan(world, Rotation()).notes
+    complete(world, RotationOptions())
+    notes = next_plan(world, RotationOptions()).notes
     assert Mentions("master-1", "/etc/kubernetes/pki/etcd/ca.pem", "not mounted") in notes
     assert "clients_trust_new=True" in notes[-1]
     assert world.store.trust.phase == "trust-both"
@@ -345,6 +345,6 @@ def test_an_api_server_of_another_etcd_is_none_of_ours() -> None:
 def test_an_api_server_whose_manifest_is_not_found_is_named() -> None:
     world = rotating()
     world[2].apiserver = ApiServerState(None, ())
-    complete(world, Rotation())
-    note = next_plan(world, Rotation()).notes[0]
+    complete(world, RotationOptions())
+    note = next_plan(world, RotationOptions()).notes[0]
     assert note == Mentions("master-2", "kube-apiserver", "manifest", "not at /")

@@ -16,7 +16,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.store_content import Pair
-from nornir_etcd.plan.certificates.issue import controller_request, leaf_request, without_key
+from nornir_etcd.plan.certificates.issue import ca_file_without_key, controller_request, leaf_request
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
@@ -210,7 +210,7 @@ def test_a_private_key_stays_if_nobody_else_can_read_it_or_it_may_be_the_only_on
     path = seen.paths.ca
 
     def without(**host: Any) -> bytes | None:
-        return without_key(replace(seen, host=replace(seen.host, **host)), world.store)
+        return ca_file_without_key(replace(seen, host=replace(seen.host, **host)), world.store)
 
     assert without() == authority().pem
     odd = b"dh parameters\n"

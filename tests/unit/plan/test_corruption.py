@@ -10,8 +10,8 @@ import pytest
 
 from nornir_etcd.etcd.answers import Alarm, HashKv
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.corruption import damages, doubts
-from nornir_etcd.plan.data.backup import sender
+from nornir_etcd.plan.corruption import corruption_doubts, corruption_evidence
+from nornir_etcd.plan.data.backup import snapshot_sender
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import deployed
@@ -53,11 +53,11 @@ def seen(world: World) -> ClusterObservation:
 
 
 def certain(world: World) -> dict[str, str]:
-    return damages(cluster_state(world.cluster, seen(world)))
+    return corruption_evidence(cluster_state(world.cluster, seen(world)))
 
 
 def said(world: World) -> str:
-    return "\n".join(doubts(cluster_state(world.cluster, seen(world))))
+    return "\n".join(corruption_doubts(cluster_state(world.cluster, seen(world))))
 
 
 def test_nothing_is_reported_for_a_healthy_cluster() -> None:
@@ -204,7 +204,7 @@ def test_corrupt_data_is_found_during_an_upgrade(version: str) -> None:
     world = hashed(A, A, B)
     world[3].version = version
     assert (set(certain(world)), said(world)) == ({"master-3"}, "")
-    assert sender(world.state, {"master-3"}) == "", "no backup comes from it"
+    assert snapshot_sender(world.state, {"master-3"}) == "", "no backup comes from it"
 
 
 def test_a_voter_that_is_on_no_host_counts_among_all() -> None:

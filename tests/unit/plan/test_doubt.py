@@ -12,7 +12,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.quorum import Margin
-from nornir_etcd.plan.safe_to_stop import judge_stop
+from nornir_etcd.plan.safe_to_stop import evaluate_stop
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import World, deployed, differ
@@ -144,7 +144,7 @@ def test_a_quorum_that_answers_only_a_read_is_not_called_lost() -> None:
     for name in world.names:
         endpoint(world, name, status=Unknown("no answer within 3 s"))
     state = cluster_state(world.cluster, world.seen)
-    judgement = judge_stop(Question("machine", state, "master-1"), accept_unknown=True)
+    judgement = evaluate_stop(Question("machine", state, "master-1"), accept_unknown=True)
     assert judgement.safe is None
     assert judgement.reason == Mentions("quorum answers", "status", "member list")
 

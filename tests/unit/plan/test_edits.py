@@ -8,29 +8,29 @@ from unittest.mock import patch
 
 import pytest
 
-from nornir_etcd.deployment.files.process import ON_THE_HOST
+from nornir_etcd.deployment.files.process import HOST_MOUNTS
 from nornir_etcd.model.cluster import load_clusters
-from nornir_etcd.model.in_place import as_found, kept, reasons
+from nornir_etcd.model.in_place import edited_in_place, flag_change_reasons, settings_as_found
 from nornir_etcd.model.member_state import NOT_QUERIED, MemberState
 from nornir_etcd.model.observation import ClusterObservation, FileState, HostObservation, Process
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
-from nornir_etcd.model.uneditable import Uneditable, by_hand
+from nornir_etcd.model.uneditable import Uneditable, manual_edit_remedy
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.deployment.edits import READING, join_refusals
+from nornir_etcd.plan.deployment.edits import COMMANDS_WITHOUT_EDITS, join_refusals
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.settings import HostVariables
 from tests.mentions import Mentions
 from tests.unit.builders import NOW
 from tests.unit.commands import CERTS, DEPLOY, MAINTAIN, MEMBERS, MOVE_LEADER, RESTORE, UPGRADE, desired_by
+from tests.unit.deployment.files.services import CONFIG, ETCD, READS, SHAPES, UNIT, VARIABLES, service
 from tests.unit.refused import Refused
 from tests.unit.rendered import expected_text
-from tests.unit.texts.services import CONFIG, ETCD, READS, SHAPES, UNIT, VARIABLES, service
 
 if TYPE_CHECKING:
     from nornir_etcd.engine.command import Command
-    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.plan.desired import DesiredState
 
 IN_TURN = ("`nornir-etcd safe-to-stop m1`", "at a time", "`systemctl daemon-reload && systemctl restart etcd.service`")
 SCRIPT = service(ETCD, program="#!/bin/sh\nexec /opt/etcd \\\n  --experimental-max-wals=1 \\\n  --max-wals=5\n")
@@ -43,13 +43,15 @@ def found(*texts: str | None, flags: dict[str, str] | None = None, **data: Any) 
     hosts = [HostVariables(f"m{at}", f"192.0.2.{at}", (("all", data),)) for at in range(1, len(texts) + 1)]
     (cluster,), _ = load_clusters(hosts)
     pairs = list(zip(cluster.members, texts, strict=True))
-    cluster = replace(cluster, members=tuple(replace(each, settings=as_found(each, text)) for each, text in pairs))
+    cluster = replace(
+        cluster, members=tuple(replace(each, settings=settings_as_found(each, text)) for each, text in pairs)
+    )
     observed = {
         each.name: HostObservation(
             each.name,
             files={UNIT: FileState("file" if text else "absent")},
             texts={UNIT: text} if text else {},
-            process=Process(7, flags, ON_THE_HOST) if flags else None,
+            process=Process(7, flags, HOST_MOUNTS) if flags else None,
         )
         for each, text in pairs
     }
@@ -61,7 +63,7 @@ def member(text: str, flags: dict[str, str] | None = None, **data: Any) -> Membe
     return found(text, flags=flags, **data).members[0]
 
 
-def desired(state: ClusterState, command: Command) -> Desired:
+def desired(state: ClusterState, command: Command) -> DesiredState:
     """Return what a command expects."""
     texts = {}
     faults = {}
@@ -97,7 +99,7 @@ def test_a_release_behind_a_script_is_installed_by_hand() -> None:
 def test_a_plain_process_is_never_stopped() -> None:
     state = found(None, None, flags={"name": "m"}, etcd_deploy_mode="process")
     (refusal,) = refusals(state, RESTORE)
-    assert refusal == Refused("member.read_only", "m1, m2", "etcd_deploy_mode", "process", READING)
+    assert refusal == Refused("member.read_only", "m1, m2", "etcd_deploy_mode", "process", COMMANDS_WITHOUT_EDITS)
     assert refusals(state, MOVE_LEADER) == []
 
 
@@ -105,8 +107,8 @@ def test_a_change_by_hand_counts_in_the_spelling_of_a_configuration_file() -> No
     data = {"etcd_extra_args": {"grpc-keepalive-interval": "1m"}}
     flags = {"config-file": CONFIG}
     with pytest.raises(Uneditable, match=f"set `grpc-keepalive-interval: 60000000000` in {CONFIG}"):
-        kept(member(SCRIPT, flags, **data))
-    assert kept(member(SCRIPT, flags | {"grpc-keepalive-interval": "60s"}, **data)) == SCRIPT
+        edited_in_place(member(SCRIPT, flags, **data))
+    assert edited_in_place(member(SCRIPT, flags | {"grpc-keepalive-interval": "60s"}, **data)) == SCRIPT
 
 
 BOTH = service(
@@ -138,7 +140,7 @@ BOTH = service(
 def test_the_advice_names_the_place_that_counts(
     text: str, flag: str, value: str | None, advice: tuple[str, ...]
 ) -> None:
-    assert by_hand(member(text), {flag: value}) == Mentions(*advice, *IN_TURN)
+    assert manual_edit_remedy(member(text), {flag: value}) == Mentions(*advice, *IN_TURN)
 
 
 def test_an_upgrade_translates_a_configuration_file() -> None:
@@ -146,14 +148,16 @@ def test_an_upgrade_translates_a_configuration_file() -> None:
     before += "experimental-corrupt-check-time: 60000000000\n"
     after = "name: m1\ncorrupt-check-time: 60000000000\nsnapshot-catchup-entries: 9\n"
     text = service(f"{ETCD} --config-file={CONFIG}", files={CONFIG: before})
-    assert kept(member(text, etcd_version="3.6.5-0")) == text.replace(before, after).replace("3.5.16", "3.6.5")
+    assert edited_in_place(member(text, etcd_version="3.6.5-0")) == text.replace(before, after).replace(
+        "3.5.16", "3.6.5"
+    )
 
 
 def test_an_upgrade_is_refused_for_an_unknown_flag_beside_a_configuration_file() -> None:
     text = SHAPES["one dash"].replace("--name=ignored", "--enable-v2")
-    assert kept(member(text)) == text
+    assert edited_in_place(member(text)) == text
     with pytest.raises(Uneditable) as caught:
-        kept(member(text, etcd_version="3.6.5-0"))
+        edited_in_place(member(text, etcd_version="3.6.5-0"))
     assert str(caught.value) == Mentions("3.6.5", "--enable-v2", "remove")
 
 
@@ -162,12 +166,12 @@ def test_an_upgrade_keeps_a_switch_on_and_an_empty_variable_off() -> None:
     text = service(f"{ETCD} --experimental-memory-mlock", READS, files=files)
     variables = f"{files[VARIABLES]}ETCD_MEMORY_MLOCK=true\n"
     expected = service(ETCD, READS, files={VARIABLES: variables}).replace("3.5.16", "3.7.1")
-    assert kept(member(text, etcd_version="3.7.1-0")) == expected
+    assert edited_in_place(member(text, etcd_version="3.7.1-0")) == expected
 
 
 def test_a_broken_configuration_file_is_a_refusal_and_no_error() -> None:
     state = found(service(f"{ETCD} --config-file={CONFIG}", files={CONFIG: "name: [\n"}))
-    assert reasons(state.members) == ()
+    assert flag_change_reasons(state.members) == ()
     (refusal,) = refusals(state, DEPLOY)
     assert refusal == Refused("file.uneditable", "m1", CONFIG, "YAML", "line 2")
 

@@ -199,7 +199,11 @@ def test_a_host_with_another_name_gets_files_with_its_name() -> None:
         f"{SSL}/{kind}-node4{end}" for kind in ("admin", "member", "node") for end in ("-key.pem", ".pem")
     ]
     member = found.info("node4", f"{SSL}/member-node4.pem")
-    assert (member.subject, member.is_valid_for("192.0.2.14"), member.is_valid_for("node4")) == ("etcd-member-node4", True, True)
+    assert (member.subject, member.is_valid_for("192.0.2.14"), member.is_valid_for("node4")) == (
+        "etcd-member-node4",
+        True,
+        True,
+    )
 
 
 def test_no_cluster_is_built_in_the_name_of_another_tool() -> None:

@@ -7,13 +7,13 @@ import pytest
 
 from nornir_etcd.checks.advice import with_commands
 from nornir_etcd.etcd.answers import MemberList, MemberStatus
-from nornir_etcd.model.commands import quoted
+from nornir_etcd.model.commands import quote_word
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.state import ClusterState, cluster_state, list_disagreement
-from nornir_etcd.plan.data.restoration import BUMP
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.data.restoration import REVISION_BUMP
+from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.etcdctl import ControllerFiles
-from nornir_etcd.plan.members.data_directory import returning
+from nornir_etcd.plan.members.data_directory import rejoin_remedy
 from nornir_etcd.report.model import Finding, Severity
 from tests.unit.builders import NOW, deployed
 
@@ -34,14 +34,14 @@ def split(revision: int, *, was_member: bool = True) -> ClusterState:
 
 def advice(remedy: str, state: ClusterState, code: str = "any") -> str:
     files = ControllerFiles({member.name: {"cacert": "/my ca.pem"} for member in state.members})
-    desired = Desired(state.cluster, {}, frozenset(files.paths), NOW, inputs=(files,))
+    desired = DesiredState(state.cluster, {}, frozenset(files.paths), NOW, inputs=(files,))
     finding = Finding(code=code, severity=Severity.CRITICAL, subject="master-2", message="any", remedy=remedy)
     return with_commands(finding, desired, state).remedy
 
 
 @pytest.mark.parametrize(
     ("revision", "was_member", "is_clear"),
-    [(1, True, True), (4, True, True), (1, False, True), (4, False, False), (BUMP, True, False)],
+    [(1, True, True), (4, True, True), (1, False, True), (4, False, False), (REVISION_BUMP, True, False)],
 )
 def test_the_majority_is_right_unless_the_other_cluster_may_be(
     revision: int, *, was_member: bool, is_clear: bool
@@ -54,7 +54,7 @@ def test_the_majority_is_right_unless_the_other_cluster_may_be(
 
 def test_a_host_leaves_its_own_cluster_before_it_joins_as_a_learner() -> None:
     state = split(1)
-    steps = advice(returning("master-1"), state, "cluster.split")
+    steps = advice(rejoin_remedy("master-1"), state, "cluster.split")
     parts = ("mv /etc/kubernetes/manifests/etcd.yaml", "mv -T", f"member remove {state.listed[0].id:x}", "--learner")
     positions = [steps.index(part) for part in (*parts, "=existing` ", "member promote")]
     assert positions == sorted(positions)
@@ -73,11 +73,11 @@ def test_commands_for_endpoints_have_their_urls_and_files() -> None:
     state = cluster_state(replace(world.cluster, declared=False), world.observe())
     options = f"--endpoints={state.members[1].client_url} '--cacert=/my ca.pem'"
     assert advice("run `etcdctl defrag`", state) == f"run `etcdctl defrag {options}`"
-    assert f"etcdctl member remove {state.listed[0].id:x} " in advice(returning("master-1"), state)
+    assert f"etcdctl member remove {state.listed[0].id:x} " in advice(rejoin_remedy("master-1"), state)
     assert "`nornir-etcd adopt " in advice("run `nornir-etcd deploy`", state)
 
 
 @pytest.mark.parametrize("word", ["a b", "it's", "$(echo a)", "-`echo a`%s", "a\nb", "http://[::1]:2380"])
 def test_a_word_from_a_host_stays_one_word(word: str) -> None:
-    assert not set(quoted(word)) & set("`\n")
-    assert subprocess.check_output(["/bin/sh"], input=f"printf %s {quoted(word)}", text=True) == word
+    assert not set(quote_word(word)) & set("`\n")
+    assert subprocess.check_output(["/bin/sh"], input=f"printf %s {quote_word(word)}", text=True) == word

@@ -10,30 +10,35 @@ import pytest
 
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.in_place import kept
+from nornir_etcd.model.in_place import edited_in_place
 from nornir_etcd.model.observation import ApiServerState
-from nornir_etcd.plan.deployment.other_tools import former_files, notes_on_keys, program_refusals, tool_notes
+from nornir_etcd.plan.deployment.other_tools import (
+    notes_on_keys,
+    shared_binary_refusals,
+    tool_notes,
+    unneeded_pki_files,
+)
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import UPGRADE, desired_by
-from tests.unit.forms.members import member
+from tests.unit.deployment.files.unit_samples import KUBESPRAY
+from tests.unit.deployment.modes.members import member
 from tests.unit.plan.others import PKI, Others, kubeadms, kubesprays
 from tests.unit.refused import Refused
-from tests.unit.texts.unit_samples import KUBESPRAY
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.plan.desired import DesiredState
 
 
-def change(**data: object) -> tuple[MemberState, Desired]:
+def change(**data: object) -> tuple[MemberState, DesiredState]:
     """A member with kubespray's service, and what these variables change."""
     one = member(KUBESPRAY, etcd_preset="found", etcd_deploy_mode="systemd", **data)
     cluster = Cluster("example", (one,))
     names = frozenset({one.name})
-    return one, desired_by(UPGRADE, cluster, {one.name: kept(one)}, names, NOW)
+    return one, desired_by(UPGRADE, cluster, {one.name: edited_in_place(one)}, names, NOW)
 
 
 def told(**data: object) -> str:
@@ -61,18 +66,18 @@ def test_an_etcd_that_shares_the_program_is_named_and_never_more_than_a_minor_re
 ) -> None:
     one, expected = change(etcd_version="3.6.17")
     one.host.beside["etcd-events.service"] = runs
-    refusals = program_refusals([one], expected)
+    refusals = shared_binary_refusals([one], expected)
     assert (Refused("upgrade.shared_program", "cp1", "etcd-events.service") in refusals) == refused
     assert "\n".join(tool_notes([one], expected)) == Mentions("`systemctl restart etcd-events.service`", "one host")
     one, expected = change(etcd_snapshot_count=5000)
     one.host.beside["etcd-events.service"] = "3.4.23"
-    assert not list(as_lines(program_refusals([one], expected)))
+    assert not list(as_lines(shared_binary_refusals([one], expected)))
 
 
 def names(found: Others, host: str = "node3", **changes: object) -> set[str]:
     """The names of the files that a host does not need once it has left."""
     state = found.state().member(host)
-    return {Path(path).name for path in former_files(replace(state, host=replace(state.host, **changes)))}
+    return {Path(path).name for path in unneeded_pki_files(replace(state, host=replace(state.host, **changes)))}
 
 
 def test_a_host_that_leaves_kubesprays_cluster_keeps_only_what_its_clients_need() -> None:

@@ -17,7 +17,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.data.maintenance import Maintenance, step_refusal
-from nornir_etcd.plan.members.leaders import Leaders, spread
+from nornir_etcd.plan.members.leaders import Leaders, balance_leaders
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
@@ -229,13 +229,13 @@ def test_the_leader_moves_to_a_healthy_voter_also_while_a_member_is_down() -> No
 def test_spread_leaders_are_not_moved(clusters: list[list[int]]) -> None:
     hosts = [[f"{number}@{machine}" for machine in machines] for number, machines in enumerate(clusters)]
     machines = {name: name.partition("@")[2] for names in hosts for name in names}
-    leaders = spread({names[0]: names for names in hosts}, machines)
+    leaders = balance_leaders({names[0]: names for names in hosts}, machines)
     load = Counter(map(machines.get, leaders))
     for leader, names in zip(leaders, hosts, strict=True):
         assert leader in names
         assert all(load[machines[leader]] <= load[machines[name]] + 1 for name in names)
-    assert spread(dict(zip(leaders, hosts, strict=True)), machines) == leaders
+    assert balance_leaders(dict(zip(leaders, hosts, strict=True)), machines) == leaders
 
 
 def test_a_leader_that_may_not_move_counts_for_the_others() -> None:
-    assert spread({"a1": [], "b1": ["b1", "b2"]}, {"a1": 1, "b1": 1, "b2": 2}) == ["a1", "b2"]
+    assert balance_leaders({"a1": [], "b1": ["b1", "b2"]}, {"a1": 1, "b1": 1, "b2": 2}) == ["a1", "b2"]

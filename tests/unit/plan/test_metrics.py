@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from nornir_etcd.engine.preflight import preflighted
+from nornir_etcd.engine.preflight import run_preflight
 from nornir_etcd.model.cluster import load_clusters
-from nornir_etcd.model.in_place import kept
+from nornir_etcd.model.in_place import edited_in_place
 from nornir_etcd.model.observation import ClusterObservation, HostObservation, Listener
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
@@ -23,9 +23,9 @@ from nornir_etcd.unknown import Maybe, Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed, make_cluster
 from tests.unit.commands import DEPLOY, command_of, desired_by
-from tests.unit.forms.members import member
+from tests.unit.deployment.files.pod_samples import KUBEADM_ETCD
+from tests.unit.deployment.modes.members import member
 from tests.unit.refused import Refused
-from tests.unit.texts.pod_samples import KUBEADM_ETCD
 
 SECOND = "198.51.100.7"
 EXPORTER = Listener(2381, SECOND, 4711, "exporter")
@@ -41,7 +41,7 @@ def refusals(value: str, *listeners: Listener, **seen: Any) -> list[Refusal]:
     assert not isinstance(host.listeners, Unknown)
     hosts = {**observation.hosts, "master-1": replace(host, listeners=(*host.listeners, *listeners), **seen)}
     desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
-    plan, _ = preflighted(DEPLOY.preflight, desired, replace(observation, hosts=hosts), world.plan())
+    plan, _ = run_preflight(DEPLOY.preflight, desired, replace(observation, hosts=hosts), world.plan())
     assert bool(plan.steps) != bool(plan.refusals)
     return list(plan.refusals)
 
@@ -114,6 +114,6 @@ def test_what_kubeadm_cannot_keep_is_refused(values: list[str | None], config: M
 def test_a_note_shows_how_to_keep_it(value: str, remedies: list[str], *, updates: bool) -> None:
     found = member(KUBEADM_ETCD, etcd_metrics_address=value)
     command = command_of("deploy", update_kubeadm_config=updates)
-    notes = tool_notes([found], desired_by(command, make_cluster(), {"cp1": kept(found)}, frozenset(), NOW))
+    notes = tool_notes([found], desired_by(command, make_cluster(), {"cp1": edited_in_place(found)}, frozenset(), NOW))
     assert len(notes) == len(remedies)
     assert all(remedy in note for remedy, note in zip(remedies, notes, strict=True))

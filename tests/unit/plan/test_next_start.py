@@ -10,14 +10,14 @@ import pytest
 from nornir_etcd.checks import VERIFY_KINDS
 from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.member_state import in_other_form
+from nornir_etcd.model.member_state import in_other_deploy_mode
 from nornir_etcd.model.observation import Kubelet, Manifests
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.start import starts_to_try
-from nornir_etcd.plan.gate.steps import answer, gated, wave_questions
-from nornir_etcd.plan.safe_to_stop import judge_stop
-from nornir_etcd.plan.start.verdict import Trial, start_fault
+from nornir_etcd.plan.gate.steps import ask_gate, gate_plan, wave_questions
+from nornir_etcd.plan.safe_to_stop import evaluate_stop
+from nornir_etcd.plan.start.verdict import TrialResult, start_fault
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
@@ -27,13 +27,13 @@ from tests.unit.plan.starts import HOST, PROGRAM, Started
 
 MODES = ["systemd", "manifest"]
 IMPOSSIBLE = Unknown("no namespaces")
-PASSED = Trial(release="3.5.30")
+PASSED = TrialResult(release="3.5.30")
 QUOTA = "--quota-backend-bytes="
 
 
 def may_stop(started: Started, trial: object = None, *, accept_unknown: bool = False) -> tuple[bool | None, str]:
     question = Question("machine", started.state, HOST, trials={HOST: trial})
-    return judge_stop(question, accept_unknown=accept_unknown)
+    return evaluate_stop(question, accept_unknown=accept_unknown)
 
 
 def is_tried(started: Started) -> bool:
@@ -70,7 +70,14 @@ def test_if_something_differs_the_trial_decides(mode: str) -> None:
     started = Started(mode)
     started.write(started.paths.definition)
     assert is_tried(started)
-    trials = (PASSED, Trial("bad value"), Trial(release="3.4.23"), Trial(release="3.7.4"), IMPOSSIBLE, None)
+    trials = (
+        PASSED,
+        TrialResult("bad value"),
+        TrialResult(release="3.4.23"),
+        TrialResult(release="3.7.4"),
+        IMPOSSIBLE,
+        None,
+    )
     assert [may_stop(started, trial)[0] for trial in trials] == [True, False, False, False, None, None]
     assert may_stop(started, IMPOSSIBLE, accept_unknown=True)[0]
 
@@ -155,9 +162,9 @@ def test_a_step_is_judged_by_the_definition_that_it_writes() -> None:
     with_flag(started, "--force-new-cluster")
     wave = [Step(HOST, Action.REPLACE_MANIFEST, "", disruptive=True)]
     (question,) = wave_questions(wave, started.state, {HOST: started.definition}, accept_downtime=False)
-    assert answer([replace(question, trials={HOST: PASSED})]) == (None, [])
-    assert answer([replace(question, trials={HOST: Trial("bad value")})])[0].code == "member.no_return"
-    refusal, (note,) = answer([replace(question, trials={HOST: IMPOSSIBLE})])
+    assert ask_gate([replace(question, trials={HOST: PASSED})]) == (None, [])
+    assert ask_gate([replace(question, trials={HOST: TrialResult("bad value")})])[0].code == "member.no_return"
+    refusal, (note,) = ask_gate([replace(question, trials={HOST: IMPOSSIBLE})])
     assert (refusal, IMPOSSIBLE.reason in note) == (None, True)
 
 
@@ -166,8 +173,8 @@ def test_a_plan_that_first_places_a_missing_file_is_not_refused() -> None:
     started.remove(started.paths.trusted_ca)
     waves = ((Step(HOST, Action.PLACE_FILES, ""),), (Step(HOST, Action.REPLACE_MANIFEST, "", disruptive=True),))
     definitions = {HOST: started.definition}
-    assert not gated(Plan(waves), started.state, definitions, accept_downtime=False).refusals
-    assert gated(Plan(waves[1:]), started.state, definitions, accept_downtime=False).refusals
+    assert not gate_plan(Plan(waves), started.state, definitions, accept_downtime=False).refusals
+    assert gate_plan(Plan(waves[1:]), started.state, definitions, accept_downtime=False).refusals
 
 
 def test_only_planned_restarts_wait_for_a_trial_and_no_step_starts_a_forced_member() -> None:
@@ -182,7 +189,7 @@ def test_only_planned_restarts_wait_for_a_trial_and_no_step_starts_a_forced_memb
     with_flag(started, "--force-new-cluster")
     forced = {HOST: started.state.member(HOST).definition}
     for action in (Action.START_RESTORED_MEMBER, Action.START_LEARNER):
-        assert gated(Plan(((Step(HOST, action, ""),),)), state, forced, accept_downtime=False).refusals
+        assert gate_plan(Plan(((Step(HOST, action, ""),),)), state, forced, accept_downtime=False).refusals
 
 
 @pytest.mark.parametrize(
@@ -250,5 +257,5 @@ def test_a_deleted_file_with_variables_is_named_as_the_cause() -> None:
 
 def test_a_member_that_is_yet_to_be_moved_raises_no_alarm() -> None:
     started = Started("manifest")
-    member = in_other_form(started.state.member(HOST))
+    member = in_other_deploy_mode(started.state.member(HOST))
     assert isinstance(start_fault(member, started.state, "restart"), Unknown)

@@ -13,7 +13,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.objects import ObjectId
 from nornir_etcd.plan.undelete.accident import SAME_COMMAND, command_start
 from nornir_etcd.plan.undelete.commands import undelete_command
-from nornir_etcd.plan.undelete.request import Target, chosen_time, targets_in
+from nornir_etcd.plan.undelete.request import UndeleteTarget, chosen_time, parse_targets
 
 NOW = datetime(2027, 1, 2, 9, 30, tzinfo=timezone.utc)
 
@@ -21,14 +21,14 @@ NOW = datetime(2027, 1, 2, 9, 30, tzinfo=timezone.utc)
 @pytest.mark.parametrize("name", ["Team Leads", "a, b", "it's $(me)", "system:node"])
 def test_a_recommended_command_names_a_role_whatever_its_name(name: str) -> None:
     command = undelete_command([ObjectId("clusterroles", "", name)])
-    assert targets_in(shlex.split(command.strip("`"))[2:], "") == (Target("clusterroles", name),)
+    assert parse_targets(shlex.split(command.strip("`"))[2:], "") == (UndeleteTarget("clusterroles", name),)
 
 
 @pytest.mark.parametrize(
     "text", ["shop other", "shop, other", "secret/a secret/b", "secret/a,shop", "role/a\nrole/b\n"]
 )
 def test_one_text_can_have_several_targets(text: str) -> None:
-    assert len(targets_in(text, "")) == 2
+    assert len(parse_targets(text, "")) == 2
 
 
 @pytest.mark.parametrize(

@@ -11,10 +11,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.exceptions import InventoryError, StepFailed
-from nornir_etcd.model.objects import DEFINITIONS, ObjectId, Stored, id_of
+from nornir_etcd.model.objects import DEFINITIONS, ObjectId, StoredObject, object_id_of
 from nornir_etcd.plan.undelete.item import CLAIMS, VOLUMES, file_name
-from nornir_etcd.plan.undelete.rejection import rejection
-from nornir_etcd.plan.undelete.request import Selection, Target, selection_for, targets_in
+from nornir_etcd.plan.undelete.rejection import redact_message
+from nornir_etcd.plan.undelete.request import ResolvedTarget, UndeleteTarget, parse_targets, resolve_target
 from tests.mentions import Mentions
 from tests.unit.plan.objects import CATALOGUE, WIDGETS, chosen, stored, volume
 
@@ -30,45 +30,45 @@ from tests.unit.plan.objects import CATALOGUE, WIDGETS, chosen, stored, volume
     ],
 )
 def test_a_key_and_its_object_name_each_other(key: bytes, name: ObjectId) -> None:
-    assert id_of(b"/registry/", key) == name
+    assert object_id_of(b"/registry/", key) == name
     assert name.key(b"/registry/") == key
 
 
 @pytest.mark.parametrize(
     ("word", "namespace", "selection"),
     [
-        ("shop", "", Selection(ObjectId("namespaces", "", "shop"))),
-        ("shop", "shop", Selection(ObjectId("namespaces", "", "shop"))),
-        ("ns/shop", "other", Selection(ObjectId("namespaces", "", "shop"))),
-        ("Deployment.apps/web", "shop", Selection(ObjectId("deployments", "shop", "web"))),
-        ("services/web", "shop", Selection(ObjectId("services", "shop", "web"))),
-        ("ksvc/web", "shop", Selection(ObjectId("services.serving.knative.dev", "shop", "web"))),
-        ("gone.example.com/a", "shop", Selection(ObjectId("gone.example.com", "shop", "a"))),
-        ("svc", "shop", Selection(ObjectId("namespaces", "", "shop"), "services")),
+        ("shop", "", ResolvedTarget(ObjectId("namespaces", "", "shop"))),
+        ("shop", "shop", ResolvedTarget(ObjectId("namespaces", "", "shop"))),
+        ("ns/shop", "other", ResolvedTarget(ObjectId("namespaces", "", "shop"))),
+        ("Deployment.apps/web", "shop", ResolvedTarget(ObjectId("deployments", "shop", "web"))),
+        ("services/web", "shop", ResolvedTarget(ObjectId("services", "shop", "web"))),
+        ("ksvc/web", "shop", ResolvedTarget(ObjectId("services.serving.knative.dev", "shop", "web"))),
+        ("gone.example.com/a", "shop", ResolvedTarget(ObjectId("gone.example.com", "shop", "a"))),
+        ("svc", "shop", ResolvedTarget(ObjectId("namespaces", "", "shop"), "services")),
     ],
 )
-def test_objects_are_named_as_for_kubectl(word: str, namespace: str, selection: Selection) -> None:
-    (target,) = targets_in(word, namespace)
-    assert selection_for(target, namespace, CATALOGUE) == selection
+def test_objects_are_named_as_for_kubectl(word: str, namespace: str, selection: ResolvedTarget) -> None:
+    (target,) = parse_targets(word, namespace)
+    assert resolve_target(target, namespace, CATALOGUE) == selection
 
 
 @pytest.mark.parametrize(
     ("target", "namespace", "message"),
     [
-        (Target("deploy", "web"), "", "deploy/web is in a namespace"),
-        (Target("secrte", "db"), "shop", "has no resource secrte"),
-        (Target("ns"), "shop", "namespaces are in no namespace"),
+        (UndeleteTarget("deploy", "web"), "", "deploy/web is in a namespace"),
+        (UndeleteTarget("secrte", "db"), "shop", "has no resource secrte"),
+        (UndeleteTarget("ns"), "shop", "namespaces are in no namespace"),
     ],
 )
-def test_an_unclear_target_is_refused(target: Target, namespace: str, message: str) -> None:
+def test_an_unclear_target_is_refused(target: UndeleteTarget, namespace: str, message: str) -> None:
     with pytest.raises(StepFailed, match=message):
-        selection_for(target, namespace, CATALOGUE)
+        resolve_target(target, namespace, CATALOGUE)
 
 
 @given(st.text() | st.from_regex(r"[a-z]{1,3}/[./%a]{0,3}", fullmatch=True), st.sampled_from(["", "shop"]))
 def test_no_word_names_anything_outside_its_folder(word: str, namespace: str) -> None:
     try:
-        targets = targets_in(word, namespace)
+        targets = parse_targets(word, namespace)
     except InventoryError:
         return
     assert not any("/" in target.resource + target.name or target.name in {".", ".."} for target in targets)
@@ -100,7 +100,7 @@ def test_owners_in_a_circle_end() -> None:
 
 
 def test_an_object_follows_an_owner_that_is_left_out_or_unreadable_and_loses_one_that_is_gone() -> None:
-    locked = Stored(ObjectId(WIDGETS, "shop", "locked"), "backup", problem="it needs a key")
+    locked = StoredObject(ObjectId(WIDGETS, "shop", "locked"), "backup", problem="it needs a key")
     owners = {"scratch": "Pod/web", "hidden": "Widget/locked", "orphan": "Widget/gone"}
     secrets = [stored("secrets", name, (owner,)) for name, owner in owners.items()]
     items = chosen(locked, stored("pods", "web", ("ReplicaSet/web",)), *secrets)
@@ -122,7 +122,7 @@ def test_an_object_follows_an_owner_that_is_left_out_or_unreadable_and_loses_one
         (stored("endpointslices"), "planned"),
     ],
 )
-def test_only_what_is_made_again_or_has_ended_is_left_out(deleted: Stored, state: str) -> None:
+def test_only_what_is_made_again_or_has_ended_is_left_out(deleted: StoredObject, state: str) -> None:
     assert [item.state for item in chosen(deleted).values()] == [state]
 
 
@@ -162,12 +162,12 @@ def test_no_representation_has_the_content() -> None:
 def test_a_rejection_never_quotes_a_secret(text: str) -> None:
     encoded = base64.b64encode(text.encode()).decode()
     message = f"denied: {text} {encoded} {json.dumps(text, ensure_ascii=False)}"
-    assert rejection(message, {"data": {"password": encoded}}) == 'denied: (hidden) (hidden) "(hidden)"'
+    assert redact_message(message, {"data": {"password": encoded}}) == 'denied: (hidden) (hidden) "(hidden)"'
 
 
 def test_a_rejection_keeps_the_field_and_the_rule() -> None:
     message = 'Widget "a" is invalid: spec.pin: Invalid value: 123: must be at least 1000'
-    assert rejection(message, {"spec": {"pin": 123}}) == message.replace("123", "(hidden)")
+    assert redact_message(message, {"spec": {"pin": 123}}) == message.replace("123", "(hidden)")
 
 
 def test_a_volume_snapshot_is_not_taken_again_under_its_former_name() -> None:

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from nornir_etcd.model.objects import ObjectId, Stored
+from nornir_etcd.model.objects import ObjectId, StoredObject
 from nornir_etcd.plan.undelete.admission import would_block
 from nornir_etcd.plan.undelete.differences import differences
 from nornir_etcd.plan.undelete.finished import has_finished
-from nornir_etcd.plan.undelete.helm import releases_of, with_releases
-from nornir_etcd.plan.undelete.item import BINDINGS, CLAIMS, VOLUMES, Item
+from nornir_etcd.plan.undelete.helm import helm_releases, with_helm_remedies
+from nornir_etcd.plan.undelete.item import BINDINGS, CLAIMS, VOLUMES, UndeleteItem
 from nornir_etcd.plan.undelete.managers import restored_managers
 from tests.mentions import Mentions
 from tests.unit.plan.objects import WIDGETS, chosen, stored, volume
@@ -85,7 +85,7 @@ def test_a_held_set_is_refused_without_its_revision() -> None:
 
 
 def test_a_set_waits_for_the_claim_that_it_would_make_empty() -> None:
-    claim = Stored(ObjectId(CLAIMS, "shop", "data-a-0"), "backup", problem="it needs a key")
+    claim = StoredObject(ObjectId(CLAIMS, "shop", "data-a-0"), "backup", problem="it needs a key")
     owner = stored("statefulsets", spec={"volumeClaimTemplates": [{"metadata": {"name": "data"}}]})
     assert chosen(owner, claim)["statefulsets/a"].needs == (claim.id,)
 
@@ -131,7 +131,7 @@ def test_a_manager_keeps_what_it_has_set_since_the_creation() -> None:
 def test_a_release_that_was_only_found_as_uninstalling_has_a_remedy() -> None:
     labels = {"owner": "helm", "name": "web", "version": "2", "status": "uninstalling"}
     record = stored("secrets", metadata={"namespace": "shop", "labels": labels})
-    (item,) = with_releases(list(chosen(record).values()), releases_of([record.body]), {})
+    (item,) = with_helm_remedies(list(chosen(record).values()), helm_releases([record.body]), {})
     assert "`helm rollback web 2 -n shop --no-hooks`" in item.remedy
 
 
@@ -141,6 +141,6 @@ def test_a_binding_only_waits_for_what_its_policy_judges(resource: str, expected
     bodies = {
         ObjectId("validatingadmissionpolicies", "", "a"): {"spec": {"matchConstraints": {"resourceRules": [rule]}}}
     }
-    binding = Item(ObjectId(BINDINGS[0], "", "a"), "", "planned", body={"spec": {"policyName": "a"}})
-    missing = Item(ObjectId(resource, "shop", "a"), "", "refused", body={"apiVersion": "v1"})
+    binding = UndeleteItem(ObjectId(BINDINGS[0], "", "a"), "", "planned", body={"spec": {"policyName": "a"}})
+    missing = UndeleteItem(ObjectId(resource, "shop", "a"), "", "refused", body={"apiVersion": "v1"})
     assert would_block(binding, missing, bodies) is expected

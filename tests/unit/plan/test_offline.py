@@ -6,7 +6,7 @@ import pytest
 
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.observation import FileState
-from nornir_etcd.model.rows import Rows
+from nornir_etcd.model.rows import ScriptRows
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup_reason import OwnBackups
@@ -34,7 +34,7 @@ def old(*, full: bool = False, size: int = 3, **data: object) -> World:
 
 def obstacle(world: World, text: str | None) -> str:
     member = cluster_state(world.cluster, world.seen).member("master-1")
-    return as_line(tool_obstacle(member, None if text is None else Rows.parse(text)))
+    return as_line(tool_obstacle(member, None if text is None else ScriptRows.parse(text)))
 
 
 def test_free_space_is_only_worth_a_restart_if_that_is_asked_and_a_backup_comes_first() -> None:
@@ -94,7 +94,7 @@ def test_what_the_host_shows_keeps_a_static_pod_running(text: str, cause: Mentio
 
 
 def test_a_service_gets_a_missing_tool_only_from_the_programs_that_the_inventory_names() -> None:
-    tools = {"master-3": Rows.parse(SERVICE)}
+    tools = {"master-3": ScriptRows.parse(SERVICE)}
     assert (
         "set etcd_programs"
         in as_lines(planned(old(full=True, etcd_deploy_mode="systemd"), Maintenance(tools=tools)).refusals)[0]

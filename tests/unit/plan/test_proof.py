@@ -12,7 +12,7 @@ from nornir_etcd.exceptions import AuthenticationFailed
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.observe.host import with_program
+from nornir_etcd.observe.host import with_binary_as_image
 from nornir_etcd.plan.live import leader_of
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
@@ -166,7 +166,7 @@ def test_a_stopped_service_has_no_program_to_compare() -> None:
         containers=(Container("1", "CONTAINER_EXITED", "", 0, "", 1),),
         images={},
     )
-    assert with_program(stopped, member).images == {}
+    assert with_binary_as_image(stopped, member).images == {}
 
 
 def test_a_program_that_could_not_be_read_is_not_another_one() -> None:

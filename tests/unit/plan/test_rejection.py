@@ -6,7 +6,7 @@ import json
 import pytest
 
 from nornir_etcd.model.objects import Body
-from nornir_etcd.plan.undelete.rejection import HIDDEN, rejection
+from nornir_etcd.plan.undelete.rejection import HIDDEN, redact_message
 
 DENIED = 'admission webhook "policy.example.com" denied the request: '
 NO_SERVICE = (
@@ -39,7 +39,7 @@ APPLIED = {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": j
     ],
 )
 def test_ports_names_and_ordinary_words_are_shown(message: str, body: Body) -> None:
-    assert rejection(message, body) == message
+    assert redact_message(message, body) == message
 
 
 @pytest.mark.parametrize(
@@ -60,4 +60,4 @@ def test_ports_names_and_ordinary_words_are_shown(message: str, body: Body) -> N
     ],
 )
 def test_a_secret_is_hidden_in_each_form(message: str, value: str, body: Body) -> None:
-    assert rejection(DENIED + message % value, body) == DENIED + message % HIDDEN
+    assert redact_message(DENIED + message % value, body) == DENIED + message % HIDDEN

@@ -18,11 +18,11 @@ from nornir_etcd.model.kubeadm_config import etcd_servers, with_etcd_servers
 from nornir_etcd.model.observation import ApiServerState, FileState
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
-from nornir_etcd.plan.apiserver.planner import stopping_apiservers
+from nornir_etcd.plan.apiserver.planner import apiserver_downtime_warning
 from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.quorum import Margin
-from nornir_etcd.plan.safe_to_stop import judge_stop
+from nornir_etcd.plan.safe_to_stop import evaluate_stop
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
@@ -129,7 +129,7 @@ def test_a_deploy_changes_no_endpoints_unasked(setting: str, *, is_suggested: bo
     state = state_of(world)
     assert changed(plan) == []
     notice = Mentions("API servers", "master-1, master-2", "20 s", without=["master-3"])
-    assert (stopping_apiservers(plan, state) == notice) == is_suggested
+    assert (apiserver_downtime_warning(plan, state) == notice) == is_suggested
     findings = [(finding.subject, finding.severity) for finding in check(ClusterFacts(state, {}, NOW))]
     assert findings == [("master-1", "advice"), ("master-2", "advice"), ("master-3", "ok")] * is_suggested
     world.inputs = (EndpointOptions(all_members=True),)
@@ -141,7 +141,7 @@ def test_with_the_setting_api_servers_get_all_members_before_one_restarts() -> N
     plan = world.plan()
     assert [wave[0].action for wave in plan.waves[:3]] == [*2 * ["replace-etcd-servers"], "replace-manifest"]
     assert f"+    - --etcd-servers={OWN},{M1},{M3}\n" in plan.steps[1].diff
-    assert stopping_apiservers(plan, state_of(world)) == ""
+    assert apiserver_downtime_warning(plan, state_of(world)) == ""
 
 
 def test_the_command_needs_healthy_members_and_leaves_a_load_balancer_alone() -> None:
@@ -193,7 +193,7 @@ def may_stop(world: World, number: int = 1) -> tuple[bool | None, str]:
     for name in world.names:
         with_host(seen, name, boot=ENABLED, other_etcds=())
     question = Question("machine", cluster_state(world.cluster, seen), f"master-{number}")
-    return judge_stop(question, accept_unknown=False)
+    return evaluate_stop(question, accept_unknown=False)
 
 
 @pytest.mark.parametrize(

@@ -11,9 +11,9 @@ from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.progress import interrupted_hosts, source_in_progress
-from nornir_etcd.plan.data.restoration import BUMP
-from nornir_etcd.plan.data.restore import EXCHANGE, undo_restore
+from nornir_etcd.plan.data.progress import backup_being_restored, interrupted_hosts
+from nornir_etcd.plan.data.restoration import REVISION_BUMP
+from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK, undo_restore
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import Node, World, deployed, empty_store
@@ -72,12 +72,19 @@ def actions(found: Plan) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("newest", "raises"), [(100, 1), (BUMP // 2, 1), (BUMP + 100, 2), (2 * BUMP + 100, 3), (2 * BUMP - 1, 3)]
+    ("newest", "raises"),
+    [
+        (100, 1),
+        (REVISION_BUMP // 2, 1),
+        (REVISION_BUMP + 100, 2),
+        (2 * REVISION_BUMP + 100, 3),
+        (2 * REVISION_BUMP - 1, 3),
+    ],
 )
 def test_the_revision_is_raised_far_above_the_clusters_backups(newest: int, raises: int) -> None:
     restoration, _ = planned(running(), BACKUP._replace(newest=newest))
-    assert restoration.bump == raises * BUMP
-    assert MANIFEST.revision + restoration.bump >= newest + BUMP // 2
+    assert restoration.bump == raises * REVISION_BUMP
+    assert MANIFEST.revision + restoration.bump >= newest + REVISION_BUMP // 2
 
 
 def test_a_restore_does_not_go_back_to_an_older_release_by_itself() -> None:
@@ -153,9 +160,9 @@ def test_a_restore_that_is_killed_after_any_step_is_completed_with_the_same_toke
     again, rest = planned(world, chosen="2")
     assert not rest.refusals
     assert (again.token == restoration.token) == (begun and not complete)
-    assert bool(source_in_progress(world.state)) == bool(interrupted_hosts(world.state))
+    assert bool(backup_being_restored(world.state)) == bool(interrupted_hosts(world.state))
     if interrupted_hosts(world.state):
-        assert source_in_progress(world.state) == MANIFEST.backup.id
+        assert backup_being_restored(world.state) == MANIFEST.backup.id
         assert any("a restore or recovery was interrupted" in line for line in as_lines(world.plan().refusals))
     for step in rest.steps:
         carry_out(world, step, again.token)
@@ -201,7 +208,7 @@ def test_what_clients_have_written_since_is_not_replaced_by_former_data(later: i
         carry_out(world, step, restoration.token)
     _, rest = planned(world)
     assert rest.steps
-    assert not set(EXCHANGE) & {step.action for step in rest.steps}
+    assert not set(ACTIONS_WITH_ROLLBACK) & {step.action for step in rest.steps}
 
 
 def test_the_plan_names_what_speaks_against_the_data() -> None:

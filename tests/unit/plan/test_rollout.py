@@ -5,7 +5,7 @@ from random import Random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.plan.rollout import Rollout, Tally
+from nornir_etcd.plan.rollout import Rollout, RolloutProgress
 from tests.effort import examples
 
 AT_ONCE = 4
@@ -23,7 +23,7 @@ def test_clusters_at_risk_stay_within_the_limit_and_all_start_unless_too_many_ar
 ) -> None:
     waiting = list(outcomes)
     running = []
-    tally = Tally()
+    tally = RolloutProgress()
     for _ in range(len(outcomes) + 1):
         count = rollout.startable(tally._replace(running=len(running)), AT_ONCE)
         too_many = rollout.max_failures is not None and len(tally.bad) > rollout.max_failures
@@ -35,6 +35,6 @@ def test_clusters_at_risk_stay_within_the_limit_and_all_start_unless_too_many_ar
             assert tally.changed + len(running) <= rollout.canary
         if running:
             ended = running.pop(random.randrange(len(running)))
-            tally = Tally(0, tally.changed + (ended == "changed"), tally.bad + (ended,) * (ended == "bad"))
+            tally = RolloutProgress(0, tally.changed + (ended == "changed"), tally.bad + (ended,) * (ended == "bad"))
     assert not running
     assert not waiting or len(tally.bad) > rollout.max_failures

@@ -9,7 +9,7 @@ import pytest
 
 from nornir_etcd.model.observation import HostDetails, Volume
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.setbacks import setbacks
+from nornir_etcd.plan.incidents import find_incidents
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.problems import headline
 from nornir_etcd.unknown import Unknown
@@ -46,8 +46,8 @@ def test_a_host_is_named_once_and_only_for_what_is_new(fields: dict[str, Any], e
     before = seen(world)
     for name, value in fields.items():
         setattr(world[3], name, value)
-    assert setbacks(before, seen(world)) == expected
-    assert setbacks(seen(world), seen(world)) == []
+    assert find_incidents(before, seen(world)) == expected
+    assert find_incidents(seen(world), seen(world)) == []
 
 
 def test_a_member_that_only_lacks_a_quorum_is_not_named() -> None:
@@ -55,16 +55,16 @@ def test_a_member_that_only_lacks_a_quorum_is_not_named() -> None:
     world[2].up = False
     before = seen(world)
     world[3].up = False
-    assert setbacks(before, seen(world)) == ["etcd stopped on master-3"]
+    assert find_incidents(before, seen(world)) == ["etcd stopped on master-3"]
 
 
 @pytest.mark.parametrize("full", [disk(4096), disk(26 * 2**20), disk(2**30, inodes=0)])
 def test_a_full_disk_explains_a_member_that_has_stopped(full: HostDetails) -> None:
     world = deployed()
     before = seen(world, one=disk(2**30))
-    assert setbacks(seen(world, one=HostDetails()), seen(world, one=full)) == [], "it may have been full before"
+    assert find_incidents(seen(world, one=HostDetails()), seen(world, one=full)) == [], "it may have been full before"
     world[1].up = False
-    assert setbacks(before, seen(world, one=full)) == ["the disk of master-1 became full"]
+    assert find_incidents(before, seen(world, one=full)) == ["the disk of master-1 became full"]
 
 
 @pytest.mark.parametrize(
@@ -77,16 +77,16 @@ def test_a_disk_is_full_if_the_next_wal_segment_no_longer_fits(
     world = deployed()
     before = seen(world, one=disk(former_mib * 2**20))
     after = seen(world, one=disk(present_mib * 2**20))
-    assert setbacks(before, after) == (["the disk of master-1 became full"] if is_named else [])
+    assert find_incidents(before, after) == (["the disk of master-1 became full"] if is_named else [])
 
 
 def test_a_link_is_named_once_and_not_if_its_other_end_is_down() -> None:
     world = deployed()
     before = seen(world)
     first, second, _ = (HostDetails(peers={member.address: "silent"}) for member in world.cluster.members)
-    assert setbacks(before, seen(world, one=second, two=first)) == [Mentions("link", "master-1 and master-2")]
+    assert find_incidents(before, seen(world, one=second, two=first)) == [Mentions("link", "master-1 and master-2")]
     world[2].error = Unknown("timed out")
-    assert setbacks(before, seen(world, one=second)) == ["master-2 stopped answering over SSH"]
+    assert find_incidents(before, seen(world, one=second)) == ["master-2 stopped answering over SSH"]
 
 
 @pytest.mark.parametrize("answer", ["open", "refused"])
@@ -94,7 +94,7 @@ def test_one_lost_probe_names_no_link_that_answers_the_other_way(answer: Any) ->
     world = deployed()
     first, second, _ = (member.address for member in world.cluster.members)
     after = seen(world, one=HostDetails(peers={second: "silent"}), two=HostDetails(peers={first: answer}))
-    assert setbacks(seen(world), after) == []
+    assert find_incidents(seen(world), after) == []
 
 
 def test_they_come_before_an_error_and_after_work_that_was_done() -> None:

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from nornir_etcd.engine.preflight import preflighted
+from nornir_etcd.engine.preflight import run_preflight
 from nornir_etcd.plan.deployment.extra_flags import flag_refusals
 from nornir_etcd.plan.upgrade.tags import with_running_tags
 from tests.mentions import Mentions
@@ -60,7 +60,7 @@ def test_no_member_is_restarted_with_a_flag_that_its_release_rejects(flags: dict
     world = deployed()
     world.want(etcd_extra_args=json.dumps(flags))
     desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
-    plan, _ = preflighted(DEPLOY.preflight, desired, world.observe(), world.plan())
+    plan, _ = run_preflight(DEPLOY.preflight, desired, world.observe(), world.plan())
     assert not plan.steps
     (refusal,) = plan.refusals
     assert (refusal.code, refusal.host, refusal.reason) == ("flag.rejected", "master-1, master-2, master-3", fault)

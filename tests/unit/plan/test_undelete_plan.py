@@ -8,18 +8,18 @@ import pytest
 
 from nornir_etcd.model.objects import Body, Catalogue, ObjectId
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.plan.undelete.holds import Terminating, holds
-from nornir_etcd.plan.undelete.item import Item
-from nornir_etcd.plan.undelete.planner import Choice, failure, plan_undelete
-from nornir_etcd.plan.undelete.request import Request
+from nornir_etcd.plan.undelete.blockers import TerminatingNamespace, deletion_blockers
+from nornir_etcd.plan.undelete.item import UndeleteItem
+from nornir_etcd.plan.undelete.planner import ChosenObjects, failure_message, plan_undelete
+from nornir_etcd.plan.undelete.request import UndeleteRequest
 from tests.mentions import Mentions
 
-REFUSED = Item(ObjectId("services", "shop", "web"), "history", "refused", "its port is taken", remedy="free it")
+REFUSED = UndeleteItem(ObjectId("services", "shop", "web"), "history", "refused", "its port is taken", remedy="free it")
 POD = ObjectId("pods", "shop", "db")
 
 
-def planned(*items: Item) -> Plan:
-    desired: Any = {Choice: Choice(items, "node-1"), Request: Request()}
+def planned(*items: UndeleteItem) -> Plan:
+    desired: Any = {ChosenObjects: ChosenObjects(items, "node-1"), UndeleteRequest: UndeleteRequest()}
     state: Any = SimpleNamespace(name="example")
     return plan_undelete(desired, state, state)
 
@@ -32,17 +32,17 @@ def advice(objects: dict[ObjectId, Body], minute: int = 1, error: str = "") -> s
     condition = {"type": "NamespaceDeletionContentFailure", "status": str(bool(error)), "message": error}
     body = deleted(name="shop") | {"status": {"conditions": [condition]}}
     now = datetime(2026, 1, 1, 0, minute, tzinfo=timezone.utc)
-    return "\n".join(map("; ".join, holds(Terminating(body, now, Catalogue(), objects))))
+    return "\n".join(map("; ".join, deletion_blockers(TerminatingNamespace(body, now, Catalogue(), objects))))
 
 
 def test_an_object_that_the_plan_refuses_is_a_refusal_with_its_remedy() -> None:
     (refusal,) = planned(REFUSED).refusals
     assert (refusal.code, refusal.remedy) == ("undelete.refused", "free it")
-    assert failure([REFUSED]) == Mentions("services/web", "its port is taken")
+    assert failure_message([REFUSED]) == Mentions("services/web", "its port is taken")
 
 
 def test_the_question_names_what_would_happen() -> None:
-    (consent,) = planned(REFUSED, Item(POD, "history", "planned")).consents
+    (consent,) = planned(REFUSED, UndeleteItem(POD, "history", "planned")).consents
     assert consent.text.startswith("this would create 1 object")
     assert consent.text.endswith("1 other object cannot come back")
 

@@ -13,7 +13,7 @@ from typer.main import get_command
 
 from docs.generator import REFERENCE, ROOT, markdown, settings
 from docs.generator.source import covering
-from nornir_etcd.backups.catalogue import Keep, expired_backups
+from nornir_etcd.backups.catalogue import RetentionPolicy, expired_backups
 from nornir_etcd.cli.main import app
 from nornir_etcd.lab.cli import app as lab
 from nornir_etcd.model import paths
@@ -85,10 +85,10 @@ def test_the_defaults_of_the_page_can_be_written_into_an_inventory() -> None:
 def test_nightly_backups_are_kept_as_the_page_says() -> None:
     first = datetime(2026, 1, 1, 4, tzinfo=timezone.utc)
     nightly = [Backup("a", first + timedelta(days=days)) for days in range(100)]
-    expired = expired_backups(nightly, [nightly[3]], Keep.from_settings(settings.default_settings()))
+    expired = expired_backups(nightly, [nightly[3]], RetentionPolicy.from_settings(settings.default_settings()))
     assert set(nightly[-settings.HOURLY :]).isdisjoint(expired)
     assert set(nightly[: -settings.HOURLY - 7]) - set(expired) == {nightly[3]}
-    assert nightly[0] not in expired_backups(nightly[:3], [], Keep(1, 0, 0, 4))
+    assert nightly[0] not in expired_backups(nightly[:3], [], RetentionPolicy(1, 0, 0, 4))
 
 
 def test_the_comment_on_the_public_registry_gives_its_image() -> None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.report.console import SPARE, print_report
+from nornir_etcd.report.console import SPARE_MEMBER_COLUMNS, print_report
 from nornir_etcd.report.document import to_json
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import Cause, ClusterReport, Finding, Outcome, Report, Severity
@@ -315,7 +315,7 @@ def test_a_refusal_is_reported_with_its_remedy() -> None:
 
 def test_a_narrow_terminal_goes_without_columns_and_breaks_no_word_of_the_member_table() -> None:
     text = drawn(samples.healthy_deploy(), 80)
-    assert not any(heading in text.splitlines()[2] for heading in SPARE[:3])
+    assert not any(heading in text.splitlines()[2] for heading in SPARE_MEMBER_COLUMNS[:3])
     row = next(line for line in text.splitlines() if line.startswith("  master-1"))
     assert row.split() == ["master-1", "10.88.0.11", "healthy", "leader", "3.5.16", "364", "days", "changed"]
 

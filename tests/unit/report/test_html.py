@@ -20,12 +20,12 @@ from hypothesis import strategies as st
 from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.report import figures
 from nornir_etcd.report.attributes import CRITICAL_DAYS, QUOTA_PERCENT, RENEW_DAYS, attributes, days_tone
-from nornir_etcd.report.html import LEAST_WIDTH, draw_in_notebooks, timeline, to_html
+from nornir_etcd.report.html import MIN_BAR_PERCENT, draw_in_notebooks, timeline, to_html
 from nornir_etcd.report.model import ClusterReport, Link, MemberReport, Outcome, Report, Severity, Waiver
 from nornir_etcd.report.summary import summary_line
 from nornir_etcd.report.tables import TABLES
 from nornir_etcd.settings import Settings
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 from tests.effort import examples
 from tests.unit.report import pages, samples
 
@@ -149,7 +149,7 @@ def test_the_page_ends_with_the_summary_line(sample: samples.Maker) -> None:
 
 def clean(text: str) -> str:
     """Return a text as the page writes it."""
-    return harmless(text).encode("utf-8", "backslashreplace").decode()
+    return escape_controls(text).encode("utf-8", "backslashreplace").decode()
 
 
 @pytest.mark.parametrize("draw", [to_html, Report._repr_html_], ids=["page", "notebook"])
@@ -279,7 +279,7 @@ def test_bars_of_the_timeline_match_the_times_of_the_steps() -> None:
     assert last is not None
     assert (first.left, first.width) == (0, 25)
     assert (second.left, second.width) == (25, 75)
-    assert (last.left, last.width) == (100 - LEAST_WIDTH, LEAST_WIDTH)
+    assert (last.left, last.width) == (100 - MIN_BAR_PERCENT, MIN_BAR_PERCENT)
     assert second.description == "started after 2.0 s, took 6.0 s"
     assert timeline([steps[1]]) == ("", [])
 

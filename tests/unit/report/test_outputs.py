@@ -16,7 +16,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report import outputs
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.report.markdown import to_markdown
-from nornir_etcd.report.outputs import FORMS, check_outputs, write_outputs
+from nornir_etcd.report.outputs import RENDERERS, check_outputs, write_outputs
 from nornir_etcd.report.summary import summary_line
 from tests.mentions import Mentions
 from tests.unit.program import full_device, null_device, run
@@ -42,16 +42,16 @@ def mode(path: Path) -> int:
     return stat.S_IMODE(path.stat().st_mode)
 
 
-@pytest.mark.parametrize("suffix", FORMS)
+@pytest.mark.parametrize("suffix", RENDERERS)
 def test_every_form_is_written_and_nothing_besides(tmp_path: Path, suffix: str) -> None:
     path = tmp_path / f"report{suffix}"
     check_outputs([path])
     assert list(write_outputs([path], samples.deep_verify())) == []
-    assert path.read_text(encoding="utf-8") == FORMS[suffix](samples.deep_verify())
+    assert path.read_text(encoding="utf-8") == RENDERERS[suffix](samples.deep_verify())
     assert list(tmp_path.iterdir()) == [path]
 
 
-@pytest.mark.parametrize("suffix", FORMS)
+@pytest.mark.parametrize("suffix", RENDERERS)
 def test_every_form_ends_with_the_summary(tmp_path: Path, suffix: str) -> None:
     path = tmp_path / f"report{suffix}"
     assert list(write_outputs([path], samples.refused())) == []
@@ -61,10 +61,10 @@ def test_every_form_ends_with_the_summary(tmp_path: Path, suffix: str) -> None:
 
 
 def test_the_last_line_for_prometheus_is_a_comment_that_its_parser_passes_over() -> None:
-    *samples_before, last = FORMS[".prom"](samples.deep_verify()).splitlines()
+    *samples_before, last = RENDERERS[".prom"](samples.deep_verify()).splitlines()
     assert last == f"# {summary_line(samples.deep_verify())}"
     assert list(text_string_to_metric_families("\n".join(samples_before))) == list(
-        text_string_to_metric_families(FORMS[".prom"](samples.deep_verify()))
+        text_string_to_metric_families(RENDERERS[".prom"](samples.deep_verify()))
     )
 
 
@@ -92,9 +92,9 @@ def test_every_path_that_is_unfit_is_reported_before_the_run(tmp_path: Path) -> 
 
 
 def test_only_the_file_for_prometheus_is_readable_whatever_the_umask(tmp_path: Path, umask: None) -> None:  # noqa: ARG001 - it is set
-    paths = [tmp_path / f"report{suffix}" for suffix in FORMS]
+    paths = [tmp_path / f"report{suffix}" for suffix in RENDERERS]
     assert list(write_outputs(paths, samples.deep_verify())) == []
-    assert {path.suffix: mode(path) for path in paths} == dict.fromkeys(FORMS, 0o600) | {".prom": 0o644}
+    assert {path.suffix: mode(path) for path in paths} == dict.fromkeys(RENDERERS, 0o600) | {".prom": 0o644}
 
 
 def test_a_file_that_cannot_be_written_is_one_line_and_the_others_are_there(
@@ -117,7 +117,7 @@ def test_a_form_that_fails_takes_no_other_away(tmp_path: Path, monkeypatch: pyte
     def broken(_: Report) -> str:
         raise KeyError("x")
 
-    monkeypatch.setitem(outputs.FORMS, ".md", broken)
+    monkeypatch.setitem(outputs.RENDERERS, ".md", broken)
     paths = [tmp_path / "a.md", tmp_path / "b.json"]
     assert list(write_outputs(paths, samples.refused())) == [
         Mentions(f"output: {paths[0]}:", "internal error", "KeyError", "log", without=["'x'"])

@@ -16,9 +16,9 @@ from nornir_etcd import ClusterReport, Report, Table, WholeInventory, members_st
 from nornir_etcd.engine import reading
 from nornir_etcd.report.document import from_json, to_json
 from tests.unit.builders import deployed
+from tests.unit.engine.hosts import nornir
 from tests.unit.program import run
 from tests.unit.report import pages, samples
-from tests.unit.run.hosts import nornir
 
 if TYPE_CHECKING:
     from pathlib import Path

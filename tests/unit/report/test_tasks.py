@@ -15,13 +15,13 @@ from nornir_etcd import ClusterReport, Report, news
 from nornir_etcd.cli.progress import ProgressProcessor
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.report.events import Announcer
-from nornir_etcd.report.fleet import brief
+from nornir_etcd.report.fleet import shorten_report
 from nornir_etcd.report.html import to_cell, to_html
 from nornir_etcd.report.junit import to_junit
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.summary import summary_line
 from nornir_etcd.report.task_output import plain_lines
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 from tests.effort import examples
 from tests.unit.report.tasks import COMMAND, patch
 from tests.unit.report.terminal import drawn
@@ -98,13 +98,13 @@ def test_junit_has_a_case_for_each_task_and_reboot(outcome: str, children: list[
 @example(HOSTILE, "failed")
 def test_any_output_stays_text(output: str, outcome: str) -> None:
     report = patch(outcome, output)
-    shown = harmless(plain_lines(output))
+    shown = escape_controls(plain_lines(output))
     assert from_json(to_json(report)) == report
     for page in (to_html(report), to_cell(report), to_cell(report.plan[0])):
         (text,) = re.findall(r'<pre class="output"[^>]*>([^<]*)</pre>', page)
         assert unescape(text) == shown
     ((fence, text),) = re.findall(r"(?ms)^(`{3,})text\n(.*?)\n\1$", to_markdown(report))
-    assert text.split("\n") == [harmless(line) for line in plain_lines(output).splitlines()]
+    assert text.split("\n") == [escape_controls(line) for line in plain_lines(output).splitlines()]
     assert fence not in text
     assert len(list(ET.fromstring(to_junit(report)).iter("testcase"))) == 1 + len(report.plan)  # noqa: S314 - our own
     lines = drawn(report, 2000, verbose=True).split("\n")
@@ -123,13 +123,13 @@ def test_the_console_shows_markup_as_it_is_and_marks_every_row_of_an_output() ->
 def test_the_console_and_a_fleet_keep_the_end_of_a_long_output() -> None:
     report = patch("changed", LONG)
     (cluster,) = report.clusters
-    for text in (drawn(report), brief(cluster).plan[0].output):
+    for text in (drawn(report), shorten_report(cluster).plan[0].output):
         assert "[30 earlier lines left out]" in text
         assert re.findall(r"line (\d+)", text) == [str(number) for number in range(31, 41)]
     assert "(-v shows all)" in drawn(report)
     assert len(re.findall(r"line \d+", drawn(report, verbose=True))) == 40
-    assert type(brief(cluster)) is ClusterReport
-    assert brief(cluster).changed_hosts == {"master-2"}
+    assert type(shorten_report(cluster)) is ClusterReport
+    assert shorten_report(cluster).changed_hosts == {"master-2"}
 
 
 def test_only_a_task_that_has_changed_something_is_news() -> None:

@@ -13,16 +13,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 from prometheus_client.parser import text_string_to_metric_families
 
-from nornir_etcd.etcd.keys import LONGEST, TOP, key_text, place_of
+from nornir_etcd.etcd.keys import MAX_SHOWN_KEY_BYTES, TOP_LEVEL, key_text, locate_key
 from nornir_etcd.report.document import from_json, report_schema, to_json
+from nornir_etcd.report.growth import with_growth
 from nornir_etcd.report.html import to_cell
 from nornir_etcd.report.model import Report
-from nornir_etcd.report.outputs import FORMS
+from nornir_etcd.report.outputs import RENDERERS
 from nornir_etcd.report.usage import tally
-from nornir_etcd.report.usage.growth import with_growth
 from nornir_etcd.report.usage.model import OTHER
 from nornir_etcd.report.usage.text import usage_sentence
-from nornir_etcd.report.usage.treemap import HEIGHT, WIDTH, Box, squarified, treemap
+from nornir_etcd.report.usage.treemap import HEIGHT, WIDTH, Box, squarify, treemap
 from tests.mentions import Mentions
 from tests.unit.report import samples
 from tests.unit.report.terminal import printed
@@ -54,23 +54,23 @@ KEYS = st.dictionaries(NAMES, st.tuples(st.integers(1, 2**21), st.integers(0, 5)
         (b"/registry/health", ("/registry/", "", False)),
         (b"/calico/ipam/v2/handle/a", ("/calico/", "ipam", False)),
         (b"vault/core", ("vault/", "", False)),
-        (b"compact_rev_key", (TOP, "", False)),
+        (b"compact_rev_key", (TOP_LEVEL, "", False)),
     ],
 )
 def test_a_key_is_grouped_as_kubectl_shows_it(key: bytes, place: tuple[str, str, bool]) -> None:
-    assert place_of(key) == place
+    assert locate_key(key) == place
 
 
 @given(NAMES, st.binary().filter(lambda name: b"/" not in name))
 def test_all_keys_of_a_folder_belong_together(folder: bytes, name: bytes) -> None:
-    assert place_of(folder + b"/" + name) == place_of(folder + b"/")
+    assert locate_key(folder + b"/" + name) == locate_key(folder + b"/")
 
 
 @given(st.binary() | st.text().map(str.encode), st.integers(1, 200))
 def test_any_key_is_shown_as_a_printable_line_of_limited_length(key: bytes, times: int) -> None:
     text = key_text(key * times)
     assert text.isprintable()
-    assert len(text) <= 4 * LONGEST + 3
+    assert len(text) <= 4 * MAX_SHOWN_KEY_BYTES + 3
 
 
 @given(KEYS)
@@ -80,9 +80,11 @@ def test_resources_and_their_namespaces_add_up_to_all_keys(keys: list[StoredKey]
     for field, total in expected.items():
         assert getattr(usage.total, field) == sum(getattr(resource, field) for resource in usage.resources) == total
         assert sum(row[field] for row in report_of(usage).table("usage")) == total
-    assert [key.size for key in usage.largest] == sorted((key[1] for key in keys), reverse=True)[: tally.KEYS]
+    assert [key.size for key in usage.largest] == sorted((key[1] for key in keys), reverse=True)[
+        : tally.MAX_LISTED_KEYS
+    ]
     revised = sorted((key[2] for key in keys if key[2] > 1), reverse=True)
-    assert [key.revisions for key in usage.most_revised] == revised[: tally.KEYS]
+    assert [key.revisions for key in usage.most_revised] == revised[: tally.MAX_LISTED_KEYS]
 
 
 @pytest.mark.costly
@@ -92,12 +94,14 @@ def test_of_very_many_groups_the_largest_are_listed_with_exact_sums() -> None:
     keys += [(b"/registry/pods/team-%d/web" % n, 1 + n * 7919 % 503, 1, 0, "") for n in range(500)]
     sizes: Counter[str] = Counter()
     for key, size, *_ in keys:
-        sizes[place_of(key).resource] += size
+        sizes[locate_key(key).resource] += size
     usage = counted(keys)
-    assert [(resource.name, resource.size) for resource in usage.resources[:-1]] == sizes.most_common(tally.RESOURCES)
+    assert [(resource.name, resource.size) for resource in usage.resources[:-1]] == sizes.most_common(
+        tally.MAX_LISTED_RESOURCES
+    )
     assert (usage.resources[-1].name, sum(resource.size for resource in usage.resources)) == (OTHER, sizes.total())
     assert usage.resources[0].namespaces == usage.namespaces
-    assert len(usage.namespaces) == tally.NAMESPACES + 1
+    assert len(usage.namespaces) == tally.MAX_LISTED_NAMESPACES + 1
 
 
 def test_a_small_cluster_gets_no_advice() -> None:
@@ -168,7 +172,7 @@ def test_only_a_file_is_compared_with_a_cluster_of_another_name() -> None:
 
 @given(st.lists(st.integers(1, 2**34), min_size=1, max_size=25), st.integers(1, 1200), st.integers(1, 520))
 def test_boxes_fill_their_box_in_proportion_without_overlapping(sizes: list[int], width: int, height: int) -> None:
-    boxes = squarified(sizes, Box(0, 0, width, height))
+    boxes = squarify(sizes, Box(0, 0, width, height))
     assert [box.width * box.height / width / height for box in boxes] == pytest.approx([s / sum(sizes) for s in sizes])
     assert all(box.x + box.width <= width + 1e-6 and box.y + box.height <= height + 1e-6 for box in boxes)
     for one, other in combinations(boxes, 2):
@@ -189,7 +193,7 @@ def test_the_tiles_of_any_keys_are_in_the_picture(keys: list[StoredKey]) -> None
 def test_every_format_shows_the_usage_whatever_the_runbook(other: Report) -> None:
     usage = counted(objects("widgets/shop/", 50, MIB))
     report = other.model_copy(update={"clusters": [other.clusters[0].model_copy(update={"usage": usage})]})
-    for form in (*FORMS.values(), to_cell, printed):
+    for form in (*RENDERERS.values(), to_cell, printed):
         assert "widgets" in form(report), form
     assert ("largest keys" in printed(report)) == (report.runbook == "usage")
     assert from_json(to_json(report)) == report
@@ -199,7 +203,7 @@ def test_every_format_shows_the_usage_whatever_the_runbook(other: Report) -> Non
 def test_names_of_keys_are_no_markup_in_any_format() -> None:
     name = b'<img src=x>"\x1b[2J\n\xff|' + "\u202e".encode()
     report = report_of(counted([(b"/registry/%s/%s/%s" % (name, name, name * 100), 50 * MIB, 200, 900 * MIB, "")]))
-    for suffix, form in (FORMS | {"cell": to_cell, "console": printed}).items():
+    for suffix, form in (RENDERERS | {"cell": to_cell, "console": printed}).items():
         text = form(report)
         assert not {"\x1b", "\u202e"} & set(text), suffix
         assert "<img" not in text or suffix in {".json", ".jsonl", ".prom", "console"}, suffix
@@ -207,13 +211,16 @@ def test_names_of_keys_are_no_markup_in_any_format() -> None:
 
 def test_metrics_have_a_limited_number_of_series_and_mark_estimates() -> None:
     keys = [key for number in range(500) for key in objects(f"kind{number}/team-{number}/", 1, 10, revisions=2)]
-    families = text_string_to_metric_families(FORMS[".prom"](report_of(counted(keys, live=True))))
+    families = text_string_to_metric_families(RENDERERS[".prom"](report_of(counted(keys, live=True))))
     series = {family.name.removeprefix("nornir_etcd_usage_"): family.samples for family in families}
-    assert (len(series["resource_keys"]), len(series["namespace_keys"])) == (tally.RESOURCES + 1, tally.NAMESPACES + 1)
+    assert (len(series["resource_keys"]), len(series["namespace_keys"])) == (
+        tally.MAX_LISTED_RESOURCES + 1,
+        tally.MAX_LISTED_NAMESPACES + 1,
+    )
     assert sum(sample.value for sample in series["resource_bytes"]) == 5000
     assert {sample.labels["estimated"] for sample in series["resource_former_bytes"]} == {"true"}
 
 
-@pytest.mark.parametrize("suffix", FORMS)
+@pytest.mark.parametrize("suffix", RENDERERS)
 def test_an_empty_database_has_a_report(suffix: str) -> None:
-    assert FORMS[suffix](report_of(counted([])))
+    assert RENDERERS[suffix](report_of(counted([])))

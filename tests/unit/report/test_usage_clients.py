@@ -6,7 +6,7 @@ import pytest
 
 from nornir_etcd.etcd.metrics import MEMORY, WATCH_STREAMS, WATCHERS, parse_metrics
 from nornir_etcd.report.html import to_cell
-from nornir_etcd.report.outputs import FORMS
+from nornir_etcd.report.outputs import RENDERERS
 from nornir_etcd.report.usage.clients import member_usage
 from nornir_etcd.report.usage.model import MemberUsage
 from tests.unit.report.terminal import printed
@@ -18,11 +18,11 @@ def test_an_impossible_gauge_is_unknown_and_spoils_no_other() -> None:
     assert member_usage("a", scrape) == MemberUsage(name="a", watch_streams=2, memory=150_000_000)
 
 
-@pytest.mark.parametrize("suffix", [*FORMS, "cell", "console"])
+@pytest.mark.parametrize("suffix", [*RENDERERS, "cell", "console"])
 def test_every_format_shows_many_leases_and_watchers(suffix: str) -> None:
     members = [MemberUsage(name="node-1", watchers=8123, watch_streams=1), MemberUsage(name="node-2")]
     report = report_of(counted([], live=True, lease_count=6123, members=members))
-    text = (FORMS | {"cell": to_cell, "console": printed})[suffix](report).replace(",", "")
+    text = (RENDERERS | {"cell": to_cell, "console": printed})[suffix](report).replace(",", "")
     assert "8123" in text
     assert "6123" in text
     assert text.count("keeps growing") == (0 if suffix in {".prom", ".xml"} else 2)

@@ -11,14 +11,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.etcd.encryption import ENCRYPTED, encryption_of, header_of
-from nornir_etcd.etcd.encryption_counts import MOST_ROWS, OTHER, UNKNOWN
+from nornir_etcd.etcd.encryption_counts import MAX_ROWS, OTHER, UNKNOWN
 from nornir_etcd.etcd.prefixes import Prefixes
-from nornir_etcd.model.backup_manifest import Proof
+from nornir_etcd.model.backup_manifest import RestoreTestResult
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.report.html import to_cell
-from nornir_etcd.report.outputs import FORMS
+from nornir_etcd.report.outputs import RENDERERS
 from nornir_etcd.report.usage.encryption import encryption_advice, encryption_rows, secrets_text
-from nornir_etcd.report.usage.tally import Tally
+from nornir_etcd.report.usage.tally import UsageTally
 from nornir_etcd.report.usage.text import ROWS, usage_sections
 from tests.mentions import Mentions
 from tests.unit.report import samples
@@ -56,7 +56,7 @@ def counts_of(values: dict[str, bytes]) -> list[EncryptionCount]:
     for key, value in values.items():
         prefixes.learn(key.encode(), value)
     source = counted([]).model_dump(include={"source", "live", "taken_at", "revision", "last_revision", "db_size"})
-    return Tally(sorted(stored(values)), prefixes).report(**source, compact_revision=0).encryption
+    return UsageTally(sorted(stored(values)), prefixes).report(**source, compact_revision=0).encryption
 
 
 @given(st.dictionaries(OBJECTS, VALUES | st.none()))
@@ -93,7 +93,7 @@ def test_rows_are_limited_and_other_resources_do_not_displace_secrets() -> None:
     first, second, *_, last = usage.encryption
     assert [(row.resource, row.provider) for row in (first, second)] == [("secrets", "aescbc"), ("secrets", "identity")]
     assert (last.resource, last.provider, last.key, last.prefix) == (OTHER, OTHER, OTHER, "")
-    assert (len(usage.encryption), sum(row.count for row in usage.encryption)) == (MOST_ROWS + 3, 4002)
+    assert (len(usage.encryption), sum(row.count for row in usage.encryption)) == (MAX_ROWS + 3, 4002)
     (short,) = (section for section in usage_sections(usage, full=False) if section.title == "Encryption at rest")
     assert short.rows[ROWS:] == [[OTHER, OTHER, OTHER, f"{4002 - ROWS:,}"]]
 
@@ -133,7 +133,7 @@ def test_a_sentence_names_the_most_used_keys_and_always_plain_text() -> None:
     assert secrets_text(None) == secrets_text([]) == ""
 
 
-@pytest.mark.parametrize("form", [printed, to_cell, FORMS[".md"], FORMS[".html"]])
+@pytest.mark.parametrize("form", [printed, to_cell, RENDERERS[".md"], RENDERERS[".html"]])
 def test_counts_and_advice_are_shown_and_names_are_no_markup(form: Callable[[Report], str]) -> None:
     text = form(report_of(counted(secrets(PLAIN, KMS, b"k8s:enc:aescbc:v1:<img src=x>\x1b[2J:"))))
     assert "vault" in text
@@ -143,7 +143,7 @@ def test_counts_and_advice_are_shown_and_names_are_no_markup(form: Callable[[Rep
 
 
 def test_a_proof_keeps_its_counts_and_one_of_an_earlier_release_has_none() -> None:
-    proof = Proof(at=samples.STARTED, seconds=1, encryption=counted(secrets(KMS)).encryption)
-    assert Proof.model_validate_json(proof.model_dump_json()) == proof
+    proof = RestoreTestResult(at=samples.STARTED, seconds=1, encryption=counted(secrets(KMS)).encryption)
+    assert RestoreTestResult.model_validate_json(proof.model_dump_json()) == proof
     earlier = json.dumps({"at": "2026-01-02T03:04:05Z", "seconds": 1.5, "host": ""})
-    assert Proof.model_validate_json(earlier).encryption is None
+    assert RestoreTestResult.model_validate_json(earlier).encryption is None

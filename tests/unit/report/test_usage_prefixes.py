@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.etcd.prefixes import Prefixes
 from nornir_etcd.report.usage.advice import with_advice
-from nornir_etcd.report.usage.tally import Tally
+from nornir_etcd.report.usage.tally import UsageTally
 from tests.unit.report import samples
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def resources(values: dict[str, bytes]) -> list[ResourceUsage]:
     prefixes = Prefixes()
     for key, value in values.items():
         prefixes.learn(key.encode(), value)
-    tally = Tally([(key.encode(), SIZE, 1, 0, "") for key in sorted(values)], prefixes)
+    tally = UsageTally([(key.encode(), SIZE, 1, 0, "") for key in sorted(values)], prefixes)
     revisions = {"revision": 9, "last_revision": 9, "compact_revision": 5}
     return with_advice(tally.report(source="", live=False, taken_at=samples.STARTED, db_size=0, **revisions)).resources
 

@@ -21,7 +21,7 @@ MIB = 1024 * 1024
 def counted(keys: Iterable[StoredKey], **changes: Any) -> UsageReport:
     revisions = {"revision": 9, "last_revision": 9, "compact_revision": 5}
     source = {"source": "backup 20260102T030405Z", "live": False, "taken_at": samples.STARTED, "db_size": 2048 * MIB}
-    return with_advice(tally.Tally(sorted(keys)).report(**source | revisions | changes))
+    return with_advice(tally.UsageTally(sorted(keys)).report(**source | revisions | changes))
 
 
 def objects(prefix: str, count: int, size: int, revisions: int = 1) -> list[StoredKey]:

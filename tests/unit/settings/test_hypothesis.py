@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster, load_clusters
 from nornir_etcd.settings import HostVariables, Settings
-from nornir_etcd.settings.layers import near_miss
+from nornir_etcd.settings.layers import intended_variable
 from tests.effort import examples
 
 NAMES = tuple(Settings.model_fields)
@@ -73,7 +73,7 @@ mount disk network pod service dns ntp time zone region rack env stage vault tok
 
 @given(st.lists(st.sampled_from(WORDS.split()), min_size=1, max_size=4).map("_".join))
 def test_unrelated_words_never_alarm(name: str) -> None:
-    assert near_miss(name, NAMES) == ""
+    assert intended_variable(name, NAMES) == ""
 
 
 @given(st.sampled_from(NAMES), st.data())
@@ -82,4 +82,4 @@ def test_two_letters_swapped_always_alarm(name: str, data: st.DataObject) -> Non
     swapped = name[:at] + name[at + 1] + name[at] + name[at + 2 :]
     if swapped == name or "_" in name[at : at + 2] or len(name) < len("registry"):
         return
-    assert near_miss(swapped, NAMES) == name
+    assert intended_variable(swapped, NAMES) == name

@@ -12,8 +12,8 @@ import pytest
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings import HostVariables, Settings, load_settings
-from nornir_etcd.settings.layers import near_miss
-from nornir_etcd.settings.problems import shortened
+from nornir_etcd.settings.layers import intended_variable
+from nornir_etcd.settings.problems import short_repr
 from tests.mentions import Mentions
 from tests.unit.settings.hosts import host, load, problems
 
@@ -447,7 +447,7 @@ def test_text_that_yaml_reads_as_something_else_belongs_in_quotes(value: object,
     assert line.rpartition("; ")[2] == remedy
 
 
-@pytest.mark.parametrize(("key", "value"), BAD, ids=shortened)
+@pytest.mark.parametrize(("key", "value"), BAD, ids=short_repr)
 def test_a_bad_value_is_one_line_with_host_key_and_what_is_allowed(key: str, value: object) -> None:
     (line,) = problems(**{key: value})
     assert line.startswith(f"master-1: {key}: expected ")
@@ -485,7 +485,7 @@ def test_a_value_of_the_wrong_type_is_a_problem(key: str) -> None:
             assert load(**{key: value}).model_dump()[key] == value
             continue
         lines = problems(**{key: value})
-        assert lines, shortened(value)
+        assert lines, short_repr(value)
         assert [line for line in lines if line.startswith(f"master-1: {key}: expected ")] == list(lines)
 
 
@@ -687,7 +687,7 @@ def test_a_near_miss_that_another_variable_refers_to_is_the_users_own() -> None:
 def test_no_name_of_ours_nearly_misses_another() -> None:
     names = tuple(Settings.model_fields)
     for one, other in itertools.permutations(names, 2):
-        assert near_miss(one, (other,)) == ""
+        assert intended_variable(one, (other,)) == ""
 
 
 def test_a_host_whose_certificate_would_have_the_path_of_anothers_key_is_refused() -> None:

@@ -8,9 +8,9 @@ from hypothesis import strategies as st
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings import Settings, load_settings
-from nornir_etcd.settings.values import MAX_LENGTH
 from nornir_etcd.settings.load import CONTROLLER_PATHS
-from nornir_etcd.settings.problems import shortened
+from nornir_etcd.settings.problems import short_repr
+from nornir_etcd.settings.values import MAX_INLINE_CHARACTERS
 from tests.effort import examples
 from tests.mentions import Mentions
 from tests.unit.settings.hosts import host, load, problems
@@ -44,7 +44,7 @@ SSH = "ssh-ed25519 AAAA" + "C" * 64
         ("etcd_backup_store", "./nas:/export", "nas:/export"),
         ("etcd_backup_store", "backups/12:00", "backups/12:00"),
     ],
-    ids=shortened,
+    ids=short_repr,
 )
 def test_a_text_means_the_same_in_the_inventory_and_as_an_override(name: str, text: str, value: object) -> None:
     assert getattr(load({name: text}), name) == getattr(load(**{name: text}), name) == value
@@ -90,9 +90,9 @@ def test_a_refusal_says_how_to_write_it(name: str, text: str, expected: Mentions
     [
         ("{a: " * 2000, "nested at most 8 deep"),
         ("{a: &a [b], c: *a}", "without aliases"),
-        ("{a: " + "b" * MAX_LENGTH + "}", "at most 65536 characters"),
+        ("{a: " + "b" * MAX_INLINE_CHARACTERS + "}", "at most 65536 characters"),
     ],
-    ids=shortened,
+    ids=short_repr,
 )
 def test_yaml_in_a_text_has_limits(text: str, limit: str) -> None:
     (line,) = problems(etcd_extra_args=text)

@@ -149,7 +149,7 @@ def test_the_answer_goes_before_what_the_settings_name(monkeypatch: pytest.Monke
     monkeypatch.delenv("CI", raising=False)
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True, raising=False)
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True, raising=False)
-    monkeypatch.setattr(passphrase, "entered", [])
+    monkeypatch.setattr(passphrase, "prompted_passphrase", [])
     prompts: list[str] = []
     monkeypatch.setattr("getpass.getpass", lambda prompt: prompts.append(prompt) or "ä")
     ask_ca_passphrase()

@@ -19,7 +19,7 @@ import pytest
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.acceptance import faults
+from nornir_etcd.pki.acceptance import certificate_faults
 from nornir_etcd.pki.authority import Authority, load_authority, make_authority
 from nornir_etcd.pki.leaf import LeafRequest, issue, member_request
 from nornir_etcd.signers import sign as signers
@@ -102,7 +102,10 @@ def refused(authority: Authority, settings: Settings, request: LeafRequest = REQ
 
 def test_the_program_itself_signs_by_default(authority: Authority) -> None:
     leaf = sign(authority, REQUEST, make_cluster(1).members[0].settings, now=NOW)
-    assert faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=authority.pem, request=REQUEST, now=NOW) == []
+    assert (
+        certificate_faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=authority.pem, request=REQUEST, now=NOW)
+        == []
+    )
 
 
 @pytest.mark.costly
@@ -207,7 +210,7 @@ def test_a_signer_that_hangs_is_ended_with_all_that_it_has_started(
     authority: Authority, signer: Signer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     child = tmp_path / "child"
-    monkeypatch.setattr(signers, "TIMEOUT", 6)  # seconds: a busy machine needs some to start Python twice
+    monkeypatch.setattr(signers, "TIMEOUT_SECONDS", 6)  # seconds: a busy machine needs some to start Python twice
     signer.write(
         before=f"import subprocess; one = subprocess.Popen(['sleep', '60']); pathlib.Path({str(child)!r})"
         ".write_text(str(one.pid)); time.sleep(60)"

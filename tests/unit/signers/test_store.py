@@ -20,7 +20,7 @@ from nornir_etcd.pki import keys
 from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.certificate import load_certificate
 from nornir_etcd.pki.leaf import Leaf, apiserver_request, client_request, issue, member_request
-from nornir_etcd.pki.renewal import due
+from nornir_etcd.pki.renewal import renewal_reason
 from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.signers import private_files
 from nornir_etcd.signers.store import CertificateStore
@@ -84,7 +84,9 @@ def test_what_was_written_is_read_again(filled: CertificateStore, authority: Aut
     assert content.authority(now=NOW).certificate == authority.certificate
     client = content.client
     request = client_request("nornir-etcd")
-    reason = due(client.certificate, client.key, ca_pem=authority.pem, request=request, now=NOW, renew_days=30)
+    reason = renewal_reason(
+        client.certificate, client.key, ca_pem=authority.pem, request=request, now=NOW, renew_days=30
+    )
     assert reason is None
 
 
@@ -199,7 +201,9 @@ def test_without_the_ca_key_good_leaves_are_used_and_none_is_issued(filled: Cert
     (filled.directory / "ca-key.pem").unlink()
     content = filled.read()
     pair = content.leaves["node-1"]
-    reason = due(pair.certificate, pair.key, ca_pem=content.ca.certificate, request=REQUEST, now=NOW, renew_days=30)
+    reason = renewal_reason(
+        pair.certificate, pair.key, ca_pem=content.ca.certificate, request=REQUEST, now=NOW, renew_days=30
+    )
     assert reason is None
     with pytest.raises(PkiError, match=r"key is missing.*ca.pem.*ca-key"):
         content.authority(now=NOW)
@@ -345,7 +349,7 @@ def test_half_a_pair_is_read_as_half_a_pair(filled: CertificateStore, leaf: Leaf
 
 def test_a_child_that_is_starting_does_not_keep_the_lock(filled: CertificateStore, leaf: Leaf) -> None:
     """Until it starts its program, a child has all descriptors. This one keeps that of the lock for longer."""
-    with private_files.writing(filled.directory):
+    with private_files.lock_for_writing(filled.directory):
         lock = filled.directory / ".lock"
         copies = [int(link.name) for link in Path("/proc/self/fd").iterdir() if link.resolve() == lock.resolve()]
         child = subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE, pass_fds=copies)
@@ -444,7 +448,7 @@ def test_a_run_killed_anywhere_while_it_writes_a_leaf_is_resumed(tmp_path: Path,
 
 def _reason(store: CertificateStore, authority: Authority) -> str | None:
     pair = store.read().leaves["node-1"]
-    return due(pair.certificate, pair.key, ca_pem=authority.pem, request=REQUEST, now=NOW, renew_days=30)
+    return renewal_reason(pair.certificate, pair.key, ca_pem=authority.pem, request=REQUEST, now=NOW, renew_days=30)
 
 
 @pytest.mark.costly

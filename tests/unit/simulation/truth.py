@@ -18,12 +18,12 @@ import yaml
 
 from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.applied import Applied
-from nornir_etcd.apply.steps import Context, step_report
-from nornir_etcd.apply.turns import finished
+from nornir_etcd.apply.steps import ApplyContext, step_report
+from nornir_etcd.apply.turns import run_to_end
 from nornir_etcd.checks import preflight
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.deployment.runtimes.container import Container
-from nornir_etcd.engine.context import never
+from nornir_etcd.engine.context import never_interrupted
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.cluster import quorum
@@ -258,15 +258,15 @@ class Truth(World):
             desired = desired_by(described, cluster, expected, self.names, NOW)
             planned = plan_of(described, desired, seen, self.store)
             faults = preflight.preflight(
-                ClusterFacts(cluster_state(cluster, seen), {}, NOW), preflight.concern(desired, planned)
+                ClusterFacts(cluster_state(cluster, seen), {}, NOW), preflight.affected_hosts(desired, planned)
             )
             if planned.refusals or preflight.preflight_refusals(faults):
                 return "refused"
             if not planned.steps:
                 return "unchanged" if not applied.steps else "changed"
             announce = Announcer(None, self.command.name, self.cluster.name)
-            context = Context(None, desired, announce, lambda: "", never)  # type: ignore[arg-type]  # nobody is reached
-            applied.add(finished(waves.apply_in_turns(context, planned, seen)))
+            context = ApplyContext(None, desired, announce, lambda: "", never_interrupted)  # type: ignore[arg-type]  # nobody is reached
+            applied.add(run_to_end(waves.apply_in_turns(context, planned, seen)))
             if applied.failed or not planned.again:
                 break
         return "failed" if applied.failed else "changed"
@@ -285,21 +285,21 @@ class Truth(World):
     def patched(self) -> Iterator[None]:
         """Let `apply` look at this cluster, and carry out its steps here."""
 
-        def on_hosts(_: Context, wave: Sequence[Step], __: object, applied: Applied) -> None:
+        def on_hosts(_: ApplyContext, wave: Sequence[Step], __: object, applied: Applied) -> None:
             stopped = [step.host for step in wave if step.action in STOPPING and self.nodes[step.host].up]
             assert len(stopped) <= 1, f"{stopped} are stopped together"  # a wave is carried out side by side
             applied.steps += [step_report(step, status=self.strike(step)) for step in wave]
 
-        def on_controller(_: Context, step: Step, __: ClusterObservation, applied: Applied) -> None:
+        def on_controller(_: ApplyContext, step: Step, __: ClusterObservation, applied: Applied) -> None:
             self.part()
             self.carry_out_step(step)
             applied.steps.append(step_report(step, status=StepStatus.DONE))
 
         with (
             patch.object(gate, "observe_for_gate", lambda *_, **__: self.observe()),
-            patch.object(waves, "on_hosts", on_hosts),
-            patch.object(gate, "on_hosts", on_hosts),
-            patch.object(waves, "on_controller", on_controller),
+            patch.object(waves, "run_host_steps", on_hosts),
+            patch.object(gate, "run_host_steps", on_hosts),
+            patch.object(waves, "run_controller_step", on_controller),
         ):
             yield
 

@@ -18,7 +18,7 @@ from nornir_etcd.ssh.known_hosts import (
     add_host_keys,
     compare_host_keys,
     damaged_lines,
-    entries_of,
+    entries_for_host,
     parse_known_hosts,
     read_known_hosts,
 )
@@ -148,7 +148,7 @@ def test_a_line_is_for_the_hosts_for_which_ssh_uses_it(names: str, marker: str, 
     for name in ("db.example.com", "[db.example.com]:2222", "web", "example.com"):
         argv = ["ssh-keygen", "-F", name, "-f", str(tmp_path / "known_hosts")]
         done = subprocess.run(argv, check=False, capture_output=True, timeout=20)  # noqa: S603 - ssh-keygen
-        assert entries_of(text, name) == ([entry] if done.returncode == 0 else []), name
+        assert entries_for_host(text, name) == ([entry] if done.returncode == 0 else []), name
 
 
 def test_a_host_is_not_compared_with_the_plain_names_of_others(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -157,9 +157,9 @@ def test_a_host_is_not_compared_with_the_plain_names_of_others(monkeypatch: pyte
     names = ["node-*", *(f"node-{number}" for number in range(1000)), hashed, "Node-7,node-7"]
     text = "".join(f"{name} {ED} {REAL}\n" for name in names)
     compared = []
-    is_of = KnownHost.is_of
-    monkeypatch.setattr(KnownHost, "is_of", lambda entry, name: compared.append(entry) or is_of(entry, name))
-    assert [entry.name for entry in entries_of(text, "node-7")] == ["node-*", "node-7", hashed, "Node-7,node-7"]
+    matches_host = KnownHost.matches_host
+    monkeypatch.setattr(KnownHost, "matches_host", lambda entry, name: compared.append(entry) or matches_host(entry, name))
+    assert [entry.name for entry in entries_for_host(text, "node-7")] == ["node-*", "node-7", hashed, "Node-7,node-7"]
     assert len(compared) == 4
 
 

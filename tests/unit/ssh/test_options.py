@@ -10,8 +10,8 @@ import pytest
 from nornir.core.inventory import ConnectionOptions, Defaults, Group, Host, ParentGroups
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.ssh.known_hosts import OWN, HostKeyCheck
-from nornir_etcd.ssh.options import check_options, host_key_check_of, merged_options, resolve_options
+from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS, HostKeyCheck
+from nornir_etcd.ssh.options import build_host_key_check, check_options, merged_options, resolve_options
 from tests.mentions import Mentions
 
 
@@ -125,10 +125,10 @@ def test_plain_options_have_no_problems(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("extras", [{}, {"ssh_strict": None}, {"ssh_strict": True}, {"ssh_strict": 0}])
 def test_host_keys_are_checked_unless_switched_off_explicitly(extras: dict[str, Any]) -> None:
-    assert host_key_check_of(extras) == HostKeyCheck(OWN.expanduser(), is_strict=True)
-    assert host_key_check_of({"ssh_strict": False}) == HostKeyCheck(None, is_strict=False)
+    assert build_host_key_check(extras) == HostKeyCheck(USER_KNOWN_HOSTS.expanduser(), is_strict=True)
+    assert build_host_key_check({"ssh_strict": False}) == HostKeyCheck(None, is_strict=False)
 
 
 def test_a_known_hosts_file_of_its_own_is_the_only_one_read() -> None:
     expected = HostKeyCheck(Path("/etc/known"), is_strict=True, adds_keys=True)
-    assert host_key_check_of({"alt_key_file": "/etc/known"}) == expected
+    assert build_host_key_check({"alt_key_file": "/etc/known"}) == expected

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 import nornir_etcd
-from nornir_etcd.ssh.result import Completed, script_error
+from nornir_etcd.ssh.result import CompletedScript, script_error
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -48,5 +48,5 @@ def test_every_purpose_begins_with_a_verb() -> None:
 
 
 def test_a_failed_script_is_one_sentence() -> None:
-    error = script_error(Completed(5, b"", b"no runtime\n", 0.1), "node-1", "list the images")
+    error = script_error(CompletedScript(5, b"", b"no runtime\n", 0.1), "node-1", "list the images")
     assert str(error) == Mentions("node-1:", "list the images", "status 5", "no runtime", lines=1)

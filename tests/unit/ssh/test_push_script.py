@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd.ssh.push import Item, MakeDirectory, MakeLink, SwitchDirectory, WriteFile, build_script
+from nornir_etcd.ssh.push import MakeDirectory, MakeLink, PushItem, SwitchDirectory, WriteFile, build_script
 from nornir_etcd.ssh.run import _build_stdin
 from tests.mentions import Mentions
 from tests.unit.folders import everything, mode
@@ -55,7 +55,7 @@ def shell(request: pytest.FixtureRequest, tmp_path: Path) -> Shell:
         command = [str(shutil.which("busybox")), "sh", "-c"]
 
     def run(
-        items: Sequence[Item] | tuple[str, bytes], token: str = TOKEN, cut: int = 0
+        items: Sequence[PushItem] | tuple[str, bytes], token: str = TOKEN, cut: int = 0
     ) -> subprocess.CompletedProcess[bytes]:
         stream = _build_stdin(*(items if isinstance(items, tuple) else build_script(items, token)))
         stream = stream[: len(stream) - cut]
@@ -71,7 +71,7 @@ def shell(request: pytest.FixtureRequest, tmp_path: Path) -> Shell:
     return run
 
 
-def layout(root: Path, key: bytes = KEY) -> list[Item]:
+def layout(root: Path, key: bytes = KEY) -> list[PushItem]:
     """What a deploy pushes to a node."""
     return [
         MakeDirectory(f"{root}/kube/pki dir/etcd", 0o700),

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.ssh.obstacles import remedy_for
+from nornir_etcd.ssh.obstacles import write_failure_remedy
 from nornir_etcd.ssh.push import RewriteFile, RunScript, build_script
 from nornir_etcd.ssh.run import _build_stdin
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
@@ -22,7 +22,7 @@ from tests.unit.ssh.tokens import LATER, TOKEN
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nornir_etcd.ssh.push import Item
+    from nornir_etcd.ssh.push import PushItem
 
 
 def sh(script: str, payload: bytes = b"", *before: str) -> subprocess.CompletedProcess[bytes]:
@@ -34,7 +34,7 @@ def sh(script: str, payload: bytes = b"", *before: str) -> subprocess.CompletedP
     return done
 
 
-def push(*items: Item, token: str = TOKEN) -> str:
+def push(*items: PushItem, token: str = TOKEN) -> str:
     """Return what a push has printed as its error."""
     done = sh(*build_script(items, token))
     assert bool(done.returncode) == bool(done.stderr), done.stderr
@@ -106,7 +106,7 @@ def test_a_manifest_is_never_staged_in_the_kubelets_folder(tmp_path: Path, elsew
     assert not push(look, RewriteFile(path, b"new", 0o600, watched=str(watched), staging=str(tmp_path)))
     assert (tmp_path / "listed").read_text() == "etcd.yaml\n"
     apart = RewriteFile(path, b"newer", 0o600, watched=str(watched), staging=str(elsewhere))
-    asked = sh(f"{load_scripts('ssh/obstacles.sh')}\n{apart.question}").stdout.decode()
+    asked = sh(f"{load_scripts('ssh/obstacles.sh')}\n{apart.check_command}").stdout.decode()
     assert "is on another file system" in asked
     assert asked in push(apart)
     assert everything(watched) == {"etcd.yaml": (0o600, b"new")}
@@ -137,7 +137,7 @@ def test_an_obstacle_is_found_beforehand_and_fails_a_push_before_its_first_renam
     second = RewriteFile(f"{small}/env", b"new", 0o644)
     script, payload = build_script([first, second], TOKEN)
     mount = f"{shell_call('mount', '-t', 'tmpfs', '-o', 'size=64k', 'small', str(small))} && cd {quote(str(small))}"
-    questions = f"{load_scripts('ssh/obstacles.sh')}\n{first.question}\n{second.question}"
+    questions = f"{load_scripts('ssh/obstacles.sh')}\n{first.check_command}\n{second.check_command}"
     prepare = f"{mount} || exit 9\necho old >env\n{trouble} || [ -f filler ] || exit 8"
     done = sh(f"{prepare}\n{questions}\n{script}", payload, "unshare", "--mount")
     if done.returncode == 8 and "chattr" in trouble:
@@ -146,7 +146,7 @@ def test_an_obstacle_is_found_beforehand_and_fails_a_push_before_its_first_renam
     assert answer.startswith(f"{second.path}: ")
     assert cause in answer
     assert cause in done.stderr.decode()
-    assert remedy in remedy_for(answer)
+    assert remedy in write_failure_remedy(answer)
     assert everything(tmp_path) == {"first": (0o644, b"old"), "small": small.stat().st_mode & 0o7777}
 
 

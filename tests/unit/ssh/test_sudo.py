@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from nornir_etcd.exceptions import AuthenticationFailed, CommandFailed, RemoteError
-from nornir_etcd.ssh.sudo import AS_LOGIN, Launcher, by_sudo, explain_sudo_refusal, read_probe
+from nornir_etcd.ssh.sudo import LOGIN_USER_LAUNCHER, Launcher, explain_sudo_refusal, read_probe, sudo_launcher
 from tests.mentions import Mentions
 
 PASSWORD = "PASS-NOT-SHOWN"  # noqa: S105 - the point of the test
@@ -15,26 +15,26 @@ TOKEN = "0123456789abcdef"  # noqa: S105 - a mark in a stream
 
 
 def test_a_password_is_neither_in_the_command_line_nor_in_the_repr() -> None:
-    launcher = by_sudo(PASSWORD, TOKEN)
+    launcher = sudo_launcher(PASSWORD, TOKEN)
     assert PASSWORD not in launcher.command + repr(launcher)
     assert launcher.lead == f"{PASSWORD}\n{TOKEN}\n".encode()
 
 
 def test_without_a_password_nothing_goes_before_the_script() -> None:
-    assert by_sudo(None, TOKEN).lead == b""
-    assert by_sudo(None, TOKEN).command == f"sudo -n {AS_LOGIN.command}"
+    assert sudo_launcher(None, TOKEN).lead == b""
+    assert sudo_launcher(None, TOKEN).command == f"sudo -n {LOGIN_USER_LAUNCHER.command}"
 
 
 @pytest.mark.parametrize("password", ["two\nlines", "two\rlines", "nul\0"])
 def test_a_password_of_several_lines_is_refused_without_showing_it(password: str) -> None:
     with pytest.raises(ValueError, match="a single line") as caught:
-        by_sudo(password, TOKEN)
+        sudo_launcher(password, TOKEN)
     assert password not in str(caught.value)
 
 
 def piped(stdin: bytes, shell: str = "sh") -> subprocess.CompletedProcess[bytes]:
     """What sudo's shell does with its stdin."""
-    command = by_sudo(PASSWORD, TOKEN).command.removeprefix("sudo -k -S -p '' ")
+    command = sudo_launcher(PASSWORD, TOKEN).command.removeprefix("sudo -k -S -p '' ")
     return subprocess.run(  # noqa: S603 - the shell under test
         [shell, "-c", command], input=stdin, capture_output=True, timeout=20, check=False
     )
@@ -57,7 +57,9 @@ def test_a_stream_that_is_cut_runs_nothing(stdin: bytes) -> None:
     assert done.stdout == done.stderr == b""
 
 
-@pytest.mark.parametrize(("answer", "found"), [(b"root\n", AS_LOGIN), (b"free\n", by_sudo(None, TOKEN))])
+@pytest.mark.parametrize(
+    ("answer", "found"), [(b"root\n", LOGIN_USER_LAUNCHER), (b"free\n", sudo_launcher(None, TOKEN))]
+)
 def test_a_launcher_without_a_password_is_found(answer: bytes, found: Launcher) -> None:
     assert read_probe("eve", answer, PASSWORD, None) == found
 

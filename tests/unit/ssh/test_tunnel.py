@@ -15,7 +15,7 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.ssh.transport import ChannelRefused
-from nornir_etcd.ssh.tunnel import ForwardedConnection, Tunnel, _channel_error, open_tunnel, opened_tunnel
+from nornir_etcd.ssh.tunnel import ForwardedConnection, Tunnel, _channel_error, existing_tunnel, open_tunnel
 from tests.mentions import Mentions
 from tests.unit.program import run
 
@@ -39,17 +39,17 @@ def test_what_else_keeps_a_channel_from_opening_proves_nothing_about_the_port(co
 
 def test_a_host_has_one_tunnel_that_is_closed_with_its_connections() -> None:
     host = Host("node-1")
-    assert opened_tunnel(host) is None
+    assert existing_tunnel(host) is None
     tunnel = open_tunnel(host, Config())
     assert open_tunnel(host, Config()) is tunnel
-    assert opened_tunnel(host) is tunnel
+    assert existing_tunnel(host) is tunnel
     host.close_connections()
-    assert opened_tunnel(host) is None
+    assert existing_tunnel(host) is None
 
 
 def test_a_tunnel_that_was_never_used_has_no_trouble_and_closes_twice() -> None:
     tunnel = Tunnel(Host("node-1"), Config())
-    assert tunnel.trouble() is None
+    assert tunnel.last_error() is None
     tunnel.close()
     tunnel.close()
 

@@ -19,33 +19,38 @@ from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
-from nornir_etcd.apply.undelete.search.clock import Clock
-from nornir_etcd.apply.undelete.search.listing import MOST_LISTED, Listing, Missing, missing_objects
-from nornir_etcd.apply.undelete.search.one_source import Search
-from nornir_etcd.apply.undelete.search.reader import Reader
-from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.apply.undelete.search.clock import RevisionClock
+from nornir_etcd.apply.undelete.search.listing import (
+    MAX_LISTED_OBJECTS,
+    DeletionListing,
+    ListedDeletion,
+    missing_objects,
+)
+from nornir_etcd.apply.undelete.search.one_source import SourceSearch
+from nornir_etcd.apply.undelete.search.reader import ObjectReader
+from nornir_etcd.apply.undelete.search.source import ObjectSource
 from nornir_etcd.apply.undelete.search.timeline import Coverage, Opener
 from nornir_etcd.exceptions import BackupError, StepFailed, argument
-from nornir_etcd.model.objects import ObjectId, Stored
+from nornir_etcd.model.objects import ObjectId, StoredObject
 from nornir_etcd.plan.undelete.accident import (
-    Deleted,
-    Times,
+    DeletedObject,
+    DeletionTimes,
     accident_in,
+    accident_periods,
     needs_older_source,
-    periods_of,
     significant_deletions,
 )
 from nornir_etcd.plan.undelete.differences import differences
 from nornir_etcd.plan.undelete.item import CLAIMS, VOLUMES
-from nornir_etcd.plan.undelete.request import Request, Selection, selection_for
+from nornir_etcd.plan.undelete.request import ResolvedTarget, UndeleteRequest, resolve_target
 
-MOST_BACKUPS = 10
+MAX_BACKUPS = 10
 """The number of backups that are searched at most. Each is fetched and unpacked, even for a mistyped name."""
-MOST_NEARBY = 500
+MAX_NEARBY_DELETIONS = 500
 """The maximum number of other deletions from the same time that a report lists, cluster-scoped objects first."""
 
 
-class Findings(NamedTuple):
+class SearchResult(NamedTuple):
     """The result of a search for deleted objects.
 
     Attributes:
@@ -55,15 +60,15 @@ class Findings(NamedTuple):
         notes: remarks about the search for the operator.
     """
 
-    objects: dict[ObjectId, Deleted]
-    nearby: list[Missing]
-    replaced: list[tuple[Deleted, tuple[str, ...]]]
+    objects: dict[ObjectId, DeletedObject]
+    nearby: list[ListedDeletion]
+    replaced: list[tuple[DeletedObject, tuple[str, ...]]]
     notes: list[str]
 
 
 def find_objects(
-    cluster: Source, reader: Reader, request: Request, openers: Callable[[], Sequence[Opener]]
-) -> Findings:
+    cluster: ObjectSource, reader: ObjectReader, request: UndeleteRequest, openers: Callable[[], Sequence[Opener]]
+) -> SearchResult:
     """Return the objects for a request, with the namespaces, definitions and retained volumes that they need.
 
     Args:
@@ -97,29 +102,29 @@ def find_objects(
 class _Finder:
     """A search in progress, which collects the targets' deletions from one source after another, the newest first."""
 
-    def __init__(self, cluster: Source, reader: Reader, request: Request) -> None:
+    def __init__(self, cluster: ObjectSource, reader: ObjectReader, request: UndeleteRequest) -> None:
         self.notes: list[str] = []
         self._cluster = cluster
         self._reader = reader
         self._request = request
         self._coverage = Coverage(cluster)
-        selections = (selection_for(target, request.namespace, reader.catalogue) for target in request.targets)
-        self._deletions: dict[Selection, list[Deleted]] = {selection: [] for selection in selections}
+        selections = (resolve_target(target, request.namespace, reader.catalogue) for target in request.targets)
+        self._deletions: dict[ResolvedTarget, list[DeletedObject]] = {selection: [] for selection in selections}
         self._pending = list(self._deletions)
-        self._accidents: dict[Selection, dict[ObjectId, Deleted]] = {}
-        self._needed: dict[ObjectId, Deleted] = {}
-        self._replaced: list[tuple[Deleted, tuple[str, ...]]] = []
-        self._missing = Listing(reader.check)
+        self._accidents: dict[ResolvedTarget, dict[ObjectId, DeletedObject]] = {}
+        self._needed: dict[ObjectId, DeletedObject] = {}
+        self._replaced: list[tuple[DeletedObject, tuple[str, ...]]] = []
+        self._missing = DeletionListing(reader.check)
 
     @property
     def is_complete(self) -> bool:
         """Whether no further source is needed."""
         return not self._pending and not self._lacking_containers()
 
-    def search(self, source: Source) -> None:
+    def search(self, source: ObjectSource) -> None:
         """Search the next older source for the pending targets, the objects that they need, and nearby deletions."""
-        timeline = self._coverage.extend(source, Clock(source, partial(self._reader.outline, source)))
-        search = Search(timeline, self._reader, self._request.at)
+        timeline = self._coverage.extend(source, RevisionClock(source, partial(self._reader.outline, source)))
+        search = SourceSearch(timeline, self._reader, self._request.at)
         for selection in list(self._pending):
             deletions = self._deletions[selection]
             target_states = (deleted for deleted in deletions if deleted.stored.id == selection.name)
@@ -158,21 +163,23 @@ class _Finder:
                 return StepFailed(problem, remedy=f"`nornir-etcd undelete` lists what was deleted; {older}")
         return None
 
-    def findings(self) -> Findings:
+    def findings(self) -> SearchResult:
         """Return the combined result of all sources that were searched."""
         objects = self._objects()
         for selection in self._accidents:
             if not selection.is_container:
-                objects.setdefault(selection.name, Deleted(Stored(selection.name, "", exists=True)))
+                objects.setdefault(selection.name, DeletedObject(StoredObject(selection.name, "", exists=True)))
         notes = [f"searched {self._coverage}", *self.notes]
         if self._missing.is_truncated:
-            notes.append(f"the cluster lacks more than {MOST_LISTED:,} objects, so not every other deletion is named")
-        periods = periods_of(objects.values())
+            notes.append(
+                f"the cluster lacks more than {MAX_LISTED_OBJECTS:,} objects, so not every other deletion is named"
+            )
+        periods = accident_periods(objects.values())
         nearby = [missing for missing in self._missing.still_missing if missing.times.overlaps(periods)]
         replaced = [(deleted, paths) for deleted, paths in self._replaced if deleted.stored.id not in objects]
-        return Findings(objects, nearby, replaced, notes)
+        return SearchResult(objects, nearby, replaced, notes)
 
-    def _is_found(self, selection: Selection) -> bool:
+    def _is_found(self, selection: ResolvedTarget) -> bool:
         """Whether the sources show a target's deletion, or show that there is nothing to restore.
 
         Finding no deletion is not enough: an existing namespace may have lost objects before the oldest source begins.
@@ -185,7 +192,7 @@ class _Finder:
         is_history_whole = self._cluster.oldest == 1 and self._request.source is None
         return is_history_whole or not selection.is_container
 
-    def _state_before_edit(self, search: Search, selection: Selection) -> Deleted | None:
+    def _state_before_edit(self, search: SourceSearch, selection: ResolvedTarget) -> DeletedObject | None:
         """Return the earlier content of a target that was edited rather than deleted; otherwise None.
 
         This only applies if the operator writes files, and has chosen a time or a backup.
@@ -198,42 +205,42 @@ class _Finder:
         for state in search.last_states([selection.name], also_living=True):
             if state.created == present.created and not state.is_late and self._differences(state):
                 self.notes.append(f"{selection} was not deleted: its file has its content from {state.stored.source}")
-                return Deleted(replace(state.stored, is_named=True), times=Times(state.times.content_at))
+                return DeletedObject(replace(state.stored, is_named=True), times=DeletionTimes(state.times.content_at))
         return None
 
-    def _recreated_nearby(self, source: Source) -> list[ObjectId]:
+    def _recreated_nearby(self, source: ObjectSource) -> list[ObjectId]:
         """Return the unrequested objects of a source that were deleted at about the same time, and recreated since."""
         objects = self._objects()
-        periods = periods_of(objects.values())
+        periods = accident_periods(objects.values())
         existing = (missing for missing in self._missing.objects.values() if missing.exists)
         nearby = (
             missing.name for missing in existing if missing.source == source.name and missing.times.overlaps(periods)
         )
         start = min((deleted.revision for deleted in significant_deletions(objects.values())), default=0)
         unrequested = ((name, self._cluster.version(name)) for name in nearby if name not in objects)
-        return [name for name, present in unrequested if present and present.created > start][:MOST_NEARBY]
+        return [name for name, present in unrequested if present and present.created > start][:MAX_NEARBY_DELETIONS]
 
-    def _differences(self, deleted: Deleted) -> tuple[str, ...]:
+    def _differences(self, deleted: DeletedObject) -> tuple[str, ...]:
         """Return the fields in which a deleted object differs from its replacement; none if either is unreadable."""
         former = deleted.stored
         (present,) = self._reader.objects(self._cluster, [(former.id, self._cluster.revision)])
         return differences(former.id, former.body, present.body) if former.body and present.body else ()
 
-    def _target_objects(self, selection: Selection) -> dict[ObjectId, Deleted]:
+    def _target_objects(self, selection: ResolvedTarget) -> dict[ObjectId, DeletedObject]:
         """Return the deleted objects of a target. A target such as `secrets` does not include the namespace itself."""
         accident = dict(self._accidents[selection])
         if selection.resource:
             accident.pop(selection.name, None)
         return accident
 
-    def _objects(self) -> dict[ObjectId, Deleted]:
+    def _objects(self) -> dict[ObjectId, DeletedObject]:
         """Return the objects of all targets. Among duplicates, an unskipped one wins, then an explicitly named one."""
         deletions = [deleted for selection in self._accidents for deleted in self._target_objects(selection).values()]
         deletions = [*self._needed.values(), *deletions]
         deletions.sort(key=lambda deleted: (not deleted.stored.skipped, deleted.stored.is_named))
         return {deleted.stored.id: deleted for deleted in deletions}
 
-    def _objects_to_restore(self) -> list[Stored]:
+    def _objects_to_restore(self) -> list[StoredObject]:
         objects = (deleted.stored for deleted in self._objects().values())
         return [stored for stored in objects if stored.body and not stored.skipped and not stored.exists]
 
@@ -251,16 +258,16 @@ class _Finder:
         return sorted(name for name in names - wanted if self._cluster.version(name) is None)
 
 
-def _shows_deletion(deletions: Iterable[Deleted]) -> bool:
+def _shows_deletion(deletions: Iterable[DeletedObject]) -> bool:
     """Whether more was deleted than the Pods and Jobs that come and go all day."""
     return any(deleted.stored.is_named or not deleted.is_routine for deleted in deletions)
 
 
-def _volumes_of(objects: Iterable[Stored]) -> set[ObjectId]:
+def _volumes_of(objects: Iterable[StoredObject]) -> set[ObjectId]:
     claims = (stored.body.get("spec", {}) for stored in objects if stored.id.resource == CLAIMS)
     return {ObjectId(VOLUMES, "", spec["volumeName"]) for spec in claims if spec.get("volumeName")}
 
 
-def _is_retained(volume: Deleted) -> bool:
+def _is_retained(volume: DeletedObject) -> bool:
     """Whether the deletion of a PersistentVolume has left its storage."""
     return bool(volume.stored.body.get("spec", {}).get("persistentVolumeReclaimPolicy") == "Retain")

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 
 from nornir_etcd.apply.undelete.search.outline import LEASES, Outline, outline_of_value
-from nornir_etcd.apply.undelete.search.source import Source, Version
+from nornir_etcd.apply.undelete.search.source import KeyVersion, ObjectSource
 from nornir_etcd.model.objects import ObjectId
 from nornir_etcd.util.times import YEARS
 
@@ -18,7 +18,7 @@ _MAX_MICROSECONDS = 500_000
 """The limit on the offset that is added to a Lease's time. It is needed because a restore skips a billion revisions."""
 
 
-class Clock:
+class RevisionClock:
     """A converter between the etcd revisions of a source and times, based on the renewals of Leases.
 
     Each revision after a renewal counts as one more microsecond. So a time from a report names exactly one revision.
@@ -28,7 +28,9 @@ class Clock:
         read_outline: reads a stored Lease. The default cannot read an encrypted one.
     """
 
-    def __init__(self, source: Source, read_outline: Callable[[ObjectId, bytes], Outline] = outline_of_value) -> None:
+    def __init__(
+        self, source: ObjectSource, read_outline: Callable[[ObjectId, bytes], Outline] = outline_of_value
+    ) -> None:
         self._source = source
         self._read_outline = read_outline
         self._leases = [name for name in source.names(LEASES, "kube-system") if name.name.startswith(_HOLDERS)]
@@ -52,7 +54,7 @@ class Clock:
         count = bisect_right(revisions, time, key=lambda revision: self.time_of(revision) or time)
         return revisions[count - 1] if count else 0
 
-    def _time_from_lease(self, lease: ObjectId, version: Version, revision: int) -> datetime | None:
+    def _time_from_lease(self, lease: ObjectId, version: KeyVersion, revision: int) -> datetime | None:
         renewed_at = self._read_outline(lease, version.value).renewed_at
         if renewed_at is None or renewed_at.year not in YEARS:
             return None

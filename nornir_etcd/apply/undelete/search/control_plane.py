@@ -10,12 +10,12 @@ from urllib.parse import urlsplit
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
-from nornir_etcd.apply.undelete.api import Server
+from nornir_etcd.apply.undelete.api import ApiServerAccess
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd_client.tls import use_certificate
 from nornir_etcd.exceptions import RemoteError, StepFailed, argument
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import naming_timeout
+from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.util.shell_scripts import load_scripts
 
 DEFAULT_PREFIX = b"/registry/"
@@ -43,7 +43,7 @@ class ControlPlane:
         values = [flag.partition("=")[2] for flag in self.flags if flag.startswith("--etcd-prefix=")]
         return f"/{values[-1].strip('/')}/".replace("//", "/").encode() if values else DEFAULT_PREFIX
 
-    def server(self) -> Server:
+    def server(self) -> ApiServerAccess:
         """Return the server and credentials from the kubeconfig. The client's key is never written to a named file.
 
         Raises:
@@ -61,7 +61,7 @@ class ControlPlane:
             context.load_verify_locations(cadata=b64decode(cluster["certificate-authority-data"]).decode())
             if not user.get("token"):
                 use_certificate(context, *(b64decode(user[f"client-{name}-data"]) for name in ("certificate", "key")))
-            return Server(self.host.name, url.hostname or "", url.port or 443, context, user.get("token", ""))
+            return ApiServerAccess(self.host.name, url.hostname or "", url.port or 443, context, user.get("token", ""))
         except (LookupError, TypeError, ValueError, OSError) as error:
             problem = f"{self.path} lacks a server with its CA, or a client certificate or token"
             raise StepFailed(problem, host=self.host.name, remedy=remedy) from error
@@ -83,7 +83,7 @@ def find_control_plane(hosts: Sequence[Host], config: Config, kubeconfig: str, t
     errors = []
     for host in hosts:
         try:
-            with naming_timeout():
+            with add_timeout_remedy():
                 output = run_script(host, config, script, deadline=timeout, purpose="find the API server").stdout
         except RemoteError as error:
             errors.append(error)

@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.apply.temporary_etcd import on_controller
-from nornir_etcd.apply.temporary_etcd.scratch import Workplace
-from nornir_etcd.apply.undelete.api import READY_PATH, Api, Server
+from nornir_etcd.apply.temporary_etcd.scratch import ScratchDirectory
+from nornir_etcd.apply.undelete.api import READY_PATH, ApiServerAccess, KubernetesClient
 from nornir_etcd.apply.undelete.search.decoding import Decoder
 from nornir_etcd.deployment.runtimes.identity import FIND_APISERVER, LAUNCH, LAUNCHED_ROOT
 from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL, url_host
@@ -26,7 +26,7 @@ from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.objects import Body, ObjectId
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import start_script
-from nornir_etcd.ssh.transfer import FOLDER
+from nornir_etcd.ssh.transfer import UPLOAD_FOLDER
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 START_SECONDS = 120.0
 LIFE_SECONDS = 4 * 3600
 """The time after which a host stops the temporary servers even if SSH hangs. Searching large backups takes minutes."""
-MEMORY = {"etcd": 128 * 1024, "kube-apiserver": 512 * 1024}
+MEMORY_KIB = {"etcd": 128 * 1024, "kube-apiserver": 512 * 1024}
 """The memory that must be available on the host for each temporary server."""
 _WORK = "undelete"
 _MAX_STDERR_BYTES = 4096
@@ -101,7 +101,7 @@ def plain_object(name: ObjectId, value: bytes) -> Body | None:
 
 
 @contextmanager
-def started_decoder(plane: ControlPlane, host: Host, member: MemberState, config: Config) -> Iterator[Decoder]:
+def start_decoder(plane: ControlPlane, host: Host, member: MemberState, config: Config) -> Iterator[Decoder]:
     """Start the temporary etcd and API server, and yield a `Decoder` once they answer.
 
     Args:
@@ -115,33 +115,35 @@ def started_decoder(plane: ControlPlane, host: Host, member: MemberState, config
     """
     address = _LOOPBACK if host is plane.host else member.address
     with ExitStack() as stack:
-        scratch = stack.enter_context(Workplace(0))
-        files = on_controller.one_day_certificates(scratch.folder, address)
+        scratch = stack.enter_context(ScratchDirectory(0))
+        files = on_controller.write_one_day_certificates(scratch.folder, address)
         urls = [f"--{kind}-client-urls=https://{url_host(address)}:@PORT@" for kind in ("listen", "advertise")]
         program = _Program("etcd", member.paths.find_member, [*_ETCD_FLAGS, *urls])
-        etcd_port = stack.enter_context(_serving(host, config, files, program))
+        etcd_port = stack.enter_context(_run_second_process(host, config, files, program))
         flags = [*_APISERVER_FLAGS, f"--etcd-servers=https://{url_host(address)}:{etcd_port}"]
         flags += [flag.replace(_ENCRYPTION, f"{_ENCRYPTION}{LAUNCHED_ROOT}/") for flag in plane.flags]
         program = _Program("kube-apiserver", FIND_APISERVER, flags)
-        port = stack.enter_context(_serving(plane.host, config, files, program))
+        port = stack.enter_context(_run_second_process(plane.host, config, files, program))
         target = stack.enter_context(closing(Tunnel(host, config))).listen(address, etcd_port)
-        etcd = stack.enter_context(on_controller.connected(files, target, timeout=START_SECONDS))
+        etcd = stack.enter_context(on_controller.connect_when_ready(files, target, timeout=START_SECONDS))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(files["cacert"])
         context.load_cert_chain(files["cert"], files["key"])
         tunnel = stack.enter_context(closing(Tunnel(plane.host, config)))
-        api = stack.enter_context(closing(Api(Server(plane.host.name, _LOOPBACK, port, context), tunnel)))
+        api = stack.enter_context(
+            closing(KubernetesClient(ApiServerAccess(plane.host.name, _LOOPBACK, port, context), tunnel))
+        )
         _await_ready(api)
         yield Decoder(api, etcd, plane.prefix)
 
 
 @contextmanager
-def _serving(host: Host, config: Config, files: dict[str, str], program: _Program) -> Iterator[int]:
+def _run_second_process(host: Host, config: Config, files: dict[str, str], program: _Program) -> Iterator[int]:
     """Run a second process of a program on a host, and yield its port."""
     values = {
-        "folder": f"{FOLDER}/decoder-{secrets.token_hex(4)}",
+        "folder": f"{UPLOAD_FOLDER}/decoder-{secrets.token_hex(4)}",
         "seconds": LIFE_SECONDS,
-        "kibibytes": MEMORY[program.name],
+        "kibibytes": MEMORY_KIB[program.name],
         "find": program.find,
     }
     functions = load_scripts("ssh/failing.sh", *LAUNCH, "apply/undelete/search/decoder.sh", work=_WORK, **values)
@@ -162,7 +164,7 @@ def _serving(host: Host, config: Config, files: dict[str, str], program: _Progra
             raise StepFailed(reason.rpartition(f"{_WORK}: ")[2], host=host.name, remedy="run the same command again")
 
 
-def _await_ready(api: Api) -> None:
+def _await_ready(api: KubernetesClient) -> None:
     """Wait until the temporary API server has created its default objects, which could overwrite values to decode."""
     end = time.monotonic() + START_SECONDS
     while not api.get(READY_PATH).is_ok and not api.get(f"{READY_PATH}?{_WITHOUT_KMS}").is_ok:

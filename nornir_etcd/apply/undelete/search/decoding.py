@@ -10,7 +10,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import urlencode
 
-from nornir_etcd.apply.undelete.api import TIMEOUT, Answer, Api
+from nornir_etcd.apply.undelete.api import TIMEOUT_SECONDS, ApiResponse, KubernetesClient
 from nornir_etcd.etcd.encryption import encryption_of
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.model.objects import DEFINITIONS, Body, ObjectId
@@ -23,7 +23,7 @@ _SERVED_SECONDS = 30.0
 """The time to wait until the temporary API server serves a new CRD."""
 
 
-class Unreadable(Exception):
+class UnreadableValue(Exception):
     """A stored value cannot be decoded. The message gives the reason, and never quotes the value."""
 
 
@@ -56,7 +56,7 @@ class _SubstituteCrd(NamedTuple):
         annotations = {"api-approved.kubernetes.io": "unapproved"}  # Groups below k8s.io need it.
         return {"metadata": {"name": resource, "annotations": annotations}, "spec": spec}
 
-    def has_served(self, answer: Answer) -> bool:
+    def has_served(self, answer: ApiResponse) -> bool:
         return answer.body.get("kind") == f"{self.kind}List"
 
 
@@ -66,7 +66,7 @@ class Decoder:
     It is thread-safe, and no result depends on what was read before.
     """
 
-    def __init__(self, api: Api, etcd: MultiEndpointEtcd3Client, prefix: bytes) -> None:
+    def __init__(self, api: KubernetesClient, etcd: MultiEndpointEtcd3Client, prefix: bytes) -> None:
         self.api = api
         self.etcd = etcd
         self.prefix = prefix
@@ -84,9 +84,9 @@ class Decoder:
         request = self._list_custom if name.is_custom else self._list
         answer = request(name, api_version, revision)
         if not answer.is_ok:
-            raise Unreadable(why_unreadable(answer.status, answer.message, encryption_of(value), self.api.host))
+            raise UnreadableValue(why_unreadable(answer.status, answer.message, encryption_of(value), self.api.host))
         if not answer.body.get("items"):
-            raise Unreadable("its name or apiVersion does not match its key in etcd; use another backup")
+            raise UnreadableValue("its name or apiVersion does not match its key in etcd; use another backup")
         kind = answer.body["kind"].removesuffix("List")
         return {"apiVersion": api_version, "kind": kind, **answer.body["items"][0]}
 
@@ -103,12 +103,14 @@ class Decoder:
 
     def _put(self, name: ObjectId, value: bytes) -> int:
         put = {"request_put": {"key": name.key(self.prefix), "value": value}}
-        return int(call_etcd(self.etcd, "KV/Txn", TIMEOUT, success=[put]).header.revision)
+        return int(call_etcd(self.etcd, "KV/Txn", TIMEOUT_SECONDS, success=[put]).header.revision)
 
     def _delete(self, name: ObjectId) -> None:
-        call_etcd(self.etcd, "KV/Txn", TIMEOUT, success=[{"request_delete_range": {"key": name.key(self.prefix)}}])
+        call_etcd(
+            self.etcd, "KV/Txn", TIMEOUT_SECONDS, success=[{"request_delete_range": {"key": name.key(self.prefix)}}]
+        )
 
-    def _list(self, name: ObjectId, api_version: str, revision: int) -> Answer:
+    def _list(self, name: ObjectId, api_version: str, revision: int) -> ApiResponse:
         """Read one object at an exact revision, which only a list can do.
 
         The server's own controllers change or remove some objects at once, such as a definition that is being deleted.
@@ -117,9 +119,9 @@ class Decoder:
         query = urlencode({"fieldSelector": selector, "resourceVersion": revision, "resourceVersionMatch": "Exact"})
         return self.api.get(f"{name._replace(name='').url(api_version)}?{query}")
 
-    def _list_custom(self, name: ObjectId, api_version: str, revision: int) -> Answer:
+    def _list_custom(self, name: ObjectId, api_version: str, revision: int) -> ApiResponse:
         group, _, version = api_version.partition("/")
-        end = time.monotonic() + TIMEOUT
+        end = time.monotonic() + TIMEOUT_SECONDS
         while time.monotonic() < end:
             definition = self._serve(name, version)
             answer = self._list(name, f"{group}/{version}", revision)
@@ -157,5 +159,5 @@ class Decoder:
                 raise self._not_served_error(name)
             time.sleep(0.05)
 
-    def _not_served_error(self, name: ObjectId) -> Unreadable:
-        return Unreadable(f"the temporary API server on {self.api.host} does not serve {name.resource}")
+    def _not_served_error(self, name: ObjectId) -> UnreadableValue:
+        return UnreadableValue(f"the temporary API server on {self.api.host} does not serve {name.resource}")

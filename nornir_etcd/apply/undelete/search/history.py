@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from typing import TYPE_CHECKING, Any
 
-from nornir_etcd.apply.undelete.search.saved import Teller
-from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.apply.undelete.search.saved import ProgressStarter
+from nornir_etcd.apply.undelete.search.source import ObjectSource
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.snapshot import unpack_snapshot
 from nornir_etcd.backups.stored_values import StoredValues
@@ -43,7 +43,9 @@ class _SnapshotStream:
 
 
 @contextmanager
-def opened_history(client: MultiEndpointEtcd3Client, timeout: float, prefix: bytes, begin: Teller) -> Iterator[Source]:
+def open_history(
+    client: MultiEndpointEtcd3Client, timeout: float, prefix: bytes, begin: ProgressStarter
+) -> Iterator[ObjectSource]:
     """Download a member's snapshot into an unnamed temporary file, and yield it as a source to search.
 
     Args:
@@ -63,4 +65,4 @@ def opened_history(client: MultiEndpointEtcd3Client, timeout: float, prefix: byt
             snapshot = stack.enter_context(unpack_snapshot(download, name, list, begin(download.size)))
         with file_errors(snapshot.path):
             values = stack.enter_context(StoredValues(snapshot, begin(snapshot.size)))
-        yield Source(NAME, values, prefix)
+        yield ObjectSource(NAME, values, prefix)

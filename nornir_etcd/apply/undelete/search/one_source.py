@@ -10,16 +10,16 @@ from typing import NamedTuple
 
 from nornir_etcd.apply.undelete.search.listing import missing_objects
 from nornir_etcd.apply.undelete.search.outline import Outline, is_routine
-from nornir_etcd.apply.undelete.search.reader import Reader
+from nornir_etcd.apply.undelete.search.reader import ObjectReader
 from nornir_etcd.apply.undelete.search.source import Lifetime
 from nornir_etcd.apply.undelete.search.timeline import Timeline
 from nornir_etcd.etcd.encryption import ENCRYPTED
 from nornir_etcd.exceptions import StepFailed, argument
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, ObjectId
-from nornir_etcd.plan.undelete.accident import BEFORE_CONTAINER, GRANTS, Deleted, command_start
-from nornir_etcd.plan.undelete.request import Selection
+from nornir_etcd.plan.undelete.accident import BEFORE_CONTAINER, ROLE_BINDING_RESOURCES, DeletedObject, command_start
+from nornir_etcd.plan.undelete.request import ResolvedTarget
 
-MOST_OBJECTS = 50_000
+MAX_OBJECTS = 50_000
 """The maximum number of objects that a search accepts in one namespace or of one CRD."""
 _BATCH_OBJECTS = 256
 """The number of objects that are decrypted together."""
@@ -45,7 +45,7 @@ class _RestorePoint(NamedTuple):
         return is_routine(self.lifetime.name, self.outline)
 
 
-class Search:
+class SourceSearch:
     """A search for deleted objects in one source: etcd's history, a backup or a file.
 
     Args:
@@ -57,7 +57,7 @@ class Search:
         StepFailed: the source shows no times, but `at` needs them.
     """
 
-    def __init__(self, timeline: Timeline, reader: Reader, at: datetime | None) -> None:
+    def __init__(self, timeline: Timeline, reader: ObjectReader, at: datetime | None) -> None:
         self._timeline = timeline
         self._source = timeline.source
         self._cluster = timeline.cluster
@@ -71,7 +71,7 @@ class Search:
         self._is_late = not until
         self._until = until or self._source.oldest
 
-    def deletions(self, selection: Selection, complete: Collection[int]) -> list[Deleted]:
+    def deletions(self, selection: ResolvedTarget, complete: Collection[int]) -> list[DeletedObject]:
         """Return each deleted state of a target, with the objects that it contained or owned.
 
         Objects that were deleted within a target that still exists are included.
@@ -102,13 +102,13 @@ class Search:
         deletions += [deleted.skip(BEFORE_CONTAINER) for deleted in self._read(earlier, selection)]
         return sorted(deletions, key=lambda deleted: -deleted.created)
 
-    def last_states(self, names: Iterable[ObjectId], *, also_living: bool = False) -> list[Deleted]:
+    def last_states(self, names: Iterable[ObjectId], *, also_living: bool = False) -> list[DeletedObject]:
         """Return the last deleted state of each named object, without the objects that it contained or owned."""
         lifetimes = (lifetime for name in names for lifetime in self._source.lifetimes_of(name))
         states = self._states_before_deletion(lifetimes if also_living else filter(self._timeline.has_ended, lifetimes))
         return self._read(list({state.lifetime.name: state for state in states}.values()), None)
 
-    def _content(self, selection: Selection) -> list[Lifetime]:
+    def _content(self, selection: ResolvedTarget) -> list[Lifetime]:
         """Return the lifetimes of all objects in the selected namespace or of the selected CRD."""
         if selection.name.resource == NAMESPACES:
             return _list_within_limit(self._source.lifetimes(selection.resource, selection.name.name))
@@ -134,8 +134,8 @@ class Search:
         within = (state for state in earlier if container.lifetime.created <= state.intact < container.intact)
         start = command_start(end, filter(None, (other.times.deleted_at for other in missing_objects(self._timeline))))
         states = [state for state in within if (time := time_of(state.intact)) and time >= start]
-        grants = [state for state in states if state.lifetime.name.resource in GRANTS]
-        non_grants = [state for state in states if state.lifetime.name.resource not in GRANTS]
+        grants = [state for state in states if state.lifetime.name.resource in ROLE_BINDING_RESOURCES]
+        non_grants = [state for state in states if state.lifetime.name.resource not in ROLE_BINDING_RESOURCES]
         revisions = sorted(state.intact for state in non_grants if not state.is_routine)
         return non_grants + [grant for grant in grants if revisions and revisions[0] < grant.intact < revisions[-1]]
 
@@ -171,7 +171,9 @@ class Search:
             if not (self._is_late and self._at and outline.created_at and outline.created_at > self._at)
         ]
 
-    def _with_descendants(self, states: list[_RestorePoint], selection: Selection) -> dict[Lifetime, _RestorePoint]:
+    def _with_descendants(
+        self, states: list[_RestorePoint], selection: ResolvedTarget
+    ) -> dict[Lifetime, _RestorePoint]:
         """Return these states and, recursively, those of all objects that Kubernetes has deleted because of them."""
         family: dict[Lifetime, _RestorePoint] = {}
         while states:
@@ -180,10 +182,10 @@ class Search:
             states = list({child.lifetime: child for child in children if child.lifetime not in family}.values())
         return family
 
-    def _children(self, parent: _RestorePoint, selection: Selection) -> list[_RestorePoint]:
+    def _children(self, parent: _RestorePoint, selection: ResolvedTarget) -> list[_RestorePoint]:
         """Return what an object contained or owned when its deletion began."""
         name = parent.lifetime.name
-        scope = selection if name == selection.name else Selection(name)
+        scope = selection if name == selection.name else ResolvedTarget(name)
         children = self._states_at_parent_revision(parent, self._content(scope))
         if not scope.resource:
             owned = self._states_at_parent_revision(parent, self._dependents(parent))
@@ -243,10 +245,10 @@ class Search:
                         owned[owner].append(lifetime)
         return owned
 
-    def _read(self, states: list[_RestorePoint], selection: Selection | None) -> list[Deleted]:
+    def _read(self, states: list[_RestorePoint], selection: ResolvedTarget | None) -> list[DeletedObject]:
         objects = self._reader.objects(self._source, [(state.lifetime.name, state.revision) for state in states])
         return [
-            Deleted(
+            DeletedObject(
                 replace(
                     stored,
                     exists=self._cluster.version(stored.id) is not None,
@@ -266,7 +268,7 @@ class Search:
 
 
 def _list_within_limit(lifetimes: Iterator[Lifetime]) -> list[Lifetime]:
-    first = list(islice(lifetimes, MOST_OBJECTS + 1))
-    if len(first) > MOST_OBJECTS:
-        raise StepFailed(f"there are more than {MOST_OBJECTS:,} objects", remedy="name one resource at a time")
+    first = list(islice(lifetimes, MAX_OBJECTS + 1))
+    if len(first) > MAX_OBJECTS:
+        raise StepFailed(f"there are more than {MAX_OBJECTS:,} objects", remedy="name one resource at a time")
     return first

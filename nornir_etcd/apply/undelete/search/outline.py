@@ -14,9 +14,9 @@ from google.protobuf.json_format import MessageToDict
 from google.protobuf.message import DecodeError
 
 from nornir_etcd.etcd.protobuf import message_class
-from nornir_etcd.model.objects import Body, ObjectId, Stored, metadata, owner_references
-from nornir_etcd.plan.undelete.finished import has_finished, is_run
-from nornir_etcd.util.times import time_in
+from nornir_etcd.model.objects import Body, ObjectId, StoredObject, metadata, owner_references
+from nornir_etcd.plan.undelete.finished import has_finished, runs_once
+from nornir_etcd.util.times import parse_timestamp
 
 LEASES = "leases"
 _PROTO = Path(__file__).with_suffix(".txtpb")
@@ -95,15 +95,17 @@ def outline_of_body(name: ObjectId, body: Body) -> Outline:
         owners = owner_references(body)
         return Outline(
             uid=str(fields.get("uid", "")),
-            created_at=time_in(fields.get("creationTimestamp") or ""),
+            created_at=parse_timestamp(fields.get("creationTimestamp") or ""),
             is_terminating=bool(fields.get("deletionTimestamp")),
             labels={key: value for key, value in (fields.get("labels") or {}).items() if key in _LABELS},
             owners=tuple(str(owner.get("uid")) for owner in owners),
             controller=next((str(owner.get("kind")) for owner in owners if owner.get("controller")), ""),
             managers=tuple(str(entry.get("manager")) for entry in fields.get("managedFields") or ()),
-            is_run=is_run(Stored(name, "", body)),
-            has_finished=has_finished(Stored(name, "", body)),
-            renewed_at=time_in(body.get("spec", {}).get("renewTime") or "") if name.resource == LEASES else None,
+            is_run=runs_once(StoredObject(name, "", body)),
+            has_finished=has_finished(StoredObject(name, "", body)),
+            renewed_at=parse_timestamp(body.get("spec", {}).get("renewTime") or "")
+            if name.resource == LEASES
+            else None,
         )
     return Outline()
 
@@ -120,7 +122,7 @@ def _outline_of_protobuf(name: ObjectId, raw: bytes) -> Outline:
         controller=next((owner.kind for owner in fields.ownerReferences if owner.controller), ""),
         managers=tuple(entry.manager for entry in fields.managedFields),
         is_run=name.resource in _ONE_OFF_KINDS,
-        has_finished=has_finished(Stored(name, "", run)),
+        has_finished=has_finished(StoredObject(name, "", run)),
         renewed_at=_time(_parse("Lease", raw).spec.renewTime) if name.resource == LEASES else None,
     )
 

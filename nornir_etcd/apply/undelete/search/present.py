@@ -4,27 +4,37 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from http import HTTPStatus
 
-from nornir_etcd.apply.undelete.api import METADATA, Api
-from nornir_etcd.apply.undelete.search.reader import each
-from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, Stored, metadata
-from nornir_etcd.plan.undelete.admission import Webhook, conversion_service, required_webhooks, with_warnings
+from nornir_etcd.apply.undelete.api import ACCEPT_METADATA, KubernetesClient
+from nornir_etcd.apply.undelete.search.reader import map_in_threads
+from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, StoredObject, metadata
+from nornir_etcd.plan.undelete.admission import Webhook, conversion_service, required_webhooks, with_webhook_warnings
 from nornir_etcd.plan.undelete.choice import choose
 from nornir_etcd.plan.undelete.existing import is_incomplete
-from nornir_etcd.plan.undelete.helm import releases_of, with_releases
-from nornir_etcd.plan.undelete.item import CLAIMS, DATA, REVISIONS, WEBHOOKS, Item, Present, field_at
+from nornir_etcd.plan.undelete.helm import helm_releases, with_helm_remedies
+from nornir_etcd.plan.undelete.item import (
+    CLAIMS,
+    DATA_RESOURCES,
+    REVISIONS,
+    WEBHOOKS,
+    LiveObjects,
+    UndeleteItem,
+    field_at,
+)
 from nornir_etcd.plan.undelete.node_ports import node_ports, with_free_ports
 from nornir_etcd.plan.undelete.owners import owners_of
 from nornir_etcd.plan.undelete.rollouts import rollout_parts
 from nornir_etcd.plan.undelete.versions import definition_of, served_version
 from nornir_etcd.plan.undelete.volumes import volume_of
 
-_EARLY_RESOURCES = dict.fromkeys((*DATA, "pods"), "v1") | dict.fromkeys((*REVISIONS, "statefulsets"), "apps/v1")
+_EARLY_RESOURCES = dict.fromkeys((*DATA_RESOURCES, "pods"), "v1") | dict.fromkeys(
+    (*REVISIONS, "statefulsets"), "apps/v1"
+)
 """The resources whose objects may be created before their owners, each with its apiVersion."""
 
 
 def read_items(
-    api: Api, catalogue: Catalogue, objects: Sequence[Stored], *, creates: bool
-) -> tuple[list[Item], Present]:
+    api: KubernetesClient, catalogue: Catalogue, objects: Sequence[StoredObject], *, creates: bool
+) -> tuple[list[UndeleteItem], LiveObjects]:
     """Read the related objects from the cluster, and return the decision for each object along with what was read."""
     by_id = {stored.id: stored for stored in objects}
     if creates:
@@ -36,25 +46,25 @@ def read_items(
     items = choose(by_id.values(), present, creates=creates)
     if creates:
         items = _check_obstacles(api, items, present)
-    releases = releases_of(by_id[item.id].body for item in items if item.state in {"planned", "exists"})
+    releases = helm_releases(by_id[item.id].body for item in items if item.state in {"planned", "exists"})
     secrets: dict[ObjectId, Body] = {}
     for namespace in {namespace for namespace, _ in releases}:
         secrets |= _list_metadata(api, ObjectId("secrets", namespace, ""), "?labelSelector=owner%3Dhelm")
-    return with_releases(items, releases, secrets), present
+    return with_helm_remedies(items, releases, secrets), present
 
 
-def living(api: Api, catalogue: Catalogue, names: Iterable[ObjectId]) -> dict[ObjectId, Body]:
+def read_existing(api: KubernetesClient, catalogue: Catalogue, names: Iterable[ObjectId]) -> dict[ObjectId, Body]:
     """Read the named objects from the API server, and return those that exist, even if they are terminating."""
     urls = {name: name.url(resource.api_version) for name in names if (resource := catalogue.by_name(name.resource))}
-    return {name: body for name, body in zip(urls, each(api.find, urls.values()), strict=True) if body}
+    return {name: body for name, body in zip(urls, map_in_threads(api.find, urls.values()), strict=True) if body}
 
 
-def read_services(api: Api) -> list[Body]:
+def read_services(api: KubernetesClient) -> list[Body]:
     """Return the Services of all namespaces; none if they cannot be listed."""
     return api.get("/api/v1/services").body.get("items") or []
 
 
-def read_webhooks(api: Api) -> list[Webhook]:
+def read_webhooks(api: KubernetesClient) -> list[Webhook]:
     """Read the admission webhooks that block requests if they do not answer (failurePolicy is not Ignore)."""
     configurations = {
         ObjectId(resource, "", metadata(body)["name"]): body
@@ -64,30 +74,32 @@ def read_webhooks(api: Api) -> list[Webhook]:
     return list(required_webhooks(configurations))
 
 
-def _list_metadata(api: Api, collection: ObjectId, query: str = "") -> dict[ObjectId, Body]:
+def _list_metadata(api: KubernetesClient, collection: ObjectId, query: str = "") -> dict[ObjectId, Body]:
     """List the metadata of a collection's objects; empty if the request fails, as it does for one unreadable object."""
-    answer = api.get(collection.url(_EARLY_RESOURCES[collection.resource]) + query, METADATA)
+    answer = api.get(collection.url(_EARLY_RESOURCES[collection.resource]) + query, ACCEPT_METADATA)
     return {collection._replace(name=metadata(body)["name"]): body for body in answer.body.get("items") or ()}
 
 
-def _find_incomplete(api: Api, catalogue: Catalogue, wanted: Collection[ObjectId]) -> dict[ObjectId, Stored]:
+def _find_incomplete(
+    api: KubernetesClient, catalogue: Catalogue, wanted: Collection[ObjectId]
+) -> dict[ObjectId, StoredObject]:
     """Find the incomplete objects that an interrupted run has created before an owner that is in `wanted`."""
     namespaces = {name.namespace for name in wanted} - {""}
     collections = [ObjectId(resource, namespace, "") for namespace in namespaces for resource in _EARLY_RESOURCES]
     return {
-        name: Stored(name, "an earlier run", exists=True)
-        for bodies in each(lambda collection: _list_metadata(api, collection), collections)
+        name: StoredObject(name, "an earlier run", exists=True)
+        for bodies in map_in_threads(lambda collection: _list_metadata(api, collection), collections)
         for name, body in bodies.items()
         if is_incomplete(body) and any(owner in wanted for owner, _ in owners_of(body, name.namespace, catalogue))
     }
 
 
-def _read_present(api: Api, catalogue: Catalogue, objects: Sequence[Stored]) -> Present:
+def _read_present(api: KubernetesClient, catalogue: Catalogue, objects: Sequence[StoredObject]) -> LiveObjects:
     previous_bodies = {stored.id: stored.body for stored in objects if stored.body}
     full_catalogue = catalogue.with_definitions(
         body for name, body in previous_bodies.items() if name.resource == DEFINITIONS
     )
-    bodies = living(api, catalogue, {definition_of(stored.id) for stored in objects if stored.id.is_custom})
+    bodies = read_existing(api, catalogue, {definition_of(stored.id) for stored in objects if stored.id.is_custom})
 
     def urls(names: Iterable[ObjectId]) -> dict[ObjectId, str]:
         versions = {name: _version_to_read(name, previous_bodies.get(name, {}), bodies, catalogue) for name in names}
@@ -95,7 +107,7 @@ def _read_present(api: Api, catalogue: Catalogue, objects: Sequence[Stored]) -> 
 
     existing = {stored.id for stored in objects if stored.exists}
     paths = urls(existing)
-    answers = dict(zip(paths, each(api.get, paths.values()), strict=True))
+    answers = dict(zip(paths, map_in_threads(api.get, paths.values()), strict=True))
     bodies |= {name: answer.body for name, answer in answers.items() if answer.is_ok}
     gone = {name for name, answer in answers.items() if answer.status == HTTPStatus.NOT_FOUND}
     unread = frozenset(existing - gone - bodies.keys())
@@ -104,12 +116,14 @@ def _read_present(api: Api, catalogue: Catalogue, objects: Sequence[Stored]) -> 
     related = {volume for name, body in states if (volume := volume_of(name, body))}
     related |= {ObjectId(NAMESPACES, "", name.namespace) for name in previous_bodies if name.namespace}
     related |= {part for stored in objects for part in rollout_parts(stored)}
-    bodies |= living(api, catalogue, {definition_of(owner) for owner in owners if owner.is_custom} - bodies.keys())
+    bodies |= read_existing(
+        api, catalogue, {definition_of(owner) for owner in owners if owner.is_custom} - bodies.keys()
+    )
     paths = urls(owners | related)
-    bodies |= {name: body for name, body in zip(paths, each(api.find, paths.values()), strict=True) if body}
+    bodies |= {name: body for name, body in zip(paths, map_in_threads(api.find, paths.values()), strict=True) if body}
     terminating = {name for name, body in bodies.items() if metadata(body).get("deletionTimestamp")}
     uids = {name: metadata(bodies[name])["uid"] for name in (owners & bodies.keys()) - terminating}
-    return Present(
+    return LiveObjects(
         full_catalogue,
         uids,
         bodies,
@@ -126,7 +140,7 @@ def _version_to_read(name: ObjectId, previous: Body, definitions: Mapping[Object
     return resource.api_version if resource else ""
 
 
-def _read_claim_users(api: Api, claims: Collection[ObjectId]) -> dict[ObjectId, list[str]]:
+def _read_claim_users(api: KubernetesClient, claims: Collection[ObjectId]) -> dict[ObjectId, list[str]]:
     """Read the names of the Pods that block each claim's deletion. A Pod does so once it is scheduled to a node."""
     users: dict[ObjectId, list[str]] = {claim: [] for claim in claims}
     for namespace in {claim.namespace for claim in claims}:
@@ -138,7 +152,7 @@ def _read_claim_users(api: Api, claims: Collection[ObjectId]) -> dict[ObjectId, 
     return users
 
 
-def _check_obstacles(api: Api, items: list[Item], present: Present) -> list[Item]:
+def _check_obstacles(api: KubernetesClient, items: list[UndeleteItem], present: LiveObjects) -> list[UndeleteItem]:
     """Return the items, refused if a node port is taken, or with a warning if they need a missing webhook."""
     planned = {item.id: item.body for item in items if item.state == "planned"}
     if not planned:
@@ -149,4 +163,6 @@ def _check_obstacles(api: Api, items: list[Item], present: Present) -> list[Item
     webhooks = read_webhooks(api)
     definitions = (body for name, body in {**planned, **present.objects}.items() if name.resource == DEFINITIONS)
     called = {*(webhook.service for webhook in webhooks), *map(conversion_service, definitions)}
-    return with_warnings(items, webhooks, {**present.objects, **living(api, present.catalogue, filter(None, called))})
+    return with_webhook_warnings(
+        items, webhooks, {**present.objects, **read_existing(api, present.catalogue, filter(None, called))}
+    )

@@ -7,28 +7,28 @@ from typing import TypeVar
 
 from nornir_etcd.apply.undelete.api import THREADS
 from nornir_etcd.apply.undelete.search.decoder import plain_object
-from nornir_etcd.apply.undelete.search.decoding import Decoder, Unreadable
+from nornir_etcd.apply.undelete.search.decoding import Decoder, UnreadableValue
 from nornir_etcd.apply.undelete.search.outline import Outline, outline_of_body, outline_of_value
-from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.apply.undelete.search.source import ObjectSource
 from nornir_etcd.etcd.encryption import ENCRYPTED
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.model.objects import Body, Catalogue, ObjectId, Stored
+from nornir_etcd.model.objects import Body, Catalogue, ObjectId, StoredObject
 from nornir_etcd.report.figures import size
 from nornir_etcd.util.threads import ThreadPool
 
-MOST_BYTES = 512 * 1024**2
+MAX_TOTAL_BYTES = 512 * 1024**2
 """The maximum total size of the values that one run decodes. They are held in memory and in the temporary etcd."""
 _Input = TypeVar("_Input")
 _Output = TypeVar("_Output")
 
 
-def each(function: Callable[[_Input], _Output], inputs: Iterable[_Input]) -> list[_Output]:
+def map_in_threads(function: Callable[[_Input], _Output], inputs: Iterable[_Input]) -> list[_Output]:
     """Call a function on each input in a thread pool, and return the results in order. An error stops further calls."""
     with ThreadPool(THREADS, "objects") as pool:
         return list(pool.map(function, inputs))
 
 
-class Reader:
+class ObjectReader:
     """A reader that decodes etcd values into Kubernetes objects. A value in several sources is decoded only once.
 
     Args:
@@ -41,14 +41,14 @@ class Reader:
         self.catalogue = catalogue
         self._decoder = decoder
         self.check = check
-        self._decoded: dict[tuple[ObjectId, bytes], Stored] = {}
+        self._decoded: dict[tuple[ObjectId, bytes], StoredObject] = {}
         self._size = 0
 
-    def objects(self, source: Source, versions: Sequence[tuple[ObjectId, int]]) -> list[Stored]:
+    def objects(self, source: ObjectSource, versions: Sequence[tuple[ObjectId, int]]) -> list[StoredObject]:
         """Read and decode the object for each pair of ID and revision. The source must have it at that revision."""
         return self._decode_all(source, ((name, _value(source, name, revision)) for name, revision in versions))
 
-    def outlines(self, source: Source, versions: Sequence[tuple[ObjectId, int]]) -> list[Outline]:
+    def outlines(self, source: ObjectSource, versions: Sequence[tuple[ObjectId, int]]) -> list[Outline]:
         """Read the metadata for each pair of ID and revision. Only encrypted values need the temporary API server."""
         outlines = {}
         encrypted = []
@@ -62,14 +62,14 @@ class Reader:
             outlines[version] = outline_of_body(stored.id, stored.body)
         return [outlines[version] for version in versions]
 
-    def outline(self, source: Source, name: ObjectId, value: bytes) -> Outline:
+    def outline(self, source: ObjectSource, name: ObjectId, value: bytes) -> Outline:
         """Return the metadata of one stored value, which is decrypted first if necessary."""
         if not value.startswith(ENCRYPTED):
             return outline_of_value(name, value)
         (stored,) = self._decode_all(source, [(name, value)])
         return outline_of_body(name, stored.body)
 
-    def _decode_all(self, source: Source, values: Iterable[tuple[ObjectId, bytes]]) -> list[Stored]:
+    def _decode_all(self, source: ObjectSource, values: Iterable[tuple[ObjectId, bytes]]) -> list[StoredObject]:
         keys = []
         pending = {}
         for name, value in values:
@@ -79,19 +79,19 @@ class Reader:
                 self._prepare(name, value)
                 pending[key] = (name, value)
         if pending:
-            objects = each(lambda pair: self._decode(source, *pair), pending.values())
+            objects = map_in_threads(lambda pair: self._decode(source, *pair), pending.values())
             self._decoded.update(zip(pending, objects, strict=True))
         return [replace(self._decoded[key], source=source.name) for key in keys]
 
     def _prepare(self, name: ObjectId, value: bytes) -> None:
         """Check a value against the size limit, and start the decoder if it is needed, before the threads begin."""
         self._size += len(value)
-        if self._size > MOST_BYTES:
-            raise StepFailed(f"the objects have more than {size(MOST_BYTES)}", remedy="name fewer at a time")
+        if self._size > MAX_TOTAL_BYTES:
+            raise StepFailed(f"the objects have more than {size(MAX_TOTAL_BYTES)}", remedy="name fewer at a time")
         if plain_object(name, value) is None:
             self._decoder()
 
-    def _decode(self, source: Source, name: ObjectId, value: bytes) -> Stored:
+    def _decode(self, source: ObjectSource, name: ObjectId, value: bytes) -> StoredObject:
         self.check()
         if body := plain_object(name, value):
             return _validated_object(source, name, body)
@@ -100,21 +100,21 @@ class Reader:
         if name.is_custom and not api_version:  # The decoder finds the stored version, whichever it tries first.
             api_version = f"{name.resource.partition('.')[2]}/v1"
         if not api_version:
-            return Stored(name, source.name, problem=f"the API server cannot read {name.resource}")
+            return StoredObject(name, source.name, problem=f"the API server cannot read {name.resource}")
         try:
             return _validated_object(source, name, self._decoder().read(name, value, api_version))
-        except Unreadable as error:
-            return Stored(name, source.name, problem=str(error))
+        except UnreadableValue as error:
+            return StoredObject(name, source.name, problem=str(error))
 
 
-def _value(source: Source, name: ObjectId, revision: int) -> bytes:
+def _value(source: ObjectSource, name: ObjectId, revision: int) -> bytes:
     version = source.version(name, revision)
     return version.value if version else b""
 
 
-def _validated_object(source: Source, name: ObjectId, body: Body) -> Stored:
+def _validated_object(source: ObjectSource, name: ObjectId, body: Body) -> StoredObject:
     """Return a body as a stored object, marked unreadable if it does not match its key: no API server writes that."""
     if name.is_name_of(body):
-        return Stored(name, source.name, body)
+        return StoredObject(name, source.name, body)
     problem = "its name or apiVersion does not match its key in etcd; use another backup"
-    return Stored(name, source.name, problem=problem)
+    return StoredObject(name, source.name, problem=problem)

@@ -4,31 +4,37 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from itertools import groupby
 
-from nornir_etcd.apply.undelete.search.all_sources import MOST_NEARBY, Findings
-from nornir_etcd.apply.undelete.search.listing import Missing
+from nornir_etcd.apply.undelete.search.all_sources import MAX_NEARBY_DELETIONS, SearchResult
+from nornir_etcd.apply.undelete.search.listing import ListedDeletion
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.objects import ObjectId, Stored, metadata, owner_references
-from nornir_etcd.plan.undelete.accident import BEFORE_CONTAINER, GRANTS, LONG_BEFORE, Deleted, shared_times
+from nornir_etcd.model.objects import ObjectId, StoredObject, metadata, owner_references
+from nornir_etcd.plan.undelete.accident import (
+    BEFORE_CONTAINER,
+    LONG_BEFORE,
+    ROLE_BINDING_RESOURCES,
+    DeletedObject,
+    shared_times,
+)
 from nornir_etcd.plan.undelete.choice import file_remedy
 from nornir_etcd.plan.undelete.commands import undelete_command
-from nornir_etcd.plan.undelete.item import FOLDER, Item
+from nornir_etcd.plan.undelete.item import FOLDER, UndeleteItem
 from nornir_etcd.plan.undelete.volumes import volume_of
 from nornir_etcd.report.data.objects import FormerState, ObjectReport
 from nornir_etcd.report.figures import plural
-from nornir_etcd.util.times import exact_time
+from nornir_etcd.util.times import format_exact_time
 
 _MAX_NAMES_IN_COMMAND = 20
 _MAX_NAMES_IN_NOTE = 10
 _DELETED_EARLIER = (BEFORE_CONTAINER, LONG_BEFORE)
 
 
-def listed_row(missing: Missing, reason: str = "", remedy: str = "") -> ObjectReport:
+def listed_row(missing: ListedDeletion, reason: str = "", remedy: str = "") -> ObjectReport:
     """Return the report row of a deleted object that is only listed, not restored."""
     fields = missing.name._asdict() | missing.times._asdict()
     return ObjectReport(**fields, state="deleted", source=missing.source, reason=reason, remedy=remedy)
 
 
-def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]:
+def object_rows(items: Iterable[UndeleteItem], findings: SearchResult) -> list[ObjectReport]:
     """Return a row for each object that was asked for, and for each that was deleted at the same time."""
     objects = findings.objects
     remedies = _earlier_remedies(
@@ -36,7 +42,7 @@ def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]
     )
     times = shared_times(deleted.earlier_states[0] for deleted in objects.values() if deleted.earlier_states)
     rows = [_row(item, objects.get(item.id), remedies.get(item.id, ""), times.get(item.id)) for item in items]
-    nearby = _nearby_roots(findings)[:MOST_NEARBY]
+    nearby = _nearby_roots(findings)[:MAX_NEARBY_DELETIONS]
     lacking = {missing.name for missing in findings.nearby}
     # If a namespace is restored for only one of its objects, the remedy for its other objects names the namespace.
     targets = {missing.name: missing.name for missing in nearby if not missing.outline.has_finished}
@@ -52,11 +58,11 @@ def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]
         stored = deleted.stored
         reason = "it was deleted at about the same time and made again, and differs"
         remedy = f"to get the former one, run {undelete_command([stored.id], '--to-folder', FOLDER)}"
-        rows.append(_row(Item(stored.id, stored.source, "exists", reason, differences=paths), deleted, remedy))
+        rows.append(_row(UndeleteItem(stored.id, stored.source, "exists", reason, differences=paths), deleted, remedy))
     return rows
 
 
-def search_notes(items: Iterable[Item], findings: Findings) -> list[str]:
+def search_notes(items: Iterable[UndeleteItem], findings: SearchResult) -> list[str]:
     """Return what the operator should know about the sources before confirming."""
     notes = list(findings.notes)
     planned = (findings.objects.get(item.id) for item in items if item.state == "planned")
@@ -67,15 +73,19 @@ def search_notes(items: Iterable[Item], findings: Findings) -> list[str]:
             "or changed since is lost, and what was revoked or deleted on purpose since returns too; skip such "
             f"objects with {argument('exclude')}"
         )
-    if grants := [str(stored.id) for stored in stale if stored.id.resource in GRANTS]:
+    if grants := [str(stored.id) for stored in stale if stored.id.resource in ROLE_BINDING_RESOURCES]:
         more = f" and {len(grants) - _MAX_NAMES_IN_NOTE} more" if len(grants) > _MAX_NAMES_IN_NOTE else ""
         notes.append(f"check that this access is still wanted: {', '.join(grants[:_MAX_NAMES_IN_NOTE])}{more}")
-    if len(_nearby_roots(findings)) > MOST_NEARBY:
-        notes.append(f"only {MOST_NEARBY} other deletions of that time are named; `nornir-etcd undelete` lists more")
+    if len(_nearby_roots(findings)) > MAX_NEARBY_DELETIONS:
+        notes.append(
+            f"only {MAX_NEARBY_DELETIONS} other deletions of that time are named; `nornir-etcd undelete` lists more"
+        )
     return notes
 
 
-def _row(item: Item, deleted: Deleted | None, command: str, state_before: datetime | None = None) -> ObjectReport:
+def _row(
+    item: UndeleteItem, deleted: DeletedObject | None, command: str, state_before: datetime | None = None
+) -> ObjectReport:
     earlier_states = deleted.earlier_states if deleted and item.state != "left-out" else ()
     remedies = [item.remedy, command]
     if earlier_states:
@@ -102,11 +112,11 @@ def _row(item: Item, deleted: Deleted | None, command: str, state_before: dateti
 
 
 def _earlier_state_remedy(time: datetime | None) -> str:
-    option = f"{argument('at')} {exact_time(time)}" if time else f"an older backup with {argument('source')}"
+    option = f"{argument('at')} {format_exact_time(time)}" if time else f"an older backup with {argument('source')}"
     return f"for the state before, pass {option}; if the object exists by then, add {argument('to_folder')}"
 
 
-def _nearby_roots(findings: Findings) -> list[Missing]:
+def _nearby_roots(findings: SearchResult) -> list[ListedDeletion]:
     """Return the unrequested deletions from the same time, except objects whose namespace, CRD or owner is listed."""
     unrequested = [missing for missing in findings.nearby if missing.name not in findings.objects]
     names = {missing.name for missing in unrequested}
@@ -119,7 +129,7 @@ def _nearby_roots(findings: Findings) -> list[Missing]:
     return sorted(roots, key=lambda missing: (missing.name.namespace, missing.name))
 
 
-def _earlier_remedies(deletions: Sequence[Deleted]) -> dict[ObjectId, str]:
+def _earlier_remedies(deletions: Sequence[DeletedObject]) -> dict[ObjectId, str]:
     """Return, by object, the command that restores it although it seems to have been deleted before the accident.
 
     If their names do not fit one command, a time selects them. Several commands would create them in the wrong order.
@@ -128,7 +138,9 @@ def _earlier_remedies(deletions: Sequence[Deleted]) -> dict[ObjectId, str]:
     if len(deletions) > _MAX_NAMES_IN_COMMAND:
         for name, time in shared_times(deletions).items():
             if name.prerequisites:
-                remedies[name] = _accident_remedy(undelete_command(name.prerequisites[-1:], "--at", exact_time(time)))
+                remedies[name] = _accident_remedy(
+                    undelete_command(name.prerequisites[-1:], "--at", format_exact_time(time))
+                )
     return remedies
 
 
@@ -136,7 +148,7 @@ def _accident_remedy(command: str) -> str:
     return f"if that was part of the accident, run {command}"
 
 
-def _top_owners(objects: Sequence[Stored]) -> dict[ObjectId, ObjectId]:
+def _top_owners(objects: Sequence[StoredObject]) -> dict[ObjectId, ObjectId]:
     """Map each object to its topmost owner among `objects`, or to itself. Restored alone, it would lose that owner."""
     by_uid = {metadata(stored.body).get("uid"): stored for stored in objects if stored.body}
     tops = {}

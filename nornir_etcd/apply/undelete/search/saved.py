@@ -5,8 +5,8 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 
-from nornir_etcd.apply.undelete.search.source import Source
-from nornir_etcd.backups.catalogue import backup_manifest_of, backups, named_backup
+from nornir_etcd.apply.undelete.search.source import ObjectSource
+from nornir_etcd.backups.catalogue import list_complete_backups, named_backup, read_backup_manifest
 from nornir_etcd.backups.encryption import identities_in
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.snapshot import file_status, open_snapshot, unpack_snapshot
@@ -15,9 +15,9 @@ from nornir_etcd.backups.stored_values import StoredValues
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.settings import Settings
-from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.escape import escape_controls
 
-Teller = Callable[[int], Callable[[int], None]]
+ProgressStarter = Callable[[int], Callable[[int], None]]
 """A function that starts a progress report. It takes a file's size, and returns a callback for the bytes read."""
 
 
@@ -28,7 +28,7 @@ def chosen_backups(settings: Settings, cluster: str, name: str = "") -> tuple[Ba
         BackupError: there is no such backup, or the store does not work.
     """
     store = backup_store(settings)
-    saved = backups(store, cluster)
+    saved = list_complete_backups(store, cluster)
     if not name:
         return saved[::-1]
     if backup := named_backup(saved, name):
@@ -38,7 +38,9 @@ def chosen_backups(settings: Settings, cluster: str, name: str = "") -> tuple[Ba
 
 
 @contextmanager
-def opened_source(settings: Settings, saved: Backup | Path, prefix: bytes, begin: Teller) -> Iterator[Source]:
+def open_saved_source(
+    settings: Settings, saved: Backup | Path, prefix: bytes, begin: ProgressStarter
+) -> Iterator[ObjectSource]:
     """Unpack and verify a backup from the store or a snapshot file, and yield it as a source to search.
 
     Raises:
@@ -47,7 +49,7 @@ def opened_source(settings: Settings, saved: Backup | Path, prefix: bytes, begin
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     with ExitStack() as stack:
         if isinstance(saved, Path):
-            name = harmless(f"file {saved}")
+            name = escape_controls(f"file {saved}")
             report_progress = begin(file_status(saved).st_size)
             snapshot = stack.enter_context(
                 open_snapshot(saved, name, partial(identities_in, identity, ()), report_progress)
@@ -55,11 +57,11 @@ def opened_source(settings: Settings, saved: Backup | Path, prefix: bytes, begin
         else:
             name = f"backup {saved.id}"
             store = backup_store(settings)
-            manifest = backup_manifest_of(store, saved)
+            manifest = read_backup_manifest(store, saved)
             archive = stack.enter_context(store.reading(saved.archive(encrypted=bool(manifest.recipients))))
             identities = partial(identities_in, identity, manifest.recipients)
             report_progress = begin(manifest.archive.size if manifest.archive else 0)
             snapshot = stack.enter_context(unpack_snapshot(archive, name, identities, report_progress))
         with file_errors(snapshot.path):
             values = stack.enter_context(StoredValues(snapshot, begin(snapshot.size)))
-        yield Source(name, values, prefix)
+        yield ObjectSource(name, values, prefix)

@@ -9,12 +9,12 @@ from typing import NamedTuple
 
 from nornir_etcd.apply.undelete.search.outline import Outline
 from nornir_etcd.backups.stored_values import StoredValues
-from nornir_etcd.model.objects import ObjectId, folder_of, id_of
-from nornir_etcd.plan.undelete.left_out import NEVER
+from nornir_etcd.model.objects import ObjectId, object_id_of, resource_key_prefix
+from nornir_etcd.plan.undelete.skipping import EPHEMERAL_RESOURCES
 
 
 @dataclass(frozen=True)
-class Version:
+class KeyVersion:
     """One version of an etcd key.
 
     Attributes:
@@ -49,7 +49,7 @@ class Lifetime(NamedTuple):
     last: int
 
 
-class Source:
+class ObjectSource:
     """The Kubernetes objects in an etcd database, at each revision since its last compaction. It is not thread-safe.
 
     Attributes:
@@ -67,10 +67,10 @@ class Source:
         self._values = values
         self._prefix = prefix
 
-    def version(self, name: ObjectId, revision: int = 0) -> Version | None:
+    def version(self, name: ObjectId, revision: int = 0) -> KeyVersion | None:
         """Return an object's key at an uncompacted revision, by default the newest; None if it did not exist then."""
         modified, created, value = next(self._values.versions(name.key(self._prefix), revision), (0, 0, None))
-        return None if value is None else Version(created, modified, value)
+        return None if value is None else KeyVersion(created, modified, value)
 
     def last_intact_state(
         self, lifetime: Lifetime, read_outline: Callable[[ObjectId, bytes], Outline]
@@ -92,8 +92,8 @@ class Source:
 
     def names(self, resource: str, namespace: str) -> list[ObjectId]:
         """Return the objects of a resource that a namespace has at the newest revision."""
-        keys = self._values.names(folder_of(self._prefix, resource, namespace))
-        return [id_of(self._prefix, key) for key, _, _ in keys]
+        keys = self._values.names(resource_key_prefix(self._prefix, resource, namespace))
+        return [object_id_of(self._prefix, key) for key, _, _ in keys]
 
     def lifetimes_of(self, name: ObjectId) -> list[Lifetime]:
         """Return the lifetimes of all objects that have had this name, the oldest first."""
@@ -101,15 +101,15 @@ class Source:
 
     def lifetimes(self, resource: str = "", namespace: str = "") -> Iterator[Lifetime]:
         """Yield the lifetimes of all objects that can be brought back, or only those of a resource or a namespace."""
-        folder = folder_of(self._prefix, resource) if resource else self._prefix
+        folder = resource_key_prefix(self._prefix, resource) if resource else self._prefix
         part = f"/{namespace}/".encode() if namespace else b""
         for lifetime in self._lifetimes(folder, part):
-            if lifetime.name.resource not in NEVER and namespace in {"", lifetime.name.namespace}:
+            if lifetime.name.resource not in EPHEMERAL_RESOURCES and namespace in {"", lifetime.name.namespace}:
                 yield lifetime
 
     def _lifetimes(self, start: bytes, part: bytes) -> Iterator[Lifetime]:
         for key, changes in groupby(self._values.changes(start, part), itemgetter(0)):
-            name = id_of(self._prefix, key)
+            name = object_id_of(self._prefix, key)
             if name.key(self._prefix) != key:  # This is not the key of a Kubernetes object.
                 continue
             current = None

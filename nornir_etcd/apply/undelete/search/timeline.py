@@ -6,12 +6,12 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import NamedTuple
 
-from nornir_etcd.apply.undelete.search.clock import Clock
-from nornir_etcd.apply.undelete.search.source import Lifetime, Source
-from nornir_etcd.plan.undelete.accident import Times
+from nornir_etcd.apply.undelete.search.clock import RevisionClock
+from nornir_etcd.apply.undelete.search.source import Lifetime, ObjectSource
+from nornir_etcd.plan.undelete.accident import DeletionTimes
 from nornir_etcd.report.figures import moment
 
-Opener = Callable[[], AbstractContextManager[Source]]
+Opener = Callable[[], AbstractContextManager[ObjectSource]]
 """A function that opens a backup or a snapshot file as a source."""
 
 
@@ -25,9 +25,9 @@ class Timeline(NamedTuple):
         followed_at: the time at which the next newer source begins. No source covers the gap before it.
     """
 
-    source: Source
-    clock: Clock
-    cluster: Source
+    source: ObjectSource
+    clock: RevisionClock
+    cluster: ObjectSource
     followed_at: datetime | None = None
 
     @property
@@ -42,16 +42,16 @@ class Timeline(NamedTuple):
         present = self.cluster.version(lifetime.name)
         return present is None or present.created != lifetime.created
 
-    def times(self, intact: int, content: int) -> Times:
+    def times(self, intact: int, content: int) -> DeletionTimes:
         """Return the times of an object, from the last revision before its deletion and the revision of its content."""
         content_at = self.clock.time_of(content)
         if intact < self.source.revision:
-            return Times(content_at, deleted_at=self.clock.time_of(intact + 1))
+            return DeletionTimes(content_at, deleted_at=self.clock.time_of(intact + 1))
         ends_at = self.clock.time_of(intact)
         if ends_at and self.followed_at and self.followed_at >= ends_at:
-            return Times(content_at, deleted_before=self.followed_at)
+            return DeletionTimes(content_at, deleted_before=self.followed_at)
         # The newer sources were not searched, or a restore has taken the cluster back to before this backup.
-        return Times(content_at, deleted_before=self.cluster.opened_at)
+        return DeletionTimes(content_at, deleted_before=self.cluster.opened_at)
 
 
 @dataclass
@@ -64,7 +64,7 @@ class Coverage:
         reach: the time at which the oldest source begins.
     """
 
-    cluster: Source
+    cluster: ObjectSource
     names: list[str] = field(default_factory=list)
     reach: datetime | None = None
 
@@ -73,7 +73,7 @@ class Coverage:
         sources = f"{first} and {len(backups)} backups" if backups[1:] else " and ".join(self.names)
         return f"{sources}, back to {moment(self.reach)}" if self.reach else sources
 
-    def extend(self, source: Source, clock: Clock) -> Timeline:
+    def extend(self, source: ObjectSource, clock: RevisionClock) -> Timeline:
         """Add the next older source, and return its timeline."""
         timeline = Timeline(source, clock, self.cluster, self.reach)
         self.names.append(source.name)

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from nornir_etcd.apply.locks import holder
-from nornir_etcd.apply.locks.holder import Hold
+from nornir_etcd.apply.locks.holder import LockValidity
 from tests.mentions import Mentions
 
 
@@ -29,7 +29,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 
 
 def test_a_lock_is_held_until_its_last_sign_is_too_old(clock: Clock) -> None:
-    lock = Hold("node-1: the lock", 60, sent=clock.time)
+    lock = LockValidity("node-1: the lock", 60, sent=clock.time)
     clock.time += 59.9
     assert lock.lost() == ""
     clock.time += 0.1
@@ -38,7 +38,7 @@ def test_a_lock_is_held_until_its_last_sign_is_too_old(clock: Clock) -> None:
 
 
 def test_what_counts_is_when_a_sign_was_sent(clock: Clock) -> None:
-    lock = Hold("lock", 60, sent=clock.time)
+    lock = LockValidity("lock", 60, sent=clock.time)
     clock.time += 50
     lock.confirm(1020.0)
     assert clock.time - lock._sent == 30
@@ -51,14 +51,14 @@ def test_what_counts_is_when_a_sign_was_sent(clock: Clock) -> None:
 
 
 def test_an_older_answer_takes_nothing_away(clock: Clock) -> None:
-    lock = Hold("lock", 60, sent=clock.time)
+    lock = LockValidity("lock", 60, sent=clock.time)
     lock.confirm(1000.0)
     lock.confirm(990.0)
     assert clock.time == lock._sent
 
 
 def test_what_has_ended_stays_so_for_its_first_reason(clock: Clock) -> None:
-    lock = Hold("lock", 60, sent=clock.time)
+    lock = LockValidity("lock", 60, sent=clock.time)
     lock.end("someone deleted it")
     lock.end("later")
     lock.confirm(clock.time)

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.apply.locks.holder import Holder, read_holder, since_when, this_run
+from nornir_etcd.apply.locks.holder import Holder, format_lock_time, holder_for_this_run, read_holder
 from tests.mentions import Mentions
 
 NOW = datetime.now(tz=timezone.utc).replace(microsecond=0)
@@ -29,13 +29,13 @@ def test_a_holder_is_shown_with_its_user_and_start_time() -> None:
 
 def test_a_time_has_its_date_unless_that_is_today() -> None:
     since = datetime(2026, 11, 25, 23, 59, 59, tzinfo=timezone.utc)
-    assert since_when(since, since) == "23:59:59 UTC"
-    assert since_when(since, since + timedelta(seconds=1)) == "2026-11-25 23:59:59 UTC"
+    assert format_lock_time(since, since) == "23:59:59 UTC"
+    assert format_lock_time(since, since + timedelta(seconds=1)) == "2026-11-25 23:59:59 UTC"
 
 
 def test_this_run_is_this_process_and_no_other_run() -> None:
-    one = this_run("deploy", ("10.0.0.1",))
-    other = this_run("deploy", ("10.0.0.1",))
+    one = holder_for_this_run("deploy", ("10.0.0.1",))
+    other = holder_for_this_run("deploy", ("10.0.0.1",))
     assert (one.pid, one.who.partition("@")[2]) == (os.getpid(), os.uname().nodename)
     assert one.run != other.run
 
@@ -45,7 +45,7 @@ def test_a_user_without_a_name_is_shown_by_number(monkeypatch: pytest.MonkeyPatc
         raise KeyError("getpwuid(): uid not found: 4321")
 
     monkeypatch.setattr("getpass.getuser", nobody)
-    assert this_run("deploy", ()).who.startswith(f"{os.geteuid()}@")
+    assert holder_for_this_run("deploy", ()).who.startswith(f"{os.geteuid()}@")
 
 
 GOOD = json.loads(Holder("root@ctl", 1, "deploy", NOW, ("10.0.0.1",), "0f").text())

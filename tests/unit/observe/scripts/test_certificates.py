@@ -3,7 +3,7 @@
 import subprocess
 from pathlib import Path
 
-from nornir_etcd.observe.scripts.answer import unpacked
+from nornir_etcd.observe.scripts.answer import unpack_output
 from nornir_etcd.observe.scripts.certificates import parse_search, searching_script
 from nornir_etcd.observe.scripts.survey import Survey
 from tests.unit.builders import make_layout
@@ -21,7 +21,7 @@ def test_certificates_with_a_key_are_found_without_a_list(tmp_path: Path) -> Non
     survey = Survey(paths, paths.deploy_mode.runtime, "0123abcd")
     script = f"crictl() {{ false; }}\n{searching_script(survey)}"
     stdout = subprocess.run(["/bin/sh"], input=script.encode(), capture_output=True, timeout=60, check=True).stdout
-    assert "secret" not in unpacked(stdout)
+    assert "secret" not in unpack_output(stdout)
     host = parse_search(survey, "a", stdout)
     assert host.certificates == tuple(f"{tmp_path}/{name}.pem" for name in PAIRS)
     assert {host.texts[path] for path in host.certificates} == {"public"}

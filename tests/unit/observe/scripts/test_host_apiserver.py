@@ -12,9 +12,9 @@ from nornir_etcd.model import apiserver
 from nornir_etcd.model.observation import ApiServerState, HostObservation
 from nornir_etcd.unknown import Unknown
 from tests.effort import SHELLS
+from tests.unit.deployment.files.pod_samples import KUBEADM
+from tests.unit.deployment.runtimes.samples import named
 from tests.unit.observe.scripts.hosts import Tree
-from tests.unit.runtimes.samples import named
-from tests.unit.texts.pod_samples import KUBEADM
 
 if TYPE_CHECKING:
     from nornir_etcd.unknown import Maybe

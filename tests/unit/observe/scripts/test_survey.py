@@ -16,7 +16,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from nornir_etcd.deployment.modes import FORMS
+from nornir_etcd.deployment.modes import DEPLOY_MODES
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.survey import Survey
@@ -38,7 +38,7 @@ from tests.unit.observe.scripts.hosts import (
 )
 
 
-@pytest.mark.parametrize("mode", FORMS)
+@pytest.mark.parametrize("mode", DEPLOY_MODES)
 def test_the_script_fits_into_the_packet_that_follows_its_request(mode: str) -> None:
     """A longer one waits a round trip: see `Transport.start_command`. 2 KiB are left for sudo and for longer paths."""
     settings = make_layout("/etc/kubernetes/pki", "/etc/kubernetes", "/var/lib/etcd").deploy_mode.settings

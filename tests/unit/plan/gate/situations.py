@@ -17,8 +17,8 @@ from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed, pair
+from tests.unit.deployment.files.pod_samples import KUBEADM
 from tests.unit.plan.apiservers import OWN
-from tests.unit.texts.pod_samples import KUBEADM
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -210,7 +210,7 @@ SITUATIONS = {
         links.unfit_leader, lambda world: _down(world, FOLLOWER), f"{ABSENT} take-over"
     ),
     "a firewall between the followers": Situation(
-        links.parted_voters,
+        links.disconnected_voters,
         lambda world: with_probe(world, observed(world), OTHER, FOLLOWER, "silent"),
         f"{ABSENT} hand-over take-over",
         Mentions("master-3 does not reach", "master-1", "peer port"),
@@ -222,10 +222,10 @@ SITUATIONS = {
         Mentions("master-1 and master-3", "not connected"),
     ),
     "their link cannot be seen": Situation(
-        links.parted_voters, _unseen_link, f"{ABSENT} hand-over take-over", Mentions("not known")
+        links.disconnected_voters, _unseen_link, f"{ABSENT} hand-over take-over", Mentions("not known")
     ),
     "it cannot connect again": Situation(
-        links.shut_out,
+        links.blocked_reconnection,
         lambda world: with_probe(world, observed(world), LEADER, OTHER, "refused"),
         "restart offline machine",
         Mentions("not come back"),

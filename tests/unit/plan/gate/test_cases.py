@@ -20,7 +20,7 @@ from nornir_etcd.plan.data.maintenance import _diverts
 from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.gate.dangers import objections
 from nornir_etcd.plan.gate.question import Question
-from nornir_etcd.plan.safe_to_stop import judge_stop
+from nornir_etcd.plan.safe_to_stop import evaluate_stop
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import NOW
@@ -63,7 +63,7 @@ def test_two_members_of_one_cluster_on_a_machine_stop_together() -> None:
         question = Question(
             "machine", cluster_state(world.cluster, observed(world)), LEADER, together=frozenset({OTHER})
         )
-        assert judge_stop(question, accept_unknown=False).safe is is_safe
+        assert evaluate_stop(question, accept_unknown=False).safe is is_safe
 
 
 def test_a_machine_stays_for_another_cluster_unless_its_member_there_is_down() -> None:
@@ -74,7 +74,7 @@ def test_a_machine_stays_for_another_cluster_unless_its_member_there_is_down() -
 
     def judged(host: str) -> tuple[bool | None, str]:
         question = Question("machine", states[0], host, neighbours=(Question("machine", states[1], host),))
-        return judge_stop(question, accept_unknown=False)
+        return evaluate_stop(question, accept_unknown=False)
 
     safe, reason = judged(FOLLOWER)
     assert safe is False
@@ -86,8 +86,8 @@ def test_a_host_without_ssh_is_not_known_to_come_back() -> None:
     world = cluster()
     world.nodes[LEADER].error = Unknown("no SSH session")
     question = Question("machine", cluster_state(world.cluster, observed(world)), LEADER)
-    assert judge_stop(question, accept_unknown=False).safe is None
-    reason = judge_stop(question, accept_unknown=True).reason
+    assert evaluate_stop(question, accept_unknown=False).safe is None
+    reason = evaluate_stop(question, accept_unknown=True).reason
     assert reason == Mentions("boot", "other etcds", "API servers", "not checked")
 
 

@@ -9,15 +9,15 @@ from unittest.mock import patch
 import pytest
 
 from nornir_etcd.apply import gate, waves
-from nornir_etcd.apply.steps import Context, step_report
-from nornir_etcd.apply.turns import finished
-from nornir_etcd.engine.context import never
+from nornir_etcd.apply.steps import ApplyContext, step_report
+from nornir_etcd.apply.turns import run_to_end
+from nornir_etcd.engine.context import never_interrupted
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.dangers import DANGERS
 from nornir_etcd.plan.gate.question import Question
-from nornir_etcd.plan.gate.steps import gated
-from nornir_etcd.plan.safe_to_stop import judge_stop
+from nornir_etcd.plan.gate.steps import gate_plan
+from nornir_etcd.plan.safe_to_stop import evaluate_stop
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
@@ -66,20 +66,20 @@ def refusal(step: Step, world: World, seen: ClusterObservation) -> str:
     """Run a step that was planned for a healthy cluster, which now looks like this. Return why it was not begun."""
     begun: list[Step] = []
 
-    def on_hosts(_: Context, wave: list[Step], __: object, applied: Applied) -> None:
+    def on_hosts(_: ApplyContext, wave: list[Step], __: object, applied: Applied) -> None:
         begun.extend(wave)
         applied.steps += [step_report(each, status=StepStatus.DONE) for each in wave]
 
     desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
-    context = Context(None, desired, Announcer(None, "any"), lambda: "", never)  # type: ignore[arg-type]  # no host is reached
+    context = ApplyContext(None, desired, Announcer(None, "any"), lambda: "", never_interrupted)  # type: ignore[arg-type]  # no host is reached
     with (
         patch.object(gate, "observe_for_gate", lambda *_, **__: seen),
-        patch.object(waves, "on_hosts", on_hosts),
-        patch.object(gate, "on_hosts", on_hosts),
-        patch.object(gate, "await_turn", lambda *_: (seen, [])),
+        patch.object(waves, "run_host_steps", on_hosts),
+        patch.object(gate, "run_host_steps", on_hosts),
+        patch.object(gate, "await_other_apiservers", lambda *_: (seen, [])),
         patch.object(gate, "step_refusal", lambda *_: ""),  # maintenance can wait, so it asks for more than the gate
     ):
-        (report,) = finished(waves.apply_in_turns(context, Plan(((step,),)), healthy(len(world.nodes)))).steps
+        (report,) = run_to_end(waves.apply_in_turns(context, Plan(((step,),)), healthy(len(world.nodes)))).steps
     assert (step in begun) == (not report.error)
     return report.error
 
@@ -111,7 +111,7 @@ def test_a_plan_is_refused_as_a_whole_for_the_same_dangers(name: str) -> None:
     world, seen = made(name)
     for action in DISTURBING:
         step = step_of(action)
-        planned = gated(Plan(((step,),)), cluster_state(world.cluster, seen), world.expected, accept_downtime=False)
+        planned = gate_plan(Plan(((step,),)), cluster_state(world.cluster, seen), world.expected, accept_downtime=False)
         line = "" if name == "their link cannot be seen" else refusal(step, world, seen)  # read again at its turn
         assert (as_lines(planned.refusals), planned.steps) == (((line,), ()) if line else ((), (step,)))
 
@@ -121,10 +121,10 @@ def test_a_machine_may_stop_exactly_if_the_danger_does_not_concern_it(name: str)
     situation = SITUATIONS[name]
     (world, seen) = made(name)
     question = Question("machine", cluster_state(world.cluster, seen), LEADER)
-    safe, reason = judge_stop(question, accept_unknown=False)
+    safe, reason = evaluate_stop(question, accept_unknown=False)
     assert bool(safe) == ("machine" not in situation.forbids.split()), reason
     assert safe or reason == situation.reason
-    accepted = judge_stop(question, accept_unknown=True)
+    accepted = evaluate_stop(question, accept_unknown=True)
     if reason.endswith(" to accept that"):
         assert (safe, accepted.safe) == (None, True)
         assert " not checked" in accepted.reason

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nornir_etcd.model.cluster import Member
-    from nornir_etcd.plan.members.differences import Change
+    from nornir_etcd.plan.members.differences import MembershipChange
 
 CLUSTER = 0xC1
 EMPTY = DataDirectory("empty")
@@ -163,7 +163,14 @@ def test_one_grows_to_three_one_learner_after_the_other() -> None:
 def test_three_grow_to_five_without_a_state_that_survives_nothing() -> None:
     hosts = [host(n) for n in (1, 2, 3)] + [host(4, EMPTY), host(5, EMPTY)]
     _, steps = sequence(hosts, [entry(1), entry(2), entry(3)])
-    assert [(step.after.voters, step.min_margin.spare) for step in steps] == [(3, 1), (3, 1), (4, 1), (4, 1), (4, 1), (5, 2)]
+    assert [(step.after.voters, step.min_margin.spare) for step in steps] == [
+        (3, 1),
+        (3, 1),
+        (4, 1),
+        (4, 1),
+        (4, 1),
+        (5, 2),
+    ]
     assert not any(step.needs_acknowledgement for step in steps)
 
 
@@ -550,57 +557,57 @@ class Live:
                 break
             self.take(planned[0], parts)
 
-    def _add(self, change: Change) -> None:
+    def _add(self, change: MembershipChange) -> None:
         assert not any(one.is_learner for one in self.entries), "one learner at a time"
         assert not any(change.peer_url in one.peer_urls for one in self.entries), "Peer URL exists"
         assert change.name not in {one.name for one in self.entries}
         self.added += 1
         self.entries.append(LiveMember(self.added, "", (change.peer_url,), (), is_learner=True, healthy=False))
 
-    def _prepare(self, change: Change) -> None:
+    def _prepare(self, change: MembershipChange) -> None:
         held = self._host(change).data
         assert isinstance(held, DataDirectory)
         if held.state != "member":
             self._on_host(change, data=GUARD, holds=True)
 
-    def _write(self, change: Change) -> None:
+    def _write(self, change: MembershipChange) -> None:
         self._on_host(change, advertised=change.peer_url, stopped=False, holds=True)
 
-    def _join(self, change: Change) -> None:
+    def _join(self, change: MembershipChange) -> None:
         (entry,) = [one for one in self.entries if change.peer_url in one.peer_urls]
         self._on_host(change, data=data(entry.id))
 
-    def _publish(self, change: Change) -> None:
+    def _publish(self, change: MembershipChange) -> None:
         (entry,) = [one for one in self.entries if change.peer_url in one.peer_urls]
         self._put(entry, name=change.name, client_urls=PUBLISHED, runs=True, healthy=None)
 
-    def _promote(self, change: Change) -> None:
+    def _promote(self, change: MembershipChange) -> None:
         (learner,) = [one for one in self.entries if change.peer_url in one.peer_urls and one.is_learner]
         assert learner.runs, "etcd promotes none that is not in sync"
         assert not self._host(change).stopped, "it would be stopped when it has a vote"
         self._put(learner, is_learner=False, healthy=True)
         self.serving.add(learner.id)
 
-    def _remove(self, change: Change) -> None:
+    def _remove(self, change: MembershipChange) -> None:
         self.entries.remove(self._entry(change))
 
-    def _stop(self, change: Change) -> None:
+    def _stop(self, change: MembershipChange) -> None:
         self._on_host(change, stopped=True, advertised="")
         self.serving.discard(change.id)
         if (entry := next((one for one in self.entries if one.id == change.id), None)) is not None:
             self._put(entry, healthy=False, runs=False)
 
-    def _move_data(self, change: Change) -> None:
+    def _move_data(self, change: MembershipChange) -> None:
         voters = [one.id for one in self.entries if not one.is_learner]
         assert len(self.serving - {change.id}) >= quorum(len(voters)), "the others have all that was acknowledged"
         if isinstance(self._host(change).data, DataDirectory):
             self._on_host(change, data=EMPTY)
 
-    def _clear(self, change: Change) -> None:
+    def _clear(self, change: MembershipChange) -> None:
         assert change.id not in {one.id for one in self.entries}, "it is a member yet"
         self._on_host(change, holds=False)
 
-    def _update(self, change: Change) -> None:
+    def _update(self, change: MembershipChange) -> None:
         entry = self._entry(change)
         assert not entry.is_learner, "etcd would list it as a voter"
         taken = {one for other in self.entries if other != entry for one in other.peer_urls}
@@ -608,7 +615,7 @@ class Live:
         self._put(entry, peer_urls=(change.peer_url,), healthy=False)
         self.serving.discard(change.id)
 
-    def _serve(self, change: Change) -> None:
+    def _serve(self, change: MembershipChange) -> None:
         self._put(self._entry(change), healthy=True)
         self.serving.add(change.id)
 
@@ -621,13 +628,13 @@ class Live:
                     self._put(entry, healthy=True)
                     self.serving.add(entry.id)
 
-    def _entry(self, change: Change) -> LiveMember:
+    def _entry(self, change: MembershipChange) -> LiveMember:
         return next(one for one in self.entries if one.id == change.id)
 
-    def _host(self, change: Change) -> Host:
+    def _host(self, change: MembershipChange) -> Host:
         return next(one for one in (*self.hosts, *self.leaving) if one.name == change.name)
 
-    def _on_host(self, change: Change, **changed: object) -> None:
+    def _on_host(self, change: MembershipChange, **changed: object) -> None:
         for hosts in (self.hosts, self.leaving):
             for at, one in enumerate(hosts):
                 if one.name == change.name:
@@ -752,7 +759,7 @@ def test_a_learner_at_another_address_whose_data_are_aside_is_reported_and_left(
     assert live.sequence()[0].refusals[0] == Refused("member.unlisted", "", "m4", "https://192.0.2.4:2380", "learner")
 
 
-def orders(changes: Sequence[Change]) -> list[tuple[Change, ...]]:
+def orders(changes: Sequence[MembershipChange]) -> list[tuple[MembershipChange, ...]]:
     """Return every order in which no name and no peer URL is taken before it is free."""
     return [
         order

@@ -23,7 +23,7 @@ from tests.unit.refused import Refused
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.plan.desired import DesiredState
     from nornir_etcd.plan.step import Plan
 
 OLD = MemberInfo(0x77, "old", ("https://192.0.2.99:2380",), ("https://192.0.2.99:2379",), is_learner=False)
@@ -51,7 +51,7 @@ def grown(*new: int, size: int = 3) -> World:
     return world
 
 
-def expected(world: World, *names: str) -> Desired:
+def expected(world: World, *names: str) -> DesiredState:
     """Return what is expected of the hosts of these names, or of all."""
     return desired_by(MEMBERS, world.cluster, world.expected, frozenset(names) or world.names, NOW)
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.members.planner import withdrawal
+from nornir_etcd.plan.members.planner import undo_join
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
@@ -25,7 +25,7 @@ def learning() -> World:
 
 
 def withdrawn(world: World) -> list[tuple[str, str, int]]:
-    steps = withdrawal(world.state, FAILED)
+    steps = undo_join(world.state, FAILED)
     assert not isinstance(steps, str)
     assert not any(step.disruptive for step in steps), "it has no vote"
     return [(step.host, step.action, step.member_id) for step in steps]
@@ -53,14 +53,14 @@ def test_if_the_list_does_not_have_it_its_host_is_as_before() -> None:
 def test_a_member_that_was_promoted_all_the_same_stays(action: str) -> None:
     world = learning()
     del world.entries["master-3"]
-    said = withdrawal(world.state, replace(FAILED, action=action))  # type: ignore[arg-type]  # of two
+    said = undo_join(world.state, replace(FAILED, action=action))  # type: ignore[arg-type]  # of two
     assert said == Mentions("was promoted", "same command")
 
 
 def test_without_a_quorum_it_stays() -> None:
     world = learning()
     world[1].up = world[2].up = False
-    said = withdrawal(world.state, FAILED)
+    said = undo_join(world.state, FAILED)
     assert said == Mentions("not removed", "no quorum", "same command")
 
 

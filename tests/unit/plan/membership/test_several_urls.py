@@ -20,9 +20,9 @@ from nornir_etcd.model.ids import cluster_id, member_id
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.own_urls import is_cut_off, peer_urls_in, url_flags
-from nornir_etcd.model.sibling import exchange, sibling_addresses
+from nornir_etcd.model.sibling import replace_words, sibling_addresses
 from nornir_etcd.model.state import initial_cluster, joining_start, restored_cluster_id
-from nornir_etcd.plan.apiserver.owners import by_owner, endpoint_owners
+from nornir_etcd.plan.apiserver.owners import endpoint_owners, group_by_owner
 from nornir_etcd.plan.live import LiveMember
 from nornir_etcd.plan.members.differences import member_differences
 from nornir_etcd.plan.ports import is_blocked
@@ -174,7 +174,7 @@ def test_a_new_host_with_a_name_listens_on_all_addresses() -> None:
 
 
 def test_an_ipv6_address_is_not_found_in_a_longer_one() -> None:
-    assert exchange("fd00::1 fd00::1:2 a:fd00::1", {"fd00::1": "new"}) == "new fd00::1:2 a:fd00::1"
+    assert replace_words("fd00::1 fd00::1:2 a:fd00::1", {"fd00::1": "new"}) == "new fd00::1:2 a:fd00::1"
 
 
 def test_a_repair_is_refused_if_the_host_lacks_the_second_address() -> None:
@@ -219,7 +219,9 @@ def test_an_api_server_may_use_the_second_address_of_a_member_that_is_being_repa
     member = host(DUAL, 12, has="former")
     cluster = replace(deployed().cluster, members=(Member(member.name, member.address, member.settings),))
     owners = endpoint_owners(cluster, (), {member.name: member.host})
-    assert by_owner(member, urls(DUAL, 12, 2379), owners).hosts_by_url == dict.fromkeys(urls(DUAL, 12, 2379), "node12")
+    assert group_by_owner(member, urls(DUAL, 12, 2379), owners).hosts_by_url == dict.fromkeys(
+        urls(DUAL, 12, 2379), "node12"
+    )
 
 
 @pytest.mark.parametrize(("second", "blocked"), [("open", False), ("silent", True)])

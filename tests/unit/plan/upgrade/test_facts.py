@@ -13,20 +13,20 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.deployment.releases import former_release, running_releases
+from nornir_etcd.plan.deployment.releases import release_before_replacement, running_releases
 from nornir_etcd.plan.upgrade.facts import facts
-from nornir_etcd.plan.upgrade.policy import judge_change
+from nornir_etcd.plan.upgrade.policy import evaluate_change
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import World, deployed
-from tests.unit.forms.members import SERVICE
+from tests.unit.deployment.modes.members import SERVICE
 from tests.unit.refused import Refused
 
 if TYPE_CHECKING:
     from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.plan.upgrade.facts import Facts
+    from nornir_etcd.plan.upgrade.facts import UpgradeFacts
 
 NAMES = ("master-1", "master-2", "master-3")
 DARK = Unknown("it was dark")
@@ -43,7 +43,7 @@ def seen(world: World, **endpoints: tuple[Any, Any, Any]) -> ClusterObservation:
     return observation
 
 
-def told(world: World, **endpoints: tuple[Any, Any, Any]) -> Facts:
+def told(world: World, **endpoints: tuple[Any, Any, Any]) -> UpgradeFacts:
     """Return the facts of a world."""
     return facts(cluster_state(world.cluster, seen(world, **endpoints)), world.expected)
 
@@ -79,7 +79,7 @@ def test_a_service_may_have_run_a_newer_release_whose_programs_are_still_there(
         texts={layout(member.settings).definition: text},
         images=dict.fromkeys((f"etcd:{tag}" for tag in images), "5eed"),
     )
-    assert former_release(MemberState.of(member, host)) == expected
+    assert release_before_replacement(MemberState.of(member, host)) == expected
 
 
 def test_a_version_that_is_not_reported_is_unknown_with_its_reason() -> None:
@@ -187,15 +187,15 @@ def test_the_gate_lets_a_healthy_cluster_through_that_was_seen_in_depth() -> Non
     observation = seen(world, auth=(False, False, False), cluster_version=("3.5.0", "3.5.0", "3.5.0"))
     found = facts(cluster_state(world.cluster, observation), world.expected)
     versions = running_releases(cluster_state(world.cluster, observation))
-    assert as_lines(judge_change(versions, parse_version("3.5.34"), found).refusals) == ()
+    assert as_lines(evaluate_change(versions, parse_version("3.5.34"), found).refusals) == ()
     assert (
         as_lines(
-            judge_change({**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), found).refusals
+            evaluate_change({**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), found).refusals
         )
         == ()
     )
     unread = facts(cluster_state(world.cluster, seen(world, auth=3 * (NOT_READ,))), world.expected)
-    (refused,) = judge_change(
+    (refused,) = evaluate_change(
         {**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), unread
     ).refusals
     assert refused == Refused("upgrade.authentication", "", "not read", "`etcdctl --user=nobody:x get x")

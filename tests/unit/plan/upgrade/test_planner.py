@@ -18,8 +18,8 @@ from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.deployment.releases import downgrade_refusal, tag_of
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.plan.upgrade.planner import FRESH, judge_upgrade
-from nornir_etcd.plan.upgrade.rollback import by_hand, undo_definition
+from nornir_etcd.plan.upgrade.planner import MAX_BACKUP_AGE, evaluate_upgrade
+from nornir_etcd.plan.upgrade.rollback import manual_rollback_advice, undo_definition
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
@@ -148,9 +148,9 @@ def test_a_member_that_answers_no_read_is_no_voter_that_stays() -> None:
     ("members", "ages", "taken"),
     [
         ((), (), True),
-        ((), (FRESH - timedelta(seconds=1),), False),
-        ((), (FRESH,), True),
-        ((), (25 * HOUR, FRESH / 2), False),
+        ((), (MAX_BACKUP_AGE - timedelta(seconds=1),), False),
+        ((), (MAX_BACKUP_AGE,), True),
+        ((), (25 * HOUR, MAX_BACKUP_AGE / 2), False),
         ((1,), (23 * HOUR,), False),
         ((1,), (24 * HOUR,), True),
         ((), (-HOUR,), True),
@@ -168,9 +168,9 @@ def test_a_backup_is_saved_unless_there_is_one_of_this_upgrade(
 
 def test_a_backup_that_was_saved_before_the_last_change_is_of_another_upgrade() -> None:
     world = upgrading()
-    world.backups = (NOW - FRESH / 2,)
+    world.backups = (NOW - MAX_BACKUP_AGE / 2,)
     assert "1/save-backup" not in steps(world)
-    world[3].manifest_age = world[3].late = FRESH.total_seconds() / 4
+    world[3].manifest_age = world[3].late = MAX_BACKUP_AGE.total_seconds() / 4
     assert "1/save-backup" in steps(world)
 
 
@@ -480,7 +480,7 @@ def test_a_host_that_cannot_be_asked_is_refused_only_if_it_is_selected() -> None
 def test_each_stage_of_a_long_path_is_judged_as_an_upgrade_of_its_own() -> None:
     world = upgrading(3, "3.4.35-0", "3.6.14-0")
     seen = world.observe()
-    way = judge_upgrade(
+    way = evaluate_upgrade(
         desired_by(UPGRADE, world.cluster, world.expected, world.names, NOW), cluster_state(world.cluster, seen)
     ).stages
     assert way == (Version(3, 4, 35), Version(3, 5, 36), Version(3, 6, 14))
@@ -494,7 +494,7 @@ def test_a_stage_is_the_image_that_hosts_have() -> None:
         assert not isinstance(node.images, Unknown)
         node.images |= {node.member.settings.etcd_image.replace("3.6.14-0", tag)}
     seen = world.observe()
-    stop = judge_upgrade(
+    stop = evaluate_upgrade(
         desired_by(UPGRADE, world.cluster, world.expected, world.names, NOW), cluster_state(world.cluster, seen)
     ).stages[1]
     assert stop == Version(3, 5, 34)
@@ -631,10 +631,10 @@ def test_no_rollback_is_shown_once_all_members_run_the_next_minor() -> None:
     hosts = ["master-1", "master-2", "master-3"]
     half = done(1, 2, old="3.6.14-0", new="3.7.4-0")
     half.speaks = (3, 6)
-    assert by_hand(half.state, hosts) == Mentions("go back", "on master-1, master-2, one")
+    assert manual_rollback_advice(half.state, hosts) == Mentions("go back", "on master-1, master-2, one")
     whole = done(1, 2, 3, old="3.6.14-0", new="3.7.4-0")
     whole.speaks = (3, 6)
-    assert by_hand(whole.state, hosts) == ""
+    assert manual_rollback_advice(whole.state, hosts) == ""
 
 
 def test_the_only_member_does_not_go_back_over_a_minor() -> None:

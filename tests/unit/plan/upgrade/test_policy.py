@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flags import server_flags
 from nornir_etcd.etcd.versions import Version, parse_version
-from nornir_etcd.plan.upgrade.facts import Facts, path_text, upgrade_path
-from nornir_etcd.plan.upgrade.policy import judge_change, may_go_back
+from nornir_etcd.plan.upgrade.facts import UpgradeFacts, path_text, upgrade_path
+from nornir_etcd.plan.upgrade.policy import evaluate_change, rollback_refusal
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
@@ -38,10 +38,10 @@ LINE = re.compile(r"[^\n]+ [^\n]+; [^\n]+")  # a problem and its remedy
 DARK = Unknown("it was dark")
 
 
-def calm(expected: Version, **facts: Any) -> Facts:
+def calm(expected: Version, **facts: Any) -> UpgradeFacts:
     """Return facts of which all are known and none speaks against a change; given ones in their place."""
     return replace(
-        Facts(
+        UpgradeFacts(
             expected_flags={name: server_flags(expected, "TLS1.2") for name in NAMES},
             auth=False,
             downgrade=None,
@@ -56,7 +56,7 @@ def judge(running: str, expected: str, known: str = "", **facts: Any) -> Verdict
     """Return the verdict over members that run `running`: one version for all, or one each."""
     each = [parse_version(text) for text in running.split()]
     members = dict(zip(NAMES, each * len(NAMES) if len(each) == 1 else each, strict=False))
-    return judge_change(
+    return evaluate_change(
         members,
         parse_version(expected),
         calm(parse_version(expected), **facts),
@@ -98,7 +98,7 @@ def test_the_table_sees_every_kind_allowed_and_refused() -> None:
 
 @pytest.mark.costly
 def test_all_faults_and_warnings_are_one_line_with_a_remedy() -> None:
-    dark = Facts(
+    dark = UpgradeFacts(
         expected_flags={
             NAMES[0]: {"enable-v2": "", "experimental-enable-lease-checkpoint": "true", "log-format": "console"},
             NAMES[1]: {"debug": "", "no-such-flag": "", "experimental-corrupt-check-time": "1h", "logger": "capnslog"},
@@ -108,7 +108,7 @@ def test_all_faults_and_warnings_are_one_line_with_a_remedy() -> None:
         cluster_version=Unknown("two\nlines"),
     )
     for old, new in product(RELEASES, repeat=2):
-        verdict = judge_change(dict.fromkeys(NAMES, old), new, dark)
+        verdict = evaluate_change(dict.fromkeys(NAMES, old), new, dark)
         for text in (*as_lines(verdict.refusals), *verdict.warnings):
             assert LINE.fullmatch(text), text
         for refusal in verdict.refusals:
@@ -201,13 +201,13 @@ def test_a_member_whose_version_is_not_known_stops_everything() -> None:
     old = parse_version("3.5.36")
     new = parse_version("3.6.17")
     for expected in (old, new):
-        verdict = judge_change({"node-1": old, "node-2": old, "node-3": DARK}, expected, calm(expected))
+        verdict = evaluate_change({"node-1": old, "node-2": old, "node-3": DARK}, expected, calm(expected))
         assert [text for text in as_lines(verdict.refusals) if text.startswith("node-3: its version is not known: ")]
 
 
 @pytest.mark.parametrize("running", [{}, dict.fromkeys(NAMES, DARK)])
 def test_a_cluster_of_which_nothing_is_known_is_refused(running: Mapping[str, Unknown]) -> None:
-    verdict = judge_change(running, parse_version("3.5.36"), calm(parse_version("3.5.36")))
+    verdict = evaluate_change(running, parse_version("3.5.36"), calm(parse_version("3.5.36")))
     assert verdict.kind == "unclear"
     assert len(verdict.refusals) == max(1, len(running))
 
@@ -404,7 +404,7 @@ def test_the_gate_shows_the_stages_of_what_it_refuses() -> None:
 def test_old_binaries_start_again_only_beside_a_member_of_the_old_minor(
     from_: str, to: str, *, still_on_old: bool, may: bool
 ) -> None:
-    refused = may_go_back(parse_version(from_), parse_version(to), still_on_old=still_on_old)
+    refused = rollback_refusal(parse_version(from_), parse_version(to), still_on_old=still_on_old)
     assert (refused is None) == may
     assert refused is None or LINE.fullmatch(str(refused))
     assert refused is None or refused.problem == Mentions("back", f"{from_} to {to}")
@@ -412,9 +412,11 @@ def test_old_binaries_start_again_only_beside_a_member_of_the_old_minor(
 
 def test_the_rollback_that_etcd_offers_is_named_if_there_is_one() -> None:
     assert "etcd's own downgrade" in str(
-        may_go_back(parse_version("3.6.17"), parse_version("3.5.36"), still_on_old=False)
+        rollback_refusal(parse_version("3.6.17"), parse_version("3.5.36"), still_on_old=False)
     )
-    assert "downgrade" not in str(may_go_back(parse_version("3.5.36"), parse_version("3.4.23"), still_on_old=False))
+    assert "downgrade" not in str(
+        rollback_refusal(parse_version("3.5.36"), parse_version("3.4.23"), still_on_old=False)
+    )
 
 
 # What holds for any release.
@@ -428,7 +430,7 @@ LEAST = {5: 32, 6: 11}
 def test_a_change_that_is_let_through_is_over_one_border_and_above_its_floor(
     running: list[Version], to: Version
 ) -> None:
-    verdict = judge_change(dict(zip(NAMES, running, strict=False)), to, calm(to))
+    verdict = evaluate_change(dict(zip(NAMES, running, strict=False)), to, calm(to))
     if verdict.refusals:
         return
     minors = {one.minor for one in (*running, to)}
@@ -439,15 +441,15 @@ def test_a_change_that_is_let_through_is_over_one_border_and_above_its_floor(
         assert to.minor >= 5
         assert to.patch >= LEAST[to.minor]
     if verdict.kind not in ("none", "rollback"):
-        bad = versions.known_bad(to)
+        bad = versions.find_bad_release(to)
         assert bad is None or not bad.is_refused
 
 
 @given(mixes, any_release, st.integers(0, 60))
 def test_a_newer_patch_before_the_step_never_blocks_the_upgrade(running: list[Version], to: Version, more: int) -> None:
     newer = [one._replace(patch=one.patch + more) if one.minor < to.minor else one for one in running]
-    before = judge_change(dict(zip(NAMES, running, strict=False)), to, calm(to))
-    after = judge_change(dict(zip(NAMES, newer, strict=False)), to, calm(to))
+    before = evaluate_change(dict(zip(NAMES, running, strict=False)), to, calm(to))
+    after = evaluate_change(dict(zip(NAMES, newer, strict=False)), to, calm(to))
     if before.kind == "minor" and not before.refusals:
         assert not after.refusals
 
@@ -455,11 +457,11 @@ def test_a_newer_patch_before_the_step_never_blocks_the_upgrade(running: list[Ve
 @given(mixes, any_release)
 def test_knowing_less_never_lets_more_through(running: list[Version], to: Version) -> None:
     members = dict(zip(NAMES, running, strict=False))
-    known = judge_change(members, to, calm(to))
-    dark = judge_change(members, to, Facts(expected_flags=calm(to).expected_flags))
+    known = evaluate_change(members, to, calm(to))
+    dark = evaluate_change(members, to, UpgradeFacts(expected_flags=calm(to).expected_flags))
     assert set(as_lines(known.refusals)) <= set(as_lines(dark.refusals))
     assert set(known.warnings) <= set(dark.warnings)
-    blind = judge_change({**members, NAMES[0]: DARK}, to, calm(to))
+    blind = evaluate_change({**members, NAMES[0]: DARK}, to, calm(to))
     assert blind.refusals
 
 
@@ -467,8 +469,8 @@ def test_knowing_less_never_lets_more_through(running: list[Version], to: Versio
 def test_each_stage_is_a_change_that_is_let_through(from_: Version, to: Version, known: list[Version]) -> None:
     path = upgrade_path(from_, to, known)
     # The last release is the operator's own choice: whether it may be run is not for the way to say.
-    for old, new in pairwise(path[:-1] if from_ > to or versions.known_bad(to) else path):
-        verdict = judge_change(dict.fromkeys(NAMES, old), new, calm(new), known)
+    for old, new in pairwise(path[:-1] if from_ > to or versions.find_bad_release(to) else path):
+        verdict = evaluate_change(dict.fromkeys(NAMES, old), new, calm(new), known)
         assert as_lines(verdict.refusals) == (), path_text(path)
     assert not path or (path[0], path[-1]) == (from_, to)
     assert list(path) in (sorted(path), sorted(path, reverse=True))
@@ -476,10 +478,10 @@ def test_each_stage_is_a_change_that_is_let_through(from_: Version, to: Version,
 
 @given(any_release, any_release)
 def test_a_finished_change_changes_nothing_more(old: Version, new: Version) -> None:
-    verdict = judge_change(dict.fromkeys(NAMES, new), new, calm(new))
+    verdict = evaluate_change(dict.fromkeys(NAMES, new), new, calm(new))
     assert (verdict.kind, verdict.started, as_lines(verdict.refusals)) == ("none", False, ())
     assert verdict.stages == (new,)
-    begun = judge_change({NAMES[0]: new, NAMES[1]: old}, new, calm(new))
-    whole = judge_change({NAMES[0]: old, NAMES[1]: old}, new, calm(new))
+    begun = evaluate_change({NAMES[0]: new, NAMES[1]: old}, new, calm(new))
+    whole = evaluate_change({NAMES[0]: old, NAMES[1]: old}, new, calm(new))
     if not whole.refusals:
         assert not begun.refusals

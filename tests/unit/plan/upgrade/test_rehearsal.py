@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.deployment.files.unit import joined
+from nornir_etcd.deployment.files.unit import join_parts
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
@@ -72,5 +72,5 @@ def test_a_copy_gets_the_flags_that_concern_its_data_and_none_that_leads_out_of_
 
 def test_a_variable_that_is_no_flag_does_not_keep_a_services_copy_from_starting() -> None:
     unit = "[Service]\nEnvironment=ETCD_ROLE=main ETCD_SNAPSHOT_COUNT=7 ETCD_ENABLE_V2=true\nExecStart=/usr/bin/etcd\n"
-    flags = flags_for_copy(joined({"/etc/systemd/system/etcd.service": unit}), Version(3, 5, 30), "/copy")
+    flags = flags_for_copy(join_parts({"/etc/systemd/system/etcd.service": unit}), Version(3, 5, 30), "/copy")
     assert flags[:3] == ["--snapshot-count=7", "--enable-v2=true", "--data-dir=/copy"]
