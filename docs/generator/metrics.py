@@ -36,7 +36,8 @@ No two commands write the same series. Give each command only one file for a clu
 | any other | The series for which the command has data, with the command's name as a label, such as `runbook="backup create"`. |
 """  # noqa: E501 - rows of tables
 USAGE: Final = f"""
-`usage` writes these for the {MAX_LISTED_RESOURCES} largest resources and the {MAX_LISTED_NAMESPACES} largest namespaces. With `--from`, they
+`usage` writes these for the {MAX_LISTED_RESOURCES} largest resources and the
+{MAX_LISTED_NAMESPACES} largest namespaces. With `--from`, they
 have the label `source="backup"`, and those of members are missing. `estimated` is `true` if a running member was
 counted. If `maintain` or `nightly` has counted a full database, its file has them too, with the label `runbook`.
 """

@@ -64,14 +64,14 @@ MEANINGS: Final = {
     "UsageReport.compact_revision": "The oldest revision that is kept; 0 if etcd was never compacted",
     "UsageReport.db_size_in_use": "Bytes of the database without its free pages; only live",
     "UsageReport.total": "The share of all keys",
-    "UsageReport.resources": f"The {MAX_LISTED_RESOURCES} largest resources. Lists of shares end with `{OTHER}` for the rest",
+    "UsageReport.resources": f"The {MAX_LISTED_RESOURCES} largest resources. In lists of shares, `{OTHER}` is the rest",
     "UsageReport.namespaces": f"The {MAX_LISTED_NAMESPACES} largest namespaces, over all resources",
     "UsageReport.largest": f"The {MAX_LISTED_KEYS} keys with the largest newest revision",
     "UsageReport.most_revised": f"The {MAX_LISTED_KEYS} keys with the most revisions",
     "UsageReport.since": "`taken_at` of the report that was passed as `last=` or `--since`",
     "UsageReport.is_lease_count_estimated": "Whether the list of leases was too long for one answer of the member",
     "UsageReport.members": "Watchers and memory of each member; only live",
-    "ResourceUsage.namespaces": f"Its {MAX_LISTED_NAMESPACES} largest namespaces; for other keys, their second segments",
+    "ResourceUsage.namespaces": f"Its {MAX_LISTED_NAMESPACES} largest namespaces; for other keys, the second segments",
     "Share.added_keys": "Growth of `key_count` since the earlier report; null if it is unknown",
     "Share.added_size": "Growth of `size` since the earlier report; null if it is unknown",
     "Share.former_size": "Bytes of the former revisions; live: estimated",
@@ -188,7 +188,7 @@ def _parts() -> Iterator[str]:
 
 def page() -> str:
     """Return the page."""
-    shipped = [suffix for suffix, form in outputs.RENDERERS.items() if form.__module__ == outputs.__name__]
+    shipped = [suffix for suffix, render in outputs.RENDERERS.items() if render.__module__.startswith("nornir_etcd.")]
     columns = [(code(name), codes(["cluster", *layout.columns])) for name, layout in TABLES.items()]
     return blocks(
         INTRODUCTION,

@@ -47,7 +47,8 @@ backup. `backup prune` deletes them without saving one, and `backup prune --dry-
 - The newest backup always stays, and so does the newest one that has passed a test restore.
 - If a new [lineage of backups](../how-to/backup.md#the-line-of-backups) has begun, each lineage is counted separately
   until you accept the new one.
-- A backup with a damaged manifest stays. Files of an incomplete backup are deleted after {ABANDONED_SECONDS / 3600:.0f} hours.
+- A backup with a damaged manifest stays. Files of an incomplete backup are deleted after
+  {ABANDONED_SECONDS / 3600:.0f} hours.
 
 The hourly rule counts the last hours that have a backup, however long ago. So with one backup each night, the default
 of {HOURLY} keeps {HOURLY} nights. To keep a backup for good, copy its files out of the store.
@@ -165,7 +166,7 @@ ENVIRONMENT: Final = {
     "ZDOTDIR": "The folder of the `.zshrc` that `--install-completion` extends.",
     "CI": "If it is `true`, runs ask no questions, as without a terminal. Confirm with options instead.",
     "COLUMNS": "The width of the printed report.",
-    "GRPC_VERBOSITY": "The log level of gRPC. Default: `NO_HOSTS`.",
+    "GRPC_VERBOSITY": "The log level of gRPC. Default: `NONE`.",
     programs.FOLDER_VARIABLE: "For `lab up`: the same as `--kubernetes-from`.",
     archives.FOLDER_VARIABLE: "For `lab up`: the same as `--etcd-archives`.",
     debian.MIRROR_VARIABLE: "For `lab up`: the URL of a Debian mirror. Default: the one in apt's sources.",

@@ -224,7 +224,10 @@ def adoption_notes(
         remedy = f"`nornir-etcd upgrade --to {tags[-1]}` completes the upgrade"
         yield f"the members have different versions: {', '.join(tags)}; {remedy}"
     if any(member.tls_variables for member in members.values()):
-        yield f"not all ports have mutual TLS: {COMMANDS_WITHOUT_MUTUAL_TLS}; other commands that change the cluster refuse"
+        yield (
+            f"not all ports have mutual TLS: {COMMANDS_WITHOUT_MUTUAL_TLS}; "
+            f"other commands that change the cluster refuse"
+        )
     elif not ca_key and origin.preset == "cfssl":
         yield f"to change the cluster, copy the certificates of the workspace that deployed it to certs/{cluster}"
     elif not ca_key:
@@ -250,7 +253,10 @@ def _member_notes(host: str, member: ClusterMember, *, kubeadm: bool) -> Iterato
     elif names := [process.flags.get("name", "") for process in processes if not process.is_main]:
         yield f"{host} also runs {', '.join(names)} on other ports, which this workspace leaves out"
     if data == "":
-        yield f"{host}: its data is not in a folder of the host, so it will be lost with the container; {REPLACE_MEMBERS_REMEDY}"
+        yield (
+            f"{host}: its data is not in a folder of the host, so it will be lost with the container; "
+            f"{REPLACE_MEMBERS_REMEDY}"
+        )
     elif (
         kubeadm
         and data

@@ -17,7 +17,7 @@ from nornir.core.task import AggregatedResult, MultiResult, Task
 from rich.console import Console
 
 from nornir_etcd.cli.progress_bars import names_or_count
-from nornir_etcd.cli.progress_display import ClusterProgress, NotebookDisplay, TerminalDisplay
+from nornir_etcd.cli.progress_display import ClusterDisplay, NotebookDisplay, TerminalDisplay
 from nornir_etcd.engine.interruption import interrupt
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.events import Event
@@ -83,7 +83,7 @@ class ProgressProcessor:
         self._display.disable |= not drawn
         self._lock = threading.Lock()
         self._doing: defaultdict[str, list[str]] = defaultdict(list)
-        self._counts: defaultdict[str, ClusterProgress] = defaultdict(ClusterProgress)
+        self._counts: defaultdict[str, ClusterDisplay] = defaultdict(ClusterDisplay)
         self._transfers: defaultdict[str, _Transfer] = defaultdict(_Transfer)
         self._has_begun_changes = False
         self._standing = FleetTotals(0)

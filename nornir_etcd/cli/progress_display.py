@@ -23,7 +23,7 @@ MAX_DETAILED_CLUSTERS = 5
 """The most clusters that are shown with their hosts. In a larger run, only each running cluster gets a line."""
 
 
-class ClusterProgress:
+class ClusterDisplay:
     """The progress of one cluster: how many hosts have been read, and how many steps are done."""
 
     def __init__(self) -> None:
@@ -68,7 +68,7 @@ class TerminalDisplay(ProgressLines):
         if self._has_many_clusters and cluster in self._clusters:
             self.remove_task(self._clusters.pop(cluster))
 
-    def show_cluster(self, cluster: str, count: ClusterProgress) -> None:
+    def show_cluster(self, cluster: str, count: ClusterDisplay) -> None:
         """Show how far a cluster is."""
         if cluster not in self._clusters:
             self._clusters[cluster] = self.add_task(escape_controls(cluster), total=None, doing="")

@@ -58,7 +58,10 @@ def group_problem(hosts: Mapping[str, Sequence[str]], groups: Mapping[str, Seque
         chains[name] = 1 + max((chains[parent] for parent in parents), default=0)
         paths[name] = sum(1 + paths[parent] for parent in parents)
         if chains[name] > MAX_GROUP_DEPTH:
-            return f"group {shown_name(name)}: groups: expected a chain of at most {MAX_GROUP_DEPTH} groups, found a longer one"
+            return (
+                f"group {shown_name(name)}: groups: "
+                f"expected a chain of at most {MAX_GROUP_DEPTH} groups, found a longer one"
+            )
         if paths[name] > MAX_PATHS:
             return f"group {shown_name(name)}: {too_many}"
     for name, parents in hosts.items():

@@ -82,7 +82,7 @@ class Write(NamedTuple):
 
 
 @dataclass(frozen=True)  # This is not a NamedTuple, because `index` would hide a method of tuples.
-class LogEntry:
+class RaftEntry:
     """An entry of the raft log that is not known to be committed."""
 
     index: int
@@ -90,8 +90,9 @@ class LogEntry:
     write: Write | None  # None if the entry changes no key, such as a new leader's first entry.
 
 
-Entry = LogEntry
-"""The name of `LogEntry` in earlier releases."""
+# Programs that were written for an earlier release import these names.
+Entry = RaftEntry
+LogEntry = RaftEntry
 
 
 @dataclass(frozen=True)
@@ -119,7 +120,7 @@ class RaftLog:
     index: int
     commit: int
     written: int
-    uncommitted: tuple[LogEntry, ...]
+    uncommitted: tuple[RaftEntry, ...]
     complete: bool
     damage: str = ""
 
@@ -171,7 +172,7 @@ def read_raft_log(files: Sequence[bytes], applied: tuple[int, int] = (0, 0)) -> 
         commit = applied[1]
         last = (applied[0] or last[0], applied[1])  # etcd 3.4 does not save the term
     written = max([snapshot_index, *(entry.index for entry, write in entries if write and entry.index <= commit)])
-    uncommitted = tuple(LogEntry(entry.index, entry.term, write) for entry, write in entries if entry.index > commit)
+    uncommitted = tuple(RaftEntry(entry.index, entry.term, write) for entry, write in entries if entry.index > commit)
     complete = 0 < first_index <= max(applied[1], snapshot_index) + 1
     return RaftLog(node_id, cluster_id, *last, commit, written, uncommitted, complete, damage)
 

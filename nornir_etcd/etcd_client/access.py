@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.etcd_client.errors import refusal_cause
 from nornir_etcd.exceptions import EtcdError, EtcdTlsError, PkiError
@@ -43,8 +44,6 @@ def check_root_access(client: MultiEndpointEtcd3Client, certificate: str | None,
         certificate: the path of the client certificate; None if the client has none.
         timeout: the time limit in seconds.
     """
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     try:
         rpc.hash_kv(client, revision=_UNREACHABLE_REVISION, timeout=timeout)
     except EtcdError as error:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from nornir_etcd.etcd.transport import ATTEMPT_NAME
 from nornir_etcd.etcd.urls import url_host
-from nornir_etcd.etcd_client import https, tls
+from nornir_etcd.etcd_client import https, rpc, tls
 from nornir_etcd.etcd_client.connection import Etcd
 from nornir_etcd.etcd_client.errors import refusal_cause
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError, NornirEtcdError
@@ -92,8 +92,6 @@ class AnonymousClient(NamedTuple):
         )
 
     def _probe_with_grpc(self) -> Answer | None:
-        from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
         target = self.listen(self.address, self.number) if self.listen else f"{url_host(self.address)}:{self.number}"
         mode = "none" if self.scheme == "http" else "auto"
         plugin = Etcd()

@@ -9,6 +9,7 @@ from nornir.core.task import Task
 
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client import https
+from nornir_etcd.etcd_client.compaction import is_compacted_by_apiserver
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import ConnectionLost, EtcdError, RemoteError
 from nornir_etcd.model import apiserver
@@ -98,7 +99,6 @@ def is_compacted_by_clients(nr: Nornir, state: ClusterState) -> bool:
     An API server records a compaction in etcd before it requests it. That record alone is not enough: with
     authentication on, etcd may refuse the compaction (etcd#8458).
     """
-    from nornir_etcd.etcd_client.compaction import is_compacted_by_apiserver  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     def ask(task: Task) -> bool | None:
         member = state.member(task.host.name)

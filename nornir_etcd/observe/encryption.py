@@ -16,6 +16,7 @@ from nornir_etcd.etcd.encryption import IDENTITY, KMS, Encryption, encryption_of
 from nornir_etcd.etcd.encryption_counts import SECRETS, EncryptionCount
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client.route import etcd_client
+from nornir_etcd.etcd_client.sample import read_encryption_header, sample_keys
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue, hosts_lacking_key
 from nornir_etcd.model.encryption_config import MAX_BYTES, EncryptionConfig, EncryptionKey, parse_config
@@ -40,7 +41,7 @@ MAX_PARALLEL_READS = 10
 """Maximum number of values that are read from etcd at the same time."""
 MAX_REQUESTED_SECRETS = 6
 """Maximum number of Secrets that are requested from each API server."""
-ABSENT_SECRET = "kube-system/nornir-etcd-absent"
+ABSENT_SECRET = "kube-system/nornir-etcd-absent"  # noqa: S105 - the name of a Kubernetes Secret
 """A Secret that does not exist. If it gets status 404, a 500 for another Secret is not caused by a failure of etcd."""
 
 
@@ -131,8 +132,6 @@ def _read_sample(
     reader = next((member for member in state.members if member.name in state.healthy), None)
     if reader is None:
         return Unknown("no member is healthy")
-    from nornir_etcd.etcd_client.sample import read_encryption_header, sample_keys  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     suspects = [row for row in counts if hosts_lacking_key(servers, row)]
     rows = (*suspects, *(row for row in counts if row.resource == SECRETS and row not in suspects))
     examples = [value for value in map(StoredValue.of, rows) if any(server.serves(value) for server in servers)]

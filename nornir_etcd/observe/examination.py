@@ -11,6 +11,7 @@ from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
 from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
 from nornir_etcd.etcd.metrics import cluster_version_in
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
+from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.access import check_root_access
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.http_route import known_flags, request_over_http
@@ -134,8 +135,6 @@ def _http_failure_reason(endpoint: EndpointObservation, route: Route, error: Nor
 
 def _query_auth_enabled(endpoint: EndpointObservation, route: Route) -> Maybe[bool]:
     """Ask whether authentication is on. Skip the query if the linearizable read failed, since it needs a quorum too."""
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     if isinstance(endpoint.read_seconds, Unknown):
         return endpoint.read_seconds
     return read_or_unknown(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout))
@@ -164,8 +163,6 @@ def _query_hash(route: Route, revision: int, timeout: float, *, is_full: bool) -
     from before the compaction. A full database stays at that revision during its repair, and the repair needs a hash of
     the current data.
     """
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     if is_full and (newest := rpc.hash_kv(route.client(), revision=0, timeout=timeout)).revision == revision:
         return newest
     try:

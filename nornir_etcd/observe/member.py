@@ -14,7 +14,7 @@ from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd.transport import Port
-from nornir_etcd.etcd_client import scheme, tls
+from nornir_etcd.etcd_client import rpc, scheme, tls
 from nornir_etcd.etcd_client.access import check_root_access, denial_from_error
 from nornir_etcd.etcd_client.route import DIRECT_TIMEOUT_SHARE, KeptSession, Route, disconnect, switch_to_tunnel
 from nornir_etcd.exceptions import (
@@ -202,8 +202,6 @@ def served_certificates(host: Host, config: Config, member: Member) -> dict[int,
 
 def _query_grpc(route: Route, pool: ThreadPool) -> EndpointObservation:
     """Return a member's gRPC answers: the latency of a read, status, member list and alarms."""
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     client = read_or_unknown(route.client)
     timeout = route.timeout
     if isinstance(client, Unknown):

@@ -123,7 +123,8 @@ def _omitted_cluster_lines(report: ReportData, shown: Sequence[ClusterData]) -> 
     omitted = worst_first(cluster for cluster in report.clusters if cluster.name not in names)
     for state, group in groupby(omitted, lambda cluster: headline(cluster)[0]):
         alike = list(group)
-        listed = f"{', '.join(cluster.name for cluster in alike[:MAX_FULL_REPORTS])}{', ...' if len(alike) > MAX_FULL_REPORTS else ''}"
+        ellipsis = ", ..." if len(alike) > MAX_FULL_REPORTS else ""
+        listed = f"{', '.join(cluster.name for cluster in alike[:MAX_FULL_REPORTS])}{ellipsis}"
         text = _escape_strings(f": {listed}{alike[0].error and f'; {alike[0].error}'}")
         yield Text.assemble(
             (figures.plural(len(alike), "cluster"), "bold"), " ", (state.upper(), STYLES[state]), str(text)

@@ -21,7 +21,8 @@ _SHELL_AFTER_LEAD = (
 )
 
 _PASSWORD_REMEDY = (
-    f"set netmiko's secret in connection_options.netmiko.extras, or {SUDO_ENV_SETTING} to the name of an environment variable, "
+    f"set netmiko's secret in connection_options.netmiko.extras, "
+    f"or {SUDO_ENV_SETTING} to the name of an environment variable, "
     "or pass --ask-sudo-password"
 )
 

@@ -189,7 +189,7 @@ def test_a_write_whose_answer_was_lost_is_known_again(
             raise EtcdUnreachable("etcd", found="connection reset")
         return answer
 
-    monkeypatch.setattr(lease, "put_key", lossy)
+    monkeypatch.setattr("nornir_etcd.apply.locks.etcd.put_key", lossy)
     node = shared.nodes[0]
     members = {name: partial(opened, shared, node) for name in ("m1", "m1-by-another-road")}
     lock = had(take_etcd_lock(members, holder("me"), cluster="example", seconds=SECONDS, timeout=TIMEOUT))

@@ -16,6 +16,7 @@ from nornir_etcd.apply.data.lineage import read_key_sample
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
+from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import BackupError, EtcdRefused, argument
@@ -81,8 +82,6 @@ def stream_database(
         EtcdError: the member does not answer, there is no quorum, or the stream ends early.
         BackupError: a compaction interrupted every attempt, or the member cannot read its database.
     """
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     rpc.linearizable_read(client, timeout=patience)
     members = rpc.member_list(client, linearizable=True, timeout=patience).members
     alarms = tuple(sorted({alarm.kind for alarm in rpc.alarms(client, timeout=patience)}))

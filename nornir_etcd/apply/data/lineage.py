@@ -10,6 +10,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
+from nornir_etcd.etcd_client import rpc
+from nornir_etcd.etcd_client.rpc import ALL_KEYS, call_etcd
 from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.backup_manifest import BackupManifest, KeyMark, KeySample, LineageBreak
 from nornir_etcd.model.cluster import Cluster, Member
@@ -33,8 +35,6 @@ def read_key_sample(client: MultiEndpointEtcd3Client, *, revision: int, timeout:
     Raises:
         EtcdError: the read failed; EtcdRefused if the revision is compacted.
     """
-    from nornir_etcd.etcd_client.rpc import ALL_KEYS, call_etcd  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     first = call_etcd(client, "KV/Range", timeout, **ALL_KEYS, revision=revision, limit=SAMPLE_KEYS, keys_only=True)
     namespace = call_etcd(client, "KV/Range", timeout, key=KUBE_SYSTEM, revision=revision)
     return KeySample(
@@ -71,8 +71,6 @@ def find_lineage_breaks(
     Raises:
         EtcdError: the member does not answer, or there is no quorum.
     """
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     if not history.manifests:
         return ()
     timeout = member.settings.etcd_timeout
@@ -99,8 +97,6 @@ def _has_other_data(
     client: MultiEndpointEtcd3Client, previous: BackupManifest, status: MemberStatus, member: Member
 ) -> bool:
     """Return whether the member's keys at a backup's revision differ from the keys that the backup recorded."""
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     timeout = member.settings.etcd_snapshot_timeout
     if previous.line is not None:
         sample = read_key_sample(client, revision=0, timeout=timeout)

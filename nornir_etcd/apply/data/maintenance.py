@@ -10,6 +10,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.diversion import divert_clients
 from nornir_etcd.apply.task_host import poll_until_ok
+from nornir_etcd.etcd_client import maintenance_rpc, membership_rpc, rpc
 from nornir_etcd.etcd_client.route import disconnect, etcd_client
 from nornir_etcd.exceptions import EtcdError, EtcdTimeout, StepFailed
 from nornir_etcd.model.cluster import Member
@@ -54,8 +55,6 @@ def convert_etcd_errors(member: Member, work: str) -> Iterator[None]:
 
 def compact(task: Task, member: Member, revision: int) -> Result:
     """Compact the cluster's history: discard all revisions before `revision`."""
-    from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     client = etcd_client(task.host, task.nornir.config, member)
     with convert_etcd_errors(member, "compaction"):
         maintenance_rpc.compact(client, revision=revision, timeout=member.settings.etcd_maintenance_timeout)
@@ -72,8 +71,6 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
             revisions at its own pace. This task waits for that, because remaining revisions would be copied.
         divert: send its clients to the other members meanwhile.
     """
-    from nornir_etcd.etcd_client import maintenance_rpc, rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     settings = member.settings
     client = partial(etcd_client, task.host, task.nornir.config, member)
     timeout = settings.etcd_maintenance_timeout
@@ -106,8 +103,6 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
 
 def disarm_nospace(task: Task, member: Member, member_ids: Collection[int]) -> Result:
     """Disarm the alarm NOSPACE of these members."""
-    from nornir_etcd.etcd_client import membership_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     client = etcd_client(task.host, task.nornir.config, member)
     with convert_etcd_errors(member, "disarming the alarm NOSPACE"):
         for member_id in member_ids:

@@ -13,6 +13,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.data.maintenance import DefragmentResult, convert_etcd_errors
 from nornir_etcd.apply.deployment.await_member import await_member
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
+from nornir_etcd.etcd_client import maintenance_rpc, rpc
 from nornir_etcd.etcd_client.route import disconnect, etcd_client
 from nornir_etcd.exceptions import CommandFailed, StepFailed
 from nornir_etcd.model.member_state import MemberState
@@ -92,8 +93,6 @@ def _await_answer(task: Task, state: ClusterState, *, restarted: bool) -> None:
 
 
 def _read_database_size(task: Task, member: MemberState) -> int:
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     with convert_etcd_errors(member, WORK):
         client = etcd_client(task.host, task.nornir.config, member)
         return rpc.member_status(client, timeout=member.settings.etcd_timeout).db_size
@@ -101,8 +100,6 @@ def _read_database_size(task: Task, member: MemberState) -> int:
 
 def _await_compaction(task: Task, state: ClusterState, compacted: int) -> None:
     """Wait until the member has removed the compacted revisions. Otherwise the defragmentation would copy them."""
-    from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     member = state.member(task.host.name)
     with convert_etcd_errors(member, WORK):
         client = etcd_client(task.host, task.nornir.config, member)

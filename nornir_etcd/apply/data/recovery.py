@@ -19,6 +19,7 @@ from nornir_etcd.apply.data.restore_data import (
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
 from nornir_etcd.etcd.database import last_applied_entry
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
+from nornir_etcd.etcd_client import rpc, write_again
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
@@ -158,8 +159,6 @@ def write_lost_writes(task: Task, cluster: Cluster, observation: ClusterObservat
     Raises:
         EtcdError: the member does not answer; run the task again.
     """
-    from nornir_etcd.etcd_client import rpc, write_again  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     member = cluster.member(task.host.name)
     client = etcd_client(task.host, task.nornir.config, member)
     writes = [entry.write for entry in _require_disk(task, observation).log.uncommitted if entry.write]

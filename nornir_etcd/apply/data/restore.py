@@ -12,7 +12,9 @@ from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
 from nornir_etcd.apply.members.change import RETRY_PAUSE_SECONDS, RPC_TIMEOUT_SECONDS
 from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
+from nornir_etcd.etcd_client.membership_rpc import disarm_alarms_of_removed_members
 from nornir_etcd.etcd_client.route import etcd_client
+from nornir_etcd.etcd_client.rpc import count_keys, hash_kv
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
@@ -78,8 +80,6 @@ def disarm_alarms_of_former_members(task: Task, cluster: Cluster) -> Result:
     Raises:
         EtcdError: the member does not answer in time.
     """
-    from nornir_etcd.etcd_client.membership_rpc import disarm_alarms_of_removed_members  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     member = cluster.member(task.host.name)
     client = etcd_client(task.host, task.nornir.config, member)
     end = time.monotonic() + member.settings.etcd_health_timeout
@@ -129,8 +129,6 @@ def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Resu
         StepFailed: the revision or the number of keys does not match the backup.
         EtcdError: the member does not answer.
     """
-    from nornir_etcd.etcd_client.rpc import count_keys, hash_kv  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     member = cluster.member(task.host.name)
     manifest = restoration.manifest
     client = etcd_client(task.host, task.nornir.config, member)

@@ -35,6 +35,7 @@ from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.deployment.runtimes.systemd import ETCD
 from nornir_etcd.etcd.log import rejected_peer_addresses
 from nornir_etcd.etcd.urls import CLIENT_PORT
+from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, ImageError, NornirEtcdError, StepFailed
 from nornir_etcd.images.provide import public_registry_advice, upload_etcd_binaries
@@ -281,8 +282,6 @@ def next_check_time(began: float, ended: float) -> float:
 
 def _probe_member(client: MultiEndpointEtcd3Client, timeout: float, *, learner: bool) -> NornirEtcdError | None:
     """Try a linearizable read, or ask a learner for its leader. Return the error, or None on success."""
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     try:
         if not learner:
             rpc.linearizable_read(client, timeout=timeout)

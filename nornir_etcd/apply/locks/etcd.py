@@ -15,12 +15,11 @@ from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
 from nornir_etcd.apply.locks.holder import Holder, LockValidity, now, read_holder
+from nornir_etcd.etcd_client.lease import LeasedKey, grant, keep_alive, put_key, read_key, revoke
 from nornir_etcd.exceptions import EtcdRefused, NornirEtcdError
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
-
-    from nornir_etcd.etcd_client.lease import LeasedKey
 
     Open = Callable[[], AbstractContextManager[MultiEndpointEtcd3Client]]
     """A function that opens a connection to one member."""
@@ -97,8 +96,6 @@ class EtcdLock:
         Returns:
             True if the lock was renewed or is lost for good; False if the attempt should be repeated soon.
         """
-        from nornir_etcd.etcd_client import lease  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
         with self._renewal_lock:
             for name, connect in list(self._members.items()):
                 if self._stop.is_set():
@@ -106,8 +103,8 @@ class EtcdLock:
                 sent = now()
                 try:
                     with connect() as client:
-                        remaining = lease.keep_alive(client, self._lease, timeout=self._timeout)
-                        key = lease.read_key(client, KEY, timeout=self._timeout)
+                        remaining = keep_alive(client, self._lease, timeout=self._timeout)
+                        key = read_key(client, KEY, timeout=self._timeout)
                 except NornirEtcdError:
                     continue
                 self._members = {name: connect} | self._members  # Next time, start with the member that answered.
@@ -182,8 +179,6 @@ def read_lock(members: Mapping[str, Open], timeout: float) -> tuple[Holder | str
     Raises:
         NornirEtcdError: no member answers, or the key may not be read.
     """
-    from nornir_etcd.etcd_client.lease import read_key  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     failure = _no_member_error()
     for connect in members.values():
         try:
@@ -202,8 +197,6 @@ def _write_key(connect: Open, holder: Holder, lease: int, seconds: int, timeout:
     Raises:
         NornirEtcdError: the request failed. If the key was written anyway, the next attempt finds it.
     """
-    from nornir_etcd.etcd_client.lease import grant, put_key  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     value = holder.text().encode()
     with connect() as client:
         grant(client, lease, ttl=seconds, timeout=timeout)
@@ -242,8 +235,6 @@ def _key_holder(key: LeasedKey) -> Holder | str:
 
 def revoke_lease(members: Mapping[str, Open], lease: int, timeout: float) -> None:
     """Revoke a lease through the first member that answers."""
-    from nornir_etcd.etcd_client.lease import revoke  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     for connect in members.values():
         try:
             with connect() as client:

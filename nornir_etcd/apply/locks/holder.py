@@ -48,7 +48,8 @@ class Holder(NamedTuple):
     def __str__(self) -> str:
         if self.until is not None:
             return f"{self.who} for {self.member} until {format_lock_time(self.until, datetime.now(timezone.utc))}"
-        return f"{self.who} (pid {self.pid}, {self.runbook}) since {format_lock_time(self.since, datetime.now(timezone.utc))}"
+        since = format_lock_time(self.since, datetime.now(timezone.utc))
+        return f"{self.who} (pid {self.pid}, {self.runbook}) since {since}"
 
     def text(self) -> str:
         """Return the note that is stored in the lock: this holder as one line of JSON."""

@@ -15,7 +15,9 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.etcd.urls import normal_url, urls_in
+from nornir_etcd.etcd_client import errors, membership_rpc
 from nornir_etcd.etcd_client.route import etcd_client
+from nornir_etcd.etcd_client.rpc import alarms
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
@@ -45,8 +47,6 @@ def add_learner(task: Task, cluster: Cluster, *, peer_url: str, dry_run: bool | 
         StepFailed: a voter or a learner with other peer URLs already uses one, or etcd refuses until the time is over.
         EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import member_add  # noqa: PLC0415 - gRPC is slow to import
-
     urls = set(map(normal_url, urls_in(peer_url)))
 
     def find(member_list: MemberList) -> int | None:
@@ -61,7 +61,7 @@ def add_learner(task: Task, cluster: Cluster, *, peer_url: str, dry_run: bool | 
             remedy="give the new member another peer URL, or check who uses this one (etcdctl member list)",
         )
 
-    write = partial(member_add, peer_url=peer_url)
+    write = partial(membership_rpc.member_add, peer_url=peer_url)
     return _MembershipChange(f"add the learner {peer_url}", f"+ learner {peer_url}\n", find, write).make(
         task, cluster, dry_run
     )
@@ -83,13 +83,12 @@ def promote_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: boo
         StepFailed: the learner is not in the member list, or was not in sync within etcd_health_timeout.
         EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import member_promote  # noqa: PLC0415 - gRPC is slow to import
 
     def find(member_list: MemberList) -> int | None:
         return None if _require_entry(task, member_list, member_id).is_learner else member_id
 
     hex_id = hexadecimal(member_id)
-    write = partial(member_promote, member_id=member_id)
+    write = partial(membership_rpc.member_promote, member_id=member_id)
     change = _MembershipChange(f"promote learner {hex_id}", f"- learner {hex_id}\n+ voter {hex_id}\n", find, write)
     return change.make(task, cluster, dry_run)
 
@@ -110,13 +109,12 @@ def remove_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: bool
         StepFailed: etcd refuses until the time is over.
         EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import member_remove  # noqa: PLC0415 - gRPC is slow to import
 
     def find(member_list: MemberList) -> int | None:
         return None if _find_entry(member_list, member_id) else member_id
 
     hex_id = hexadecimal(member_id)
-    write = partial(member_remove, member_id=member_id)
+    write = partial(membership_rpc.member_remove, member_id=member_id)
     return _MembershipChange(f"remove member {hex_id}", f"- member {hex_id}\n", find, write).make(
         task, cluster, dry_run
     )
@@ -145,8 +143,6 @@ def update_peer_url(
         StepFailed: the list does not have the member, it is a learner, or another member has the peer URL.
         EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import member_update  # noqa: PLC0415 - gRPC is slow to import
-
     urls = set(map(normal_url, urls_in(peer_url)))
 
     def find(member_list: MemberList) -> int | None:
@@ -169,7 +165,7 @@ def update_peer_url(
         return None
 
     hex_id = hexadecimal(member_id)
-    write = partial(member_update, member_id=member_id, peer_url=peer_url)
+    write = partial(membership_rpc.member_update, member_id=member_id, peer_url=peer_url)
     change = _MembershipChange(
         f"give member {hex_id} the peer URL {peer_url}", f"+ member {hex_id} at {peer_url}\n", find, write
     )
@@ -194,8 +190,6 @@ def disarm_corrupt_alarm(task: Task, cluster: Cluster, *, member_id: int, dry_ru
         StepFailed: the member is still in the list.
         EtcdError: etcd refuses the change, or cannot be reached.
     """
-    from nornir_etcd.etcd_client.membership_rpc import disarm_alarm  # noqa: PLC0415 - gRPC is slow to import
-    from nornir_etcd.etcd_client.rpc import alarms  # noqa: PLC0415 - as above
 
     def find(member_list: MemberList) -> int | None:
         client = etcd_client(task.host, task.nornir.config, cluster.member(task.host.name))
@@ -212,7 +206,7 @@ def disarm_corrupt_alarm(task: Task, cluster: Cluster, *, member_id: int, dry_ru
         return None
 
     hex_id = hexadecimal(member_id)
-    write = partial(disarm_alarm, member_id=member_id, kind="CORRUPT")
+    write = partial(membership_rpc.disarm_alarm, member_id=member_id, kind="CORRUPT")
     change = _MembershipChange(
         f"disarm the alarm CORRUPT of member {hex_id}", f"- alarm CORRUPT of {hex_id}\n", find, write
     )
@@ -247,9 +241,6 @@ class _MembershipChange(NamedTuple):
             StepFailed: the time is over, or the change cannot be made.
             EtcdError: etcd refuses the change, or cannot be reached.
         """
-        from nornir_etcd.etcd_client import errors  # noqa: PLC0415 - gRPC is slow to import
-        from nornir_etcd.etcd_client.membership_rpc import read_current_members  # noqa: PLC0415 - as above
-
         # These errors mean that somebody else, or an earlier attempt, has already made the change.
         already_made = (errors.PEER_URL_EXISTS, errors.MEMBER_NOT_FOUND, errors.NOT_A_LEARNER)
         member = cluster.member(task.host.name)
@@ -260,7 +251,7 @@ class _MembershipChange(NamedTuple):
         deadline = time.monotonic() + seconds
         while True:
             try:
-                member_id = self.find(read_current_members(client, timeout=_call_timeout(deadline)))
+                member_id = self.find(membership_rpc.read_current_members(client, timeout=_call_timeout(deadline)))
                 is_doubtful = False
                 if member_id is not None or task.is_dry_run(dry_run):
                     changed = sent or member_id is None

@@ -6,6 +6,7 @@ from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.task_host import poll_until_ok
+from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
@@ -44,8 +45,6 @@ def move_leader(
     Raises:
         EtcdError: no other voter could become the leader.
     """
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff="another member leads\n")
     failure: EtcdError | None = None
@@ -70,8 +69,6 @@ def make_leader(task: Task, state: ClusterState, hosts: Mapping[str, Host]) -> R
         EtcdError: the member or the leader does not answer.
         StepFailed: the member did not become the leader in time.
     """
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     member = state.member(task.host.name)
     config = task.nornir.config
 

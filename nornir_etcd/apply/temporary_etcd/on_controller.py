@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.log import NO_DAMAGE, fatal_messages, quoted_message
 from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL
+from nornir_etcd.etcd_client.connection import Etcd
+from nornir_etcd.etcd_client.rpc import linearizable_read
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdError
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import issue, member_request
@@ -144,9 +146,6 @@ def connect_when_ready(
     Raises:
         BackupError: etcd has exited, or does not answer in time.
     """
-    from nornir_etcd.etcd_client.connection import Etcd  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-    from nornir_etcd.etcd_client.rpc import linearizable_read  # noqa: PLC0415 - as above
-
     plugin = Etcd()
     deadline = time.monotonic() + timeout
     plugin.open(None, extras={**files, "target": target, "server_name": "localhost"})

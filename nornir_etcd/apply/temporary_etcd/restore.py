@@ -30,6 +30,7 @@ from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.etcd.versions import Version, parse_version
+from nornir_etcd.etcd_client import membership_rpc, rpc
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, InventoryError, NornirEtcdError
 from nornir_etcd.model.backup_manifest import DATABASE, FULL_QUOTA_REMEDY, BackupManifest, RestoreTestResult
 from nornir_etcd.model.cluster import Cluster
@@ -205,8 +206,6 @@ def _compare_with_manifest(client: MultiEndpointEtcd3Client, manifest: BackupMan
         BackupDamaged: the data differs.
         EtcdError: etcd does not answer.
     """
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     revision = rpc.member_status(client, timeout=timeout).revision
     first = manifest.revision
     last = manifest.last_revision
@@ -234,8 +233,6 @@ def _check_accepts_writes(client: MultiEndpointEtcd3Client, timeout: float) -> N
     Raises:
         BackupError: etcd refuses the write.
     """
-    from nornir_etcd.etcd_client import membership_rpc, rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
-
     membership_rpc.disarm_alarms_of_removed_members(client, timeout=timeout)
     try:
         rpc.call_etcd(client, "KV/Txn", timeout, success=[{"request_put": {"key": b"rehearsal"}}])

@@ -10,6 +10,7 @@ from nornir_etcd.apply.deployment.write import write_manifest
 from nornir_etcd.apply.task_host import member_state, poll_until_ok
 from nornir_etcd.etcd.http_ports import HTTP_URLS, WHITELIST, NoHttp
 from nornir_etcd.etcd.versions import parse_version, ready_path, version_or_none
+from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.http_route import remember_flags
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import StepFailed
@@ -150,8 +151,6 @@ def enable_downgrade(task: Task, cluster: Cluster, *, dry_run: bool | None = Non
         StepFailed: the member did not convert its storage in time.
         RemoteError: the configured tunnel cannot be opened.
     """
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     member = cluster.member(task.host.name)
     expected = parse_version(member.settings.etcd_version)
     minor = f"{expected.major}.{expected.minor}"

@@ -23,6 +23,7 @@ from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.log import exit_reason, quoted_message
 from nornir_etcd.etcd.urls import METRICS_PORT
 from nornir_etcd.etcd.versions import parse_version, version_or_none
+from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.connection import LOOKAHEAD_BYTES
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import StepFailed, argument
@@ -118,8 +119,6 @@ def _diagnose_failure(task: Task, member: MemberState, tried: CompletedScript) -
 
 
 def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -> CompletedScript:
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
     settings = member.settings
     database = member.status.db_size if member.status else 0
     deadline = settings.etcd_snapshot_timeout + database / MIN_BYTES_PER_SECOND + settings.etcd_start_timeout

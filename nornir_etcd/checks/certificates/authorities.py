@@ -103,7 +103,10 @@ def _check_expiring(check: Check) -> Finding:
     first, place = min(cas, key=lambda ca: ca[0].not_after)
     critical = max(member.settings.etcd_ca_critical_days for member in check.state.members)
     warning = max(member.settings.etcd_ca_warning_days for member in check.state.members)
-    remedy = f"replace it while it is valid: trust both CAs, issue new certificates, then drop the old CA ({MANUAL_ROTATION_URL})"
+    remedy = (
+        f"replace it while it is valid: trust both CAs, issue new certificates, "
+        f"then drop the old CA ({MANUAL_ROTATION_URL})"
+    )
     if check.state.cluster.managed:
         remedy = f"{_rotation_command(check.state)} while it is valid"
     check = check.showing(subject=first.subject, place=place)

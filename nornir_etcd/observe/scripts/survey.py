@@ -48,7 +48,10 @@ _ADDRESS = r" inet6? ([0-9a-fA-F.:]+)"
 _IGNORED_ENTRIES = (
     rf"lost\+found|member(?:{re.escape(REMOVED_INFIX)}|{re.escape(PURGED_INFIX)})\d{{8}}T\d{{6}}Z(?:-\d+)?"
 )
-_RESTORE_ENTRIES = rf"member({re.escape(RESTORED_INFIX)}|{re.escape(REPLACED_INFIX)})([\w.-]+)|\.(?:restoring|replay|rehearsal)-[\w.-]+"
+_RESTORE_ENTRIES = (
+    rf"member({re.escape(RESTORED_INFIX)}|{re.escape(REPLACED_INFIX)})([\w.-]+)"
+    rf"|\.(?:restoring|replay|rehearsal)-[\w.-]+"
+)
 
 
 class Survey(NamedTuple):

@@ -219,7 +219,8 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
             if isinstance(diff, Unknown):
                 remedy = f"set it by hand, since {diff.reason}"
             expected = f"expected --{FLAG}={','.join(stale.expected)}"
-            yield f"{prefix}: {stale.reason}; {expected}; {remedy}{'' if should_use_all_members(member) else f', and {KUBEADM_ADVICE}'}"
+            kubeadm_advice = "" if should_use_all_members(member) else f", and {KUBEADM_ADVICE}"
+            yield f"{prefix}: {stale.reason}; {expected}; {remedy}{kubeadm_advice}"
         else:
             yield f"{prefix}: {_unchanged_reason(member, endpoints, state)}"
         if endpoints.unknown and endpoints.hosts_by_url:

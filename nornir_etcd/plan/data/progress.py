@@ -9,9 +9,9 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import Unknown
 
-RECOVERY_TOKEN_PREFIX = "recover-"
+RECOVERY_TOKEN_PREFIX = "recover-"  # noqa: S105 - not a password
 """The prefix of the token of a cluster that a recovery has rebuilt."""
-TOKEN_SEPARATOR = "-"
+TOKEN_SEPARATOR = "-"  # noqa: S105 - not a password
 """The separator between the parts of a restored cluster's token. The first part names the backup."""
 
 

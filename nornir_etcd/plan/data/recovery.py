@@ -21,7 +21,7 @@ from datetime import timedelta
 from typing import NamedTuple
 
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.raft_log import LogEntry
+from nornir_etcd.etcd.raft_log import RaftEntry
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
@@ -251,7 +251,7 @@ def _is_rebuilt(member: MemberState) -> bool:
     return any(restored_cluster_id([member], token) == data.cluster_id for token in data.replaced)
 
 
-def _uncommitted_entries(state: ClusterState, member: MemberState) -> tuple[LogEntry, ...]:
+def _uncommitted_entries(state: ClusterState, member: MemberState) -> tuple[RaftEntry, ...]:
     disk = state.observation.disks.get(member.name)
     return () if disk is None or isinstance(disk, Unknown) else disk.log.uncommitted
 

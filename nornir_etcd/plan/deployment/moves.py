@@ -30,7 +30,8 @@ def _move_fault(member: MemberState) -> Fault | None:
         fault = "etcd_deploy_mode: docker is only for clusters that run in Docker already"
         return Fault(fault, "use manifest or systemd")
     if member.paths.foreign and "etcd_deploy_mode" not in member.set_variables:
-        remedy = f"set it to {member.deploy_mode.other_mode} to keep that, or to {member.deploy_mode.mode} to move the member"
+        deploy_mode = member.deploy_mode
+        remedy = f"set it to {deploy_mode.other_mode} to keep that, or to {deploy_mode.mode} to move the member"
         return _mode_mismatch(member, "not set", remedy)
     if is_deployed_by_role(member):
         remedy = "set etcd_deploy_mode to manifest, and run `nornir-etcd deploy` first"

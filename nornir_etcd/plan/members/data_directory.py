@@ -260,7 +260,8 @@ def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state
     other = f"of cluster {hexadecimal(other_id)}"
     if len(names) >= state.cluster.quorum:
         return _foreign_refusal(member, data, f"should have data {other}, as on {', '.join(names)}", NO_QUORUM_REMEDY)
-    fault = f"{directory} holds {describe_contents(data)}, but {', '.join(names)} {'have' if names[1:] else 'has'} data {other}"
+    verb = "have" if names[1:] else "has"
+    fault = f"{directory} holds {describe_contents(data)}, but {', '.join(names)} {verb} data {other}"
     return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {NO_QUORUM_REMEDY}")
 
 

@@ -253,7 +253,10 @@ def _evaluate_with_data(host: MemberState, entry: LiveMember, differences: Diffe
         # become visible only when the member runs again.
         differences.changes.append(_settle_change(host, entry, "start"))
     elif entry.healthy is False:
-        note = f"{member} has its data, but is not healthy: {COUNTS_AS_DOWN}; `nornir-etcd verify` shows why, and what to do"
+        note = (
+            f"{member} has its data, but is not healthy: {COUNTS_AS_DOWN}; "
+            f"`nornir-etcd verify` shows why, and what to do"
+        )
         differences.notes.append(f"{host.name}: {note}")
 
 

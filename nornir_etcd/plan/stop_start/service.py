@@ -26,7 +26,10 @@ class ServiceStopStart(StopStart):
     def tool_fault(self, member: MemberState, release: Version) -> Fault:  # noqa: ARG002
         """Return the fault for a missing tool. It may be in a separate package, such as Debian's etcd-client."""
         tool = tools_of(release)[0]
-        remedy = f"install it there or copy it to {RELEASES_FOLDER}/{release}/, or set etcd_programs to that release's archive"
+        remedy = (
+            f"install it there or copy it to {RELEASES_FOLDER}/{release}/, "
+            f"or set etcd_programs to that release's archive"
+        )
         return Fault(f"the host has no {tool} of {release}", remedy)
 
     def can_get_tool(self, member: MemberState) -> bool:

@@ -109,7 +109,7 @@ def _state_and_reason(row: ObjectReport) -> Hashable:
 
 
 def _sample(rows: list[ObjectReport]) -> list[ObjectReport]:
-    """Return about `MAX_ATTENTION_OBJECTS` objects, taken from each reason and remedy in turn, so that rare cases show."""
+    """Return about `MAX_ATTENTION_OBJECTS` objects, from each reason and remedy in turn, so that rare cases show."""
     if len(rows) <= MAX_ATTENTION_OBJECTS:
         return rows
     reasons = [_group_by(alike, lambda row: row.remedy) for alike in _group_by(rows, _state_and_reason)]

@@ -164,9 +164,8 @@ def _run_test_restore(night: _NightlyRun) -> ClusterReport:
         hosts = [night.inventory.hosts[name] for name in names if name and name in night.inventory.hosts]
         with _TEST_RESTORE_LOCK, isolated_nornir(night.nr, hosts) as nr:
             announce("step-started", step=TEST_RESTORE_STEP.id)
-            notes = [
-                f"{cluster.name}: {manifest.backup.id} is {describe_test_restore(manifest, run_test_restore(nr, cluster, manifest))}"
-            ]
+            test_result = run_test_restore(nr, cluster, manifest)
+            notes = [f"{cluster.name}: {manifest.backup.id} is {describe_test_restore(manifest, test_result)}"]
     except BackupNotTested as obstacle:  # Nothing is wrong with the cluster, so the other parts still run.
         announce("step-finished", step=TEST_RESTORE_STEP.id, status=StepStatus.SKIPPED.value)
         step = TEST_RESTORE_STEP.model_copy(update={"status": StepStatus.SKIPPED})

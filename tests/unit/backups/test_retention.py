@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta, timezone
+from random import Random
 
 import pytest
 from hypothesis import given
@@ -51,8 +52,8 @@ def test_periods_without_a_backup_do_not_count() -> None:
 @pytest.mark.costly
 @given(backups, keeps, st.randoms(use_true_random=False))
 def test_the_newest_backup_and_the_newest_proven_one_always_stay(
-    found: list[Backup], keep: RetentionPolicy, chance
-) -> None:  # type: ignore[no-untyped-def]
+    found: list[Backup], keep: RetentionPolicy, chance: Random
+) -> None:
     proven = [one for one in found if chance.random() < 0.1]
     gone = expired_backups(found, proven, keep)
     assert not {*found[-1:], *proven[-1:]} & {*gone}

@@ -10,7 +10,7 @@ class Parser(NamedTuple):
         kind: its group.
         name: what is read, and how far it is followed.
         examples: how many inputs are tried with TRIES=all.
-        readers: the function in this folder that returns samples, mutations and entry points: see `reader.ObjectReader`.
+        readers: the function in this folder that returns samples, mutations and entry points: see `reader.Reader`.
     """
 
     kind: str

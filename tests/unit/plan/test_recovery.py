@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.raft_log import KeyRange, LogEntry, RaftLog, Write
+from nornir_etcd.etcd.raft_log import KeyRange, RaftEntry, RaftLog, Write
 from nornir_etcd.model.ids import cluster_id, member_id
 from nornir_etcd.model.observation import DataDirectory, Disk, FileState
 from nornir_etcd.model.paths import layout
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from nornir_etcd.model.observation import ClusterObservation
     from nornir_etcd.plan.step import Plan
 
-UNCOMMITTED = LogEntry(31, 4, Write("put", (KeyRange(b"/last"),), 20, b"x"))
+UNCOMMITTED = RaftEntry(31, 4, Write("put", (KeyRange(b"/last"),), 20, b"x"))
 GONE = Unknown("master-2: no route to host")
 
 

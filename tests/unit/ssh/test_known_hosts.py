@@ -158,7 +158,9 @@ def test_a_host_is_not_compared_with_the_plain_names_of_others(monkeypatch: pyte
     text = "".join(f"{name} {ED} {REAL}\n" for name in names)
     compared = []
     matches_host = KnownHost.matches_host
-    monkeypatch.setattr(KnownHost, "matches_host", lambda entry, name: compared.append(entry) or matches_host(entry, name))
+    monkeypatch.setattr(
+        KnownHost, "matches_host", lambda entry, name: compared.append(entry) or matches_host(entry, name)
+    )
     assert [entry.name for entry in entries_for_host(text, "node-7")] == ["node-*", "node-7", hashed, "Node-7,node-7"]
     assert len(compared) == 4
 
