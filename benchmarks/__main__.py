@@ -100,13 +100,13 @@ def _fewer(text: str) -> tuple[str, int]:
 
 
 def _whole_clusters(sizes: list[int], least: int) -> list[int]:
-    """Round numbers of hosts to whole clusters, at least `least` of them."""
+    """Round each number of hosts to a whole number of clusters, with a minimum of `least` clusters."""
     return sorted({max(least, round(hosts / MEMBERS)) * MEMBERS for hosts in sizes})
 
 
 def _setting(*rivals: str) -> str:
     """Return the date, the machine and the versions."""
-    # The installed version of a checkout is that of the commit at which it was installed.
+    # Ask git first, because a checkout's package version names the commit at which it was installed.
     commit = subprocess.getoutput("git rev-parse --short HEAD 2>/dev/null") or version(OURS)  # noqa: S605, S607 - fixed text
     packages = distributions(path=[str(path) for path in BIN.parent.glob("lib/*/site-packages")])
     versions = sorted(f"{package.name} {package.version}" for package in packages if package.name in rivals)
@@ -120,7 +120,7 @@ def _write(name: str, text: str) -> None:
 
 
 def _write_comparisons() -> None:
-    """Write the tables from the saved figures. These are rounded, which can change a last digit."""
+    """Write the comparison tables from the saved figures. Saving rounds them, which can change a last digit."""
     for figures in load("compare", RESULTS):
         _write(f"compare-{figures.hosts}", tables.comparison(figures))
     for figures in load("distance", RESULTS):

@@ -1,4 +1,4 @@
-"""`python -m benchmarks.backup_memory MIB STORE [ENDPOINT]`: how much memory a backup and its way back take.
+"""`python -m benchmarks.backup_memory MIB STORE [ENDPOINT]` measures the memory for saving and fetching a backup.
 
 It stores random data, encrypted, in a new folder or below s3://BUCKET/PREFIX, and unpacks them again.
 """
@@ -28,7 +28,7 @@ PIECE = 64 * 1024
 
 
 def main(size: int, place: str, endpoint: str | None = None) -> None:
-    """Print seconds and additional MiB of both ways as JSON."""
+    """Save and fetch a backup of `size` MiB, and print the time and the memory growth of both as JSON."""
     if place.startswith(S3):
         from nornir_etcd.backups.s3 import S3Store  # noqa: PLC0415 - its library would count for the folder, too
 
@@ -63,8 +63,8 @@ def _snapshot(size: int) -> Iterator[bytes]:
 
 
 def _cost(work: Callable[[], object]) -> dict[str, float]:
-    """Run something, and return its seconds and by how many MiB the process grew meanwhile at most."""
-    Path("/proc/self/clear_refs").write_text("5", encoding="ascii")  # proc(5): resets VmHWM
+    """Call a function, and return its duration in seconds and the peak growth of this process in MiB."""
+    Path("/proc/self/clear_refs").write_text("5", encoding="ascii")  # This resets VmHWM; see proc(5).
     before = _memory("VmRSS")
     start = time.monotonic()
     work()

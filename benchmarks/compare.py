@@ -1,4 +1,4 @@
-"""nornir-etcd, ansible-core, pyinfra and the floor in turn on one lab: first deploy, second deploy, verify."""
+"""Compares nornir-etcd, ansible-core, pyinfra and plain SSH on one lab: first deploy, second deploy and verify."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ Program = Subject | Rival | Floor
 
 
 def measure(hosts: int, rounds: Mapping[str, int], setting: str) -> Figures:
-    """Return the figures without distance. Each program has a turn in the first of its number of `rounds`."""
+    """Measure the programs on a LAN. `rounds` says in how many rounds each program takes part, from the first on."""
     figures = Figures(hosts, setting)
     with _prepared(figures, rounds) as (subject, floor, programs):
         starts = {OURS: bare_start([str(PROGRAM), "verify"], subject.directory, RARE_COLLECTIONS)}
@@ -49,7 +49,8 @@ def measure(hosts: int, rounds: Mapping[str, int], setting: str) -> Figures:
             _add_turn(figures, who, programs[who], floor)
             if who in starts:
                 figures.add(IMPORTS, who, run(starts[who], subject.directory.parent))
-        # Each first deploy of ours has made a new CA, so the members must have its last certificates.
+        # Each first deploy of nornir-etcd creates a new CA. Deploy again, so that the members have the latest
+        # certificates.
         retried(OURS, partial(_deploy_on_wiped_hosts, subject), figures.failures)
         _change_to_rsa_key(subject.lab)
         for who in _turns({who: programs[who] for who in starts}, rounds):
@@ -58,7 +59,7 @@ def measure(hosts: int, rounds: Mapping[str, int], setting: str) -> Figures:
 
 
 def measure_far(rounds: Mapping[str, int], setting: str) -> Figures:
-    """Return the figures of one cluster at a distance, and the round trips of one more turn of each program."""
+    """Measure the programs on one cluster behind a delay. Then run each once more to count its round trips."""
     figures = Figures(MEMBERS, setting)
     with _prepared(figures, rounds) as (subject, floor, programs):
         with far_from(subject.lab) as milliseconds:
@@ -72,7 +73,7 @@ def measure_far(rounds: Mapping[str, int], setting: str) -> Figures:
 
 @contextmanager
 def _prepared(figures: Figures, rounds: Mapping[str, int]) -> Iterator[tuple[Subject, Floor, dict[str, Program]]]:
-    """Create a lab, and yield ours, the floor, and the programs that have rounds, in the order of their turns."""
+    """Create a lab. Yield nornir-etcd, the plain SSH baseline, and all programs that take part, in running order."""
     with on_new_lab(figures.hosts) as subject:
         lab = subject.lab
         folder = subject.directory.parent
@@ -80,11 +81,11 @@ def _prepared(figures: Figures, rounds: Mapping[str, int]) -> Iterator[tuple[Sub
         floor = Floor(lab)
         ansible = Ansible(lab, folder / ANSIBLE)
         pyinfra = Pyinfra(lab, folder / PYINFRA)
-        # Not measured: this fills the page cache, and creates the files that the others copy.
+        # This deploy is not measured. It fills the page cache, and creates the files that the other programs copy.
         retried(OURS, partial(_deploy_on_wiped_hosts, subject), figures.failures)
         for copier in (floor, ansible, pyinfra):
             copier.keep_files()
-        # The closest rivals run right before and after ours, so that their ratios see the same load.
+        # The closest rivals run right before and after nornir-etcd, so that they are compared under the same load.
         everyone: dict[str, Program] = {FLOOR: floor, OURS: subject, PYINFRA: pyinfra, ANSIBLE: ansible}
         programs = {who: program for who, program in everyone.items() if rounds[who]}
         for who, program in programs.items():

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 LOGIN = b"Accepted publickey for "
 COMMAND = b"Starting session: command for "
 SECONDS = 1200
-"""Limit of a run."""
+"""The time limit for one run of a program."""
 PATIENCE = 60
 """Seconds that every program waits for a login or an answer: all hosts share this machine's cores."""
 ATTEMPTS = 3
@@ -43,13 +43,13 @@ class Process(NamedTuple):
     name: str
     parent: int
     cpu: float
-    children_cpu: float  # of those that it has waited for
+    children_cpu: float  # The CPU time of the children that the process has waited for.
 
 
 def environment() -> dict[str, str]:
-    """Return the environment without variables that users do not set, such as those against caching bytecode."""
+    """Return the environment without variables that would distort a measurement, such as PYTHONDONTWRITEBYTECODE."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "ANSIBLE", "PYINFRA"))}
-    return kept | {"LC_ALL": "C.UTF-8"}  # Ansible needs UTF-8
+    return kept | {"LC_ALL": "C.UTF-8"}  # Ansible needs UTF-8.
 
 
 def run(argv: Sequence[str | Path], directory: Path, seconds: float = SECONDS) -> Cost:
@@ -78,7 +78,7 @@ def run(argv: Sequence[str | Path], directory: Path, seconds: float = SECONDS) -
 
 
 def retried(who: str, attempt: Callable[[], _Result], failures: list[str]) -> _Result:
-    """Return the first attempt that succeeds, because an overloaded lab can fail a run. Append `who` for each other."""
+    """Call `attempt` with retries, because an overloaded lab can fail a run. Add `who` to `failures` for each retry."""
     for _ in range(ATTEMPTS - 1):
         try:
             return attempt()
@@ -90,7 +90,10 @@ def retried(who: str, attempt: Callable[[], _Result], failures: list[str]) -> _R
 
 @contextmanager
 def measured(lab: Lab) -> Iterator[Cost]:
-    """Measure the block. It sets the wall time itself, and waits for its child processes, whose CPU time is added."""
+    """Yield a `Cost`, and add the block's CPU times, logins and commands to it.
+
+    The block must set the wall time itself, and wait for its child processes so that their CPU time is counted.
+    """
     logs = [node.root() / "var/log/sshd.log" for node in lab.nodes]
     servers = sshd_pids(lab)
     host_cpu = _sessions_cpu(servers)
@@ -112,7 +115,7 @@ def processes() -> Iterator[Process]:
     """Yield the processes of this machine, from /proc/PID/stat (proc(5))."""
     tick = os.sysconf("SC_CLK_TCK")
     for pid in filter(str.isdigit, (path.name for path in Path("/proc").iterdir())):
-        with suppress(OSError):  # it has ended
+        with suppress(OSError):  # The process has exited.
             name, _, rest = Path(f"/proc/{pid}/stat").read_text(errors="replace").partition("(")[2].rpartition(")")
             fields = rest.split()
             user, system, children_user, children_system = (int(ticks) / tick for ticks in fields[11:15])

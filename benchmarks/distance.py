@@ -41,7 +41,7 @@ def far_from(lab: Lab) -> Iterator[float]:
         controller.bring_up(lab)
         ends = f"{folder}/hosts:{folder}/controller"
         stack.enter_context(_running("wirefilter", "-v", ends, "-d", str(ROUND_TRIP_MS / 2)))
-        round_trip = min(_connect_ms(lab.nodes[0].address) for _ in range(PROBES))  # load only adds time
+        round_trip = min(_connect_ms(lab.nodes[0].address) for _ in range(PROBES))  # Load can only add time.
         if abs(round_trip / ROUND_TRIP_MS - 1) > TOLERANCE:
             raise RunFailed(f"expected a round trip of {ROUND_TRIP_MS} ms, found {round_trip:.1f} ms")
         yield round_trip
@@ -55,7 +55,7 @@ def _connect_ms(address: str) -> float:
 
 @contextmanager
 def _hub(sockets: Path, interface: str) -> Iterator[None]:
-    """Run a hub with a new TAP device, which ends with it."""
+    """Run a vde hub with a new TAP device during the block. The device disappears with the hub."""
     with _running("vde_switch", "--hub", "--sock", str(sockets), "--tap", interface):
         for _ in attempts(PATIENCE):
             if (sockets / "ctl").exists() and interface in dict(socket.if_nameindex()).values():
@@ -69,7 +69,7 @@ def _hub(sockets: Path, interface: str) -> Iterator[None]:
 def _running(*argv: str) -> Iterator[None]:
     """Run a program during the block. It also ends if this process is killed."""
     command = ["setpriv", "--pdeathsig", "KILL", *argv]
-    # Both programs end when their input does.
+    # vde_switch and wirefilter exit when their stdin is closed.
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as process:  # noqa: S603 - see callers
         try:
             yield

@@ -1,4 +1,4 @@
-"""What a part of the benchmark has measured, and its file. The plot reads it too, so it needs no packages."""
+"""Holds, saves and loads the benchmark's results. It uses only the standard library, because plot.py imports it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any
 
 RESULTS = Path(__file__).parent / "results"
 MEMBERS = 3
-"""Members of a cluster."""
+"""The number of members in each cluster."""
 OURS, ANSIBLE, PYINFRA, FLOOR = PROGRAMS = ("nornir-etcd", "ansible-core", "pyinfra", "floor")
 FIRST, SECOND, VERIFY = CASES = ("first deploy", "second deploy", "verify")
 RSA = "verify, RSA key"
@@ -24,25 +24,25 @@ class Cost:
     """The cost of one run."""
 
     wall: float = 0.0
-    cpu: float = 0.0  # seconds of the controller with all its children
-    host_cpu: float = 0.0  # seconds of the SSH sessions on all hosts, with their commands
-    memory: float = 0.0  # peak RSS of the controller's largest process in MiB; not measured for the floor
-    handshakes: int = 0  # the highest count of any host
-    commands: int = 0  # the same
+    cpu: float = 0.0  # CPU seconds of the controller with all its child processes.
+    host_cpu: float = 0.0  # CPU seconds of the SSH sessions on all hosts, with their commands.
+    memory: float = 0.0  # Peak RSS of the controller's largest process in MiB; not measured for plain SSH.
+    handshakes: int = 0  # The highest number of SSH logins on any host.
+    commands: int = 0  # The highest number of SSH commands on any host.
 
 
 @dataclass
 class Figures:
-    """The runs with one number of hosts.
+    """The results of all runs with one number of hosts.
 
     Attributes:
-        hosts: in the inventory.
-        setting: date, machine and versions.
-        runs: by case and program, or by mode and inventory. Runs at the same index belong to one round, and a
-            program with fewer runs took part in the first rounds.
-        failures: who failed, once for each attempt that was discarded.
-        round_trip_ms: between controller and hosts, as measured; 0 without a delay.
-        round_trips: how many a run waits for, by program and case.
+        hosts: the number of hosts in the inventory.
+        setting: the date, the machine and the versions.
+        runs: the costs, by case and program, or by mode and inventory. Runs at the same index belong to one round, and
+            a program with fewer runs took part in the first rounds.
+        failures: the program's name for each attempt that failed and was discarded.
+        round_trip_ms: the measured round trip between controller and hosts; 0 on a LAN.
+        round_trips: the number of round trips that a run waits for, by program and case.
     """
 
     hosts: int
@@ -68,14 +68,14 @@ class Figures:
 
 
 def save(name: str, content: dict[str, Any], folder: Path) -> None:
-    """Replace the file of a part."""
+    """Save the results of one part of the benchmark as NAME.json, rounded to four decimals."""
     folder.mkdir(exist_ok=True)
     rounded = json.loads(json.dumps(content), parse_float=lambda text: round(float(text), 4))
     (folder / f"{name}.json").write_text(json.dumps(rounded) + "\n", encoding="utf-8")
 
 
 def read(name: str, folder: Path) -> dict[str, Any]:
-    """Return what a part has saved."""
+    """Return the saved results of one part of the benchmark."""
     content: dict[str, Any] = json.loads((folder / f"{name}.json").read_text(encoding="utf-8"))
     return content
 

@@ -1,4 +1,4 @@
-"""The floor: copies the same files and runs the same commands, and does nothing else.
+"""The baseline ("floor"): plain SSH copies the same files and runs the same commands as nornir-etcd.
 
 It uses one OpenSSH connection per host (curve25519) for all commands, all hosts in parallel, and one tar per host. Then
 it runs etcdctl on the host until it reports healthy. It plans nothing, checks nothing, issues no certificate and writes
@@ -107,7 +107,7 @@ class Floor:
                     files = self._files[node.name] if command in {PLACE, COMPARE} else b""
                     self._ssh(node.address, command, "-S", socket, stdin=files)
             finally:
-                master.kill()  # after SIGTERM it may wait for the next packet
+                master.kill()  # After SIGTERM, ssh may wait for the next packet.
 
     def _ssh(self, address: str, command: str, *options: str, stdin: bytes = b"") -> bytes:
         argv = ["ssh", *self._options, *options, address, command]

@@ -17,9 +17,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 RUNS = 30
-HOSTS = "node-1: {hostname: 127.0.0.1, port: 9, groups: [etcd]}\n"  # nothing listens there, so verify ends at once
+HOSTS = "node-1: {hostname: 127.0.0.1, port: 9, groups: [etcd]}\n"  # Nothing listens there, so verify ends at once.
 RARE_COLLECTIONS = "import gc; gc.set_threshold(300_000, 10, 10)"
-"""As nornir-etcd sets its garbage collector."""
+"""Code that configures the garbage collector as nornir-etcd does."""
 LOAD = """
 import importlib, os, time
 from contextlib import suppress
@@ -68,7 +68,7 @@ def table(seconds: dict[str, list[float]]) -> str:
 
 
 def _loaded(python: str, command: Sequence[str], directory: Path) -> list[str]:
-    """Return the modules that a command loads, in this order."""
+    """Run a command, and return the modules that it loads, in the order of `-X importtime`."""
     log = _run([python, "-X", "importtime", *command], directory).stderr
     return re.findall(r"^import time: +\d+ \| +\d+ \| +(\S+)$", log, re.MULTILINE)
 

@@ -23,12 +23,12 @@ OBJECTS = (
     ("minions/node-{name}", 5000, 8000),
     ("secrets/{namespace}/sh.helm.release.v1.{name}.v1", 1000, 200_000),
 )
-"""Keys below /registry/, how many of a million there are, and the bytes of a value."""
+"""For each kind of object: its key pattern below /registry/, its count among a million keys, and its size in bytes."""
 LOOP = (b"/registry/configmaps/monitoring/operator-state", 3000, 50_000)
-"""A key that is written again and again."""
+"""A key that is rewritten constantly, the number of its writes, and the size of its value in bytes."""
 NAMESPACES = ("ci", "shop", "monitoring", "payments", "search", *(f"team-{number}" for number in range(300)))
 _TOGETHER = 100
-"""etcd allows 128 operations in a transaction (--max-txn-ops)."""
+"""The number of puts in one transaction. etcd allows 128 operations (--max-txn-ops)."""
 _SECONDS = 60
 
 

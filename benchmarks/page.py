@@ -1,4 +1,4 @@
-"""Replaces the text between two markers of docs/project/performance.md. Pure: no I/O."""
+"""Replaces the text between two markers of docs/project/performance.md."""
 
 import re
 

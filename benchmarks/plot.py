@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 COLORS = ("#0072b2", "#d55e00", "#e69f00", "#999999")
-"""Of the programs, from Okabe and Ito's palette for color-blind readers."""
+"""The colors of the programs, from Okabe and Ito's palette for color-blind readers."""
 PER_HOST = {"wall": "wall, ms a host", "cpu": "CPU, ms a host", "memory": "peak RSS, KiB a host"}
 STYLE = {"svg.hashsalt": "same IDs in each file", "svg.fonttype": "none", "font.size": 9}
 STYLE |= {"axes.spines.top": False, "axes.spines.right": False}

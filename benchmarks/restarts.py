@@ -1,4 +1,4 @@
-"""How long a member and the API server beside it are away while each member is restarted once."""
+"""Measures how long each member and the API server on its host are unavailable during a rolling restart."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ if TYPE_CHECKING:
 
 KUBELET_DELAY = "10-15"
 """Seconds after which a real kubelet starts a Pod that has replaced another."""
-# As kubeadm does it: a changed manifest is renamed into place. Then it waits for a new container that answers.
+# This script restarts etcd as kubeadm does: it renames a changed manifest into place, and waits until a new container
+# answers.
 BY_HAND = """
 cd /etc/kubernetes && old=$(crictl ps -q --name '^etcd$')
 sed 's/--snapshot-count=/&1/' manifests/etcd.yaml >etcd.yaml && mv etcd.yaml manifests/
@@ -27,7 +28,7 @@ until new=$(crictl ps -q --name '^etcd$') && [ "${new:-$old}" != "$old" ] &&
 
 
 class Restarts(NamedTuple):
-    """Seconds for one member, the median of the API servers' longest pauses, and their failed writes."""
+    """The restart time per member, the median of the API servers' longest pauses, and their failed writes."""
 
     member: float
     pause: float
@@ -60,7 +61,7 @@ def _watched(lab: Lab, restart: Callable[[], object]) -> Restarts:
     restart()
     seconds = time.time() - since
     names = [node.name for node in lab.nodes]
-    time.sleep(1)  # for the last API server's next write
+    time.sleep(1)  # Wait for the last API server's next write.
     pause = median(apiserver.longest_pause(lab, name, since) for name in names)
     failed = sum(line.time > since for name in names for line in apiserver.failures(lab, name))
     return Restarts(round(seconds / len(names), 1), round(pause, 1), failed)

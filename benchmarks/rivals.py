@@ -1,4 +1,4 @@
-"""ansible-core and pyinfra with inventories of a lab. What they run is in playbooks/."""
+"""Runs ansible-core and pyinfra on a lab's hosts. Their playbooks are in playbooks/."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 PLAYBOOKS = Path(__file__).parent / "playbooks"
 BIN = Path(__file__).parent.parent / ".venv/.bench/bin"
-"""`make bench` installs requirements.lock there."""
+"""The folder with the rivals' executables, which `make bench` installs from requirements.lock."""
 FILES = (f"{PKI[1:]}/ca.pem", f"{PKI[1:]}/etcd.pem", f"{PKI[1:]}/etcd-key.pem", MANIFEST)
 VARIABLES = {"pki": PKI, "manifest": f"/{MANIFEST}", "await_health": AWAIT, "read_member": LOOK}
 ANSIBLE_CFG = """\
@@ -40,7 +40,7 @@ ssh_args = -F none -o ControlMaster=auto -o ControlPersist=300s -o KexAlgorithms
 
 
 class Rival:
-    """A program that copies finished files.
+    """A program that nornir-etcd is compared with. It deploys by copying the files that nornir-etcd has made.
 
     Args:
         lab: the hosts.
@@ -105,7 +105,7 @@ class Ansible(Rival):
     def _inventory(self) -> dict[str, str]:
         hosts = {node.name: {"ansible_host": node.address} for node in self.lab.nodes}
         login = {"ansible_user": "root", "ansible_ssh_private_key_file": str(self.lab.key_file)}
-        python = shutil.which("/usr/bin/python3") or sys.executable  # the hosts have this machine's programs
+        python = shutil.which("/usr/bin/python3") or sys.executable  # Lab hosts have this machine's programs.
         lab = {"forks": len(hosts), "known_hosts": self.lab.known_hosts, "python": python}
         return {
             "inventory.json": json.dumps({"etcd": {"hosts": hosts, "vars": login | VARIABLES}}),
@@ -113,10 +113,13 @@ class Ansible(Rival):
         }
 
     def _close(self) -> float:
-        """End the SSH masters, so that each run logs in. They have left their parents, and show their socket's path."""
+        """End the SSH masters, so that the next run logs in again, and return their CPU seconds.
+
+        The masters have detached from their parents, so they are found by the socket path in their command lines.
+        """
         cpu = 0.0
         for process in processes():
-            with suppress(OSError):  # it has ended
+            with suppress(OSError):  # The process has exited.
                 if Path(f"/proc/{process.pid}/cmdline").read_bytes().startswith(f"ssh: {self.directory}/".encode()):
                     cpu += process.cpu
                     os.kill(process.pid, signal.SIGTERM)

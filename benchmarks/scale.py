@@ -26,11 +26,11 @@ LAUNCHER = (PYTHON, Path(__file__).with_name("shared_addresses.py"))
 OPTIONS = {WITHOUT_SSH: ("--no-ssh",), WITH_SSH: ()}
 STREAMED = ("--output", "fleet.jsonl")
 MOST_RUNS = {500: 3, 2000: 1}
-"""From this number of hosts on, at most this number of runs."""
+"""The maximum number of runs, keyed by the number of hosts from which that limit applies."""
 THOUSAND_CLUSTERS = 1000 * MEMBERS
 REAL = "cluster-0"
 DOMAIN = "lab.test"
-"""The certificates have a wildcard for it, so that they name every alias."""
+"""The domain of the host aliases. The certificates have a wildcard for it, so they are valid for every alias."""
 
 
 def measure(sizes: Sequence[int], runs: int, setting: str) -> Iterator[Figures]:
@@ -39,7 +39,7 @@ def measure(sizes: Sequence[int], runs: int, setting: str) -> Iterator[Figures]:
         _accept_many_logins(real.lab)
         real.run("deploy", "--set", f'etcd_extra_sans=["*.{DOMAIN}"]')
         start = _aliases(real, MEMBERS)
-        start.run("verify")  # fills the caches of the machine
+        start.run("verify")  # This run fills the machine's caches.
         for hosts in sizes:
             fleet = _aliases(real, hosts)
             figures = Figures(hosts, " ".join([f"{setting}; verify", *STREAMED]))
@@ -53,7 +53,7 @@ def measure(sizes: Sequence[int], runs: int, setting: str) -> Iterator[Figures]:
 
 
 def _accept_many_logins(lab: Lab) -> None:
-    """Raise the limit of sshd, which drops logins from the tenth at once on. In a real fleet, each host gets one."""
+    """Raise sshd's MaxStartups, which drops logins from ten at once. In a real fleet, each host gets only one login."""
     lab.each(lambda node: node.run("echo 'MaxStartups 1000' >>/etc/ssh/lab_sshd_config"))
     for pid in sshd_pids(lab):
         os.kill(pid, signal.SIGHUP)
@@ -65,7 +65,7 @@ def _aliases(real: Subject, hosts: int) -> Subject:
     subject = Subject(real.lab, real.directory.with_name(f"aliases-{hosts}"), LAUNCHER)
     be_patient(subject.directory, subject.lab.hosts)
     members = yaml.safe_load((real.directory / "hosts.yaml").read_text(encoding="utf-8"))
-    # One host at a time: the peak RSS of a child process is at least that of this one.
+    # Write one host at a time to save memory, because a child's peak RSS is at least that of this process.
     with (subject.directory / "hosts.yaml").open("w", encoding="utf-8") as inventory:
         for number in range(hosts // MEMBERS):
             cluster = f"alias-{number}"

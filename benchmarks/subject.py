@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
 PROGRAM = Path(__file__).parent.parent / ".venv/.wheel/bin/nornir-etcd"
-"""`make bench` installs a wheel of the checkout there."""
+"""The nornir-etcd executable that is measured. `make bench` installs it from a wheel of the checkout."""
 PYTHON = PROGRAM.with_name("python")
 
 
@@ -72,7 +72,7 @@ class Subject:
 
 
 def be_patient(workspace: Path, hosts: int) -> None:
-    """Let a workspace wait as long as the other programs do, and work on this many hosts at once, as they do."""
+    """Give a workspace the same timeouts as the other programs, and enough workers for all hosts at once."""
     paths = [workspace / "groups.yaml", workspace / "config.yaml"]
     groups, config = (yaml.safe_load(path.read_text(encoding="utf-8")) for path in paths)
     groups["etcd"].setdefault("data", {}).update(etcd_timeout=PATIENCE, etcd_health_timeout=SECONDS // 2)

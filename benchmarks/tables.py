@@ -1,4 +1,4 @@
-"""The tables of docs/project/performance.md. Pure: no I/O."""
+"""Formats the tables of docs/project/performance.md."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
 UNITS = {"wall": 1000, "cpu": 1000, "memory": 1024}
-"""From seconds to ms, and from MiB to KiB."""
+"""The factors that convert seconds to ms, and MiB to KiB."""
 
 
 def markdown(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
@@ -109,7 +109,7 @@ def _beyond_imports(figures: Figures, case: str, who: str) -> float:
 
 
 def _ratio(figures: Figures, case: str, other: str, quantity: str) -> float:
-    """Return the median ratio of the rounds that both took part in: the machine's load changes between rounds."""
+    """Return the median ratio of nornir-etcd's cost to another program's, round by round because the load varies."""
     rounds = zip(figures.values(case, OURS, quantity), figures.values(case, other, quantity), strict=False)
     return median(ours / theirs for ours, theirs in rounds)
 

@@ -32,10 +32,10 @@ if TYPE_CHECKING:
 
 FLAGS = ("--quota-backend-bytes=8589934592", "--heartbeat-interval=100", "--election-timeout=1000")
 SMALL = 0.01
-"""The share of the keys with which memory is compared."""
+"""The share of the keys in a second, small database, which shows whether memory grows with the number of keys."""
 QUIET = 30
 PAUSE = 0.02
-"""Seconds of a measurement without `usage`, and between two requests of a client."""
+"""`QUIET` is how long clients are measured without `usage`, and `PAUSE` the time between requests, in seconds."""
 SOURCES = LIVE, SNAPSHOT, BACKUP = ("live", "snapshot", "backup")
 FIGURES = ("median", "99th percentile", "slowest")
 
@@ -47,11 +47,11 @@ with open("peak", "w") as file:
 """
 
 Figures = dict[str, list[float]]
-"""A figure of each round, by its name."""
+"""The measured values of all rounds, keyed by the name of the quantity."""
 
 
 def measure(runs: int, share: float = 1) -> tuple[str, Figures]:
-    """Return what was measured, and the figures."""
+    """Measure `usage` on each source. Return a description of the database, and the figures."""
     figures: Figures = {}
     with _filled(share * SMALL) as (cluster, files):
         for source in SOURCES:
@@ -101,7 +101,7 @@ def _command(cluster: EtcdCluster, path: Path | None = None) -> list[str | Path]
 
 
 def _cost(argv: list[str | Path], folder: Path) -> Cost:
-    """Run a program from a small process. Its peak memory would otherwise be at least that of this one."""
+    """Measure a program through a small launcher, because a child's peak RSS is at least that of its parent."""
     cost = run([sys.executable, "-S", "-c", _LAUNCHER, *argv], folder)
     return replace(cost, memory=int((folder / "peak").read_text(encoding="ascii")) / 1024)
 
@@ -120,7 +120,7 @@ def _live_round(cluster: EtcdCluster, figures: Figures) -> None:
 
 @contextmanager
 def _clients(cluster: EtcdCluster, figures: Figures, case: str) -> Iterator[None]:
-    """Write and read meanwhile, on the leader and on the follower that `usage` reads: the first one."""
+    """Measure client latency during the block, on the leader and on the first follower, which `usage` reads."""
     stop = threading.Event()
     with ExitStack() as stack:
         clients = [stack.enter_context(closing(cluster.open(node))).connection for node in cluster.nodes]
@@ -162,7 +162,7 @@ def _milliseconds(request: Callable[[], Any], stop: threading.Event) -> list[flo
 
 
 def _offline_round(source: str, path: Path, figures: Figures) -> None:
-    """Read a file from the disk, and then count it from the disk."""
+    """Time a plain read of a file, and then `usage --from` on it. The file is evicted from the page cache each time."""
     with path.open("rb") as file:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         _add(figures, f"{source} read s", _seconds_to_read(path))

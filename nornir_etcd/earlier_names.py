@@ -1,8 +1,8 @@
-"""What earlier releases called things, with today's names. Programs that were written for these releases keep working.
+"""Maps the names of earlier releases to today's, so that programs written for those releases keep working.
 
-927b9dc, 45a4f7b, aa3f642 and cbc0b46a (0.2.0) count as releases. Whatever is renamed or removed gets a row here; a
-renamed class may have an alias beside it. Help and documentation only have today's names. `tests/unit/test_releases.py`
-compares the package with the lists of what each release could do.
+The commits 927b9dc, 45a4f7b, aa3f642 and cbc0b46a (0.2.0) count as releases. Every public name that is renamed or
+removed gets a row here; a renamed class may have an alias in its module. Help and documentation only use today's names.
+`tests/unit/test_releases.py` compares the package with the lists of each release's public names.
 """
 
 import sys
@@ -107,14 +107,18 @@ TYPES: dict[str, dict[str, object]] = {
     "workflows.apply": {"Pause": Callable[[str], bool]},
     "workflows.inventory": {"WholeInventory": "engine.inventory"},
 }
-"""The types that public signatures named, by their module in the package, which no longer exists. Each has today's
-module, with `:NAME` if it was renamed, or is the type itself. A module that still exists needs no row: it imports the
-type, or has an alias. A former package has an empty row, because Python imports it before its modules."""
+"""The types in earlier public signatures, keyed by the module that had them and no longer exists.
+
+A value is today's module, with `:NAME` if the type was renamed, or else the type itself. A module that still exists
+needs no row: it imports the type, or has an alias. A removed package has an empty row, because Python imports a package
+before its modules.
+"""
 KEYWORDS = {"wanted": "expected", "keep_former": None}
-"""Arguments of functions with `accepts_earlier_keywords`. None: it is ignored, because it no longer makes a
-difference."""
+"""Earlier keyword arguments and their names today, for functions with `accepts_earlier_keywords`. An argument that maps
+to None is ignored, because it no longer has an effect.
+"""
 VARIABLES = {"etcd_snapshot_dir": "etcd_backup_store", "etcd_snapshot_keep": "etcd_backup_keep_last"}
-"""Variables of the inventory. They apply if today's variable is not set."""
+"""Earlier inventory variables and their names today. An earlier variable applies if today's is not set."""
 _RUNBOOKS = (
     "certs",
     "certs_renew",
@@ -128,7 +132,7 @@ _RUNBOOKS = (
     "verify",
 )
 OPTIONS = dict.fromkeys(_RUNBOOKS, ("dry_run", "accept_downtime", "ask_ca_passphrase"))
-"""Options that a command accepts without showing them, by the name of its runbook."""
+"""Earlier options that a command still accepts but hides from its help, keyed by the name of its runbook."""
 RESERVED_CODES = """
     backup.age backup.proven ca.expiring ca.rotation ca.shared ca.unequal cert.chain cert.controller cert.expiring
     cert.exposed cert.placed cert.sans cert.served.client cert.served.peer cert.shared cert.usages client.unreachable
@@ -142,8 +146,11 @@ RESERVED_CODES = """
     preflight.runtime preflight.space preflight.tools preflight.writable version.bad version.floor version.skew
     waiver.expired
 """
-"""The checks of 45a4f7b, the first release in which users could add their own. A user's check may have had any other
-code before this package took it, so then both run. This list never grows."""
+"""The codes that users' checks cannot have: the built-in codes of 45a4f7b, the first release with users' checks.
+
+This list never grows. A user's check may have had a newer code before this package used it, so in that case both checks
+run.
+"""
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -152,7 +159,7 @@ class _Module(ModuleType):
     """A module under its earlier name. Today's module is loaded on first use."""
 
     def __getattr__(self, name: str) -> Any:
-        if name.startswith("__"):  # Python looks for __path__ and others during an import
+        if name.startswith("__"):  # Python looks for attributes such as __path__ during an import.
             raise AttributeError(name)
         return getattr(import_module(MODULES[self.__name__]), name)
 
@@ -196,7 +203,7 @@ def add_modules() -> None:
 
 
 def accepts_earlier_keywords(function: _Function) -> _Function:
-    """Let a function accept its earlier arguments, by keyword."""
+    """Decorate a function so that it also accepts the earlier keyword arguments in `KEYWORDS`."""
 
     @wraps(function)
     def call(*args: Any, **keywords: Any) -> Any:

@@ -1,4 +1,4 @@
-"""Starts the command line. Ctrl-C already works while its modules load."""
+"""The entry point of `nornir-etcd`. It installs the handler for Ctrl-C before it imports the command line."""
 
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 

@@ -1,4 +1,4 @@
-"""Completion in bash, zsh and fish: what can follow on a command line, and how a shell learns to ask for it.
+"""Tab completion for bash, zsh and fish: computes the candidates, and installs the shells' scripts.
 
 Typer's own completion is not used, because it rewrites the shell's configuration file and is slow in zsh and fish,
 where it loads rich. The scripts beside this module call the program with the words so far; `complete_words` answers.
@@ -25,7 +25,7 @@ FILES = 3
 
 
 def complete_words(app: typer.Typer, words: Sequence[str]) -> int:
-    """Print what can be the last word: one value a line, with its description after a tab.
+    """Print the completions of the last word, one on each line, with a description after a tab.
 
     Args:
         app: the program.
@@ -45,14 +45,16 @@ def complete_words(app: typer.Typer, words: Sequence[str]) -> int:
     parameter = _parameter_at_cursor(context, complete, start) or context.command
     items = parameter.shell_complete(context, start)
     proposals = [(str(item.value), item.help or "") for item in items if item.type != "file"]
-    kind = str(getattr(parameter, "metavar", None) or "")
-    if "|" in kind:
-        proposals = [(value, "") for value in kind.split("|") if value.startswith(start)]
-    if kind == "NAME,...":
-        proposals = [(value, "") for value in _hosts(Path(context.params.get("config") or "config.yaml"), start)]
+    metavar = str(getattr(parameter, "metavar", None) or "")
+    if "|" in metavar:
+        proposals = [(value, "") for value in metavar.split("|") if value.startswith(start)]
+    if metavar == "NAME,...":
+        proposals = [
+            (value, "") for value in _complete_hosts(Path(context.params.get("config") or "config.yaml"), start)
+        ]
     for value, text in proposals:
         print(f"{option}{value}\t{escape_controls(text)}")  # noqa: T201 - the shell reads it
-    return 0 if proposals or kind not in {"DIR", "FILE", "PATH", ""} else FILES
+    return 0 if proposals or metavar not in {"DIR", "FILE", "PATH", ""} else FILES
 
 
 def _innermost_context(command: Any, words: Sequence[str]) -> Any:
@@ -85,8 +87,11 @@ def _parameter_at_cursor(context: Any, before: Sequence[str], start: str) -> Typ
     return None
 
 
-def _hosts(config: Path, start: str) -> list[str]:
-    """Return the lists of hosts that begin like this, from the inventory files. Loading Nornir would take too long."""
+def _complete_hosts(config: Path, start: str) -> list[str]:
+    """Complete the last name in a comma-separated list of hosts.
+
+    The inventory files are read directly, because loading Nornir would take too long.
+    """
     import yaml
 
     from nornir_etcd.util.yaml_limits import check_limits
@@ -126,26 +131,26 @@ def completion_script(name: str) -> str:
 
 
 def install() -> str:
-    """Install completion for the shell that started the program, and return a line about it.
+    """Install completion for the shell that started the program, and return a message for the user.
 
-    A line is added to the shell's configuration file unless it is there. The rest of the file is never written again.
+    One line is appended to the shell's configuration file, unless it is already there. The file is never rewritten.
 
     Raises:
-        InventoryError: the shell has no completion, or a file cannot be written.
+        InventoryError: the shell is not supported, or a file cannot be written.
     """
     name = shell()
     if name == "fish":
-        path = _folder("XDG_CONFIG_HOME", ".config") / "fish/completions/nornir-etcd.fish"
+        path = _folder_from_environment("XDG_CONFIG_HOME", ".config") / "fish/completions/nornir-etcd.fish"
         startup_file = None
     else:
-        path = _folder("XDG_DATA_HOME", ".local/share") / f"nornir-etcd/completion.{name}"
-        startup_file = _folder("ZDOTDIR", "") / ".zshrc" if name == "zsh" else Path.home() / ".bashrc"
+        path = _folder_from_environment("XDG_DATA_HOME", ".local/share") / f"nornir-etcd/completion.{name}"
+        startup_file = _folder_from_environment("ZDOTDIR", "") / ".zshrc" if name == "zsh" else Path.home() / ".bashrc"
     line = f"[ ! -r {quote(str(path))} ] || . {quote(str(path))}  # completion of nornir-etcd"
     try:
         textfile.make_folder(path.parent)
         textfile.write(path, completion_script(name))
         if startup_file is not None:
-            _add(startup_file, line)
+            _append_line_once(startup_file, line)
     except OSError as error:
         remedy = f"; add this line to it: {line}" if startup_file and path.exists() else ""
         unwritable = f"{error.filename or startup_file or path}: {error.strerror}"
@@ -153,12 +158,12 @@ def install() -> str:
     return f"{startup_file or path}: {name} completes nornir-etcd from its next start\n"
 
 
-def _folder(variable: str, default: str) -> Path:
+def _folder_from_environment(variable: str, default: str) -> Path:
     return Path(os.environ.get(variable) or Path.home() / default)
 
 
-def _add(path: Path, line: str) -> None:
-    """Append a line to a file that does not have it. An empty line ends whatever the file's last line continues."""
+def _append_line_once(path: Path, line: str) -> None:
+    """Append a line to a file unless it is there. A blank line comes first, in case the file ends with a backslash."""
     with path.open("a+b") as file:
         file.seek(0)
         content = file.read()

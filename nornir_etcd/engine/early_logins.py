@@ -16,11 +16,11 @@ from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.ssh.session import begin_login
 
 MOST_HOSTS = 9
-"""With more hosts, reading their settings twice costs more than the early logins save."""
+"""Maximum inventory size for early logins. With more hosts, reading the settings twice costs more than is saved."""
 
 
 def begin_logins(nr: Nornir, overrides: Mapping[str, str]) -> None:
-    """Start to log in to the hosts of all members. If there is a mistake on the controller, leave it to the run."""
+    """Start background logins to all members' hosts. Ignore configuration errors, which the run reports later."""
     if len(nr.inventory.hosts) > min(MOST_HOSTS, getattr(nr.runner, "num_workers", 1)):
         return
     with suppress(NornirEtcdError):

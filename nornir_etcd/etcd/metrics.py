@@ -1,7 +1,7 @@
-"""Parses a member's /metrics.
+"""Parses a member's /metrics, and computes percentiles from its histograms.
 
-Names and buckets are etcd's (https://etcd.io/docs/v3.5/metrics/). Any input is accepted; a value that it does not
-contain is unknown, with the reason.
+Names and buckets are etcd's (https://etcd.io/docs/v3.5/metrics/). Invalid input raises no error: a value that cannot be
+read is returned as `Unknown`, with the reason.
 """
 
 import math
@@ -36,19 +36,21 @@ SERVER_ID = "etcd_server_id"
 
 QUANTILE = 0.99
 MIN_SAMPLES = 10
-"""Fewest samples between two scrapes from which a percentile is computed."""
+"""Minimum number of samples between two scrapes for a percentile of that interval."""
 BUSY = 0.5
-"""Share of that time from which even fewer samples are enough: the disk is so slow that there cannot be more."""
+"""If disk operations took more than this share of the time between two scrapes, fewer than `MIN_SAMPLES` are enough:
+the disk is so slow that there cannot be more.
+"""
 SUSPECT = 1000
-"""Fewest samples since the start whose percentile may make a disk suspect. Fewer are mostly those of the start."""
+"""Minimum number of samples since etcd's start for suspecting a slow disk. With fewer, the start-up dominates."""
 COMMIT_INTERVAL = 0.1
 """Seconds between two commits of a member that gets writes (--backend-batch-interval)."""
 PROBES = 3
-"""Fewest round trips to a peer from which a median is computed. The first one includes a TLS handshake."""
+"""Minimum number of round trips to a peer for a median. The first round trip includes a TLS handshake."""
 LINES = 10_000
-"""Maximum relevant lines to read: a histogram has some 20, and there is one for each peer."""
+"""Maximum number of relevant lines in /metrics. A histogram has about 20, and there is a histogram for each peer."""
 LINE = 1024
-"""Maximum characters in such a line; etcd's lines have under 150."""
+"""Maximum length of a relevant line in /metrics. etcd's lines have fewer than 150 characters."""
 
 _HISTOGRAMS = (WAL_FSYNC, BACKEND_COMMIT, ROUND_TRIP)
 _SINGLES = (LEADER_CHANGES, STARTED_AT, QUOTA, COMPACTED_AT, COMPACTIONS, f"{WAL_FSYNC}_sum", f"{BACKEND_COMMIT}_sum")
@@ -56,12 +58,12 @@ _RELEVANT = (*(f"{name}_bucket" for name in _HISTOGRAMS), *_SINGLES)
 _GAUGES = (WATCHERS, SLOW_WATCHERS, WATCH_STREAMS, MEMORY)
 _MEMBER_ID = r"[0-9a-f]{1,16}"
 _MINOR_VERSION = r"[0-9]{1,5}\.[0-9]{1,5}"
-_LIMIT = 2.0**63
-"""No count is higher. A quota may be the highest signed number, which equals this as a float."""
+_MAX_VALUE = 2.0**63
+"""The highest valid value of a sample. A quota may be the highest int64, which equals this as a float."""
 
 
 def parse_metrics(body: bytes, at: float = 0.0) -> Maybe[Scrape]:
-    """Return the values from one response.
+    """Parse one response of /metrics. Return `Unknown` if it is not in etcd's format.
 
     Args:
         body: text in Prometheus' format, or anything else.
@@ -74,7 +76,7 @@ def parse_metrics(body: bytes, at: float = 0.0) -> Maybe[Scrape]:
 
 
 def connected_peers(body: bytes) -> Maybe[frozenset[int]]:
-    """Return the IDs of the peers that a member is connected to. It lists none to which it never was."""
+    """Return the IDs of the peers that a member is connected to. etcd omits peers to which it never connected."""
     peers = _values_by_label(body, ACTIVE_PEERS, "Remote", _MEMBER_ID)
     if not peers:
         return Unknown(f"/metrics has no {ACTIVE_PEERS}")
@@ -82,9 +84,9 @@ def connected_peers(body: bytes) -> Maybe[frozenset[int]]:
 
 
 def _gauges(body: bytes) -> dict[str, int]:
-    """Return watchers and memory. No check depends on them, so an impossible value, such as -1, is only left out."""
+    """Return the gauges for watchers and memory. No check needs them, so an impossible value such as -1 is skipped."""
     values = {sample.name: sample.value for sample in _optional_samples(body, _GAUGES) if not sample.labels}
-    return {name: int(value) for name, value in values.items() if 0 <= value <= _LIMIT}
+    return {name: int(value) for name, value in values.items() if 0 <= value <= _MAX_VALUE}
 
 
 def cluster_version_in(body: bytes) -> str:
@@ -95,7 +97,7 @@ def cluster_version_in(body: bytes) -> str:
 
 
 def server_id(body: bytes) -> int | None:
-    """Return the ID of the member whose metrics these are; None if they do not show it."""
+    """Return the ID of the member that served these metrics; None if they do not include it."""
     ids = _values_by_label(body, SERVER_ID, "server_id", _MEMBER_ID)
     return next((int(member_id, 16) for member_id, value in ids if value == 1), None)
 
@@ -113,14 +115,14 @@ def _build_scrape(body: bytes) -> Scrape:
         bound = float(labels.get("le", "nan"))
         if math.isnan(bound) or bound in buckets:
             raise ValueError(f"a bucket of {name} without a bound of its own")
-        if bound != math.inf and abs(bound) > _LIMIT:
+        if bound != math.inf and abs(bound) > _MAX_VALUE:
             raise ValueError(f"a bucket of {name} with the bound {bound:g}")
         buckets[bound] = value
     return Scrape(dict(histograms), singles)
 
 
 def read_metrics(last: Scrape, first: Scrape | None = None, *, window: float = 0.0) -> Metrics:
-    """Return the values that checks use.
+    """Compute the disk latencies, peer round trips and counters that checks use, from one or two scrapes.
 
     Args:
         last: the newest scrape.
@@ -145,34 +147,35 @@ def read_metrics(last: Scrape, first: Scrape | None = None, *, window: float = 0
 
 
 def _compacted_at(scrape: Scrape) -> Maybe[float]:
-    """Return when the last compaction ended; 0 if there was none since the start. 3.4 only counts them."""
+    """Return when the last compaction ended; 0 if there was none since etcd started. etcd 3.4 reports only a count."""
     if scrape.singles.get(COMPACTIONS) == 0:
         return 0.0
     return scrape.singles.get(COMPACTED_AT, Unknown(f"/metrics has no {COMPACTED_AT}"))
 
 
 def continues(last: Scrape, first: Scrape) -> bool:
-    """Whether a scrape is of the same process as an earlier one, so that their counters can be compared."""
-    return first.at <= last.at and not any(_went_down(name, last, first) for name in (WAL_FSYNC, BACKEND_COMMIT))
+    """Return whether `last` is a later scrape of the same process as `first`, so that their counters are comparable."""
+    return first.at <= last.at and not any(_was_reset(name, last, first) for name in (WAL_FSYNC, BACKEND_COMMIT))
 
 
 def may_be_slow(name: str, limit: float, last: Scrape, first: Scrape | None) -> bool:
-    """Whether a disk is worth a longer look: an operation between two scrapes was slow.
+    """Return whether a disk should be measured for longer, because an operation between two scrapes was slow.
 
-    With a single scrape, or two so close that even a slow disk may have finished nothing: many were, since the start.
+    There may be only one scrape, or two so close together that a slow disk has finished nothing between them. Then the
+    percentile since etcd's start decides.
 
     Args:
-        name: the histogram.
-        limit: seconds that its operation may take.
+        name: the name of the histogram.
+        limit: the seconds above which an operation counts as slow.
         last: the newest scrape.
-        first: an earlier one of the same process.
+        first: an earlier scrape of the same process.
     """
 
-    def slow(scrape: Scrape) -> float:
+    def slow_count(scrape: Scrape) -> float:
         buckets = scrape.histograms.get((name, ""), {})
         return buckets.get(math.inf, 0) - max((buckets[bound] for bound in buckets if bound <= limit), default=0)
 
-    if first is not None and slow(last) > slow(first):
+    if first is not None and slow_count(last) > slow_count(first):
         return True
     if first is not None and last.at - first.at >= COMMIT_INTERVAL:
         return False
@@ -180,7 +183,7 @@ def may_be_slow(name: str, limit: float, last: Scrape, first: Scrape | None) -> 
     return isinstance(overall, Quantile) and overall.samples >= SUSPECT and overall.seconds > limit
 
 
-def _went_down(name: str, last: Scrape, first: Scrape) -> bool:
+def _was_reset(name: str, last: Scrape, first: Scrape) -> bool:
     buckets, before = (scrape.histograms.get((name, ""), {}) for scrape in (last, first))
     restarted = first.singles.get(STARTED_AT) != last.singles.get(STARTED_AT)
     return restarted or any(buckets.get(bound, 0) < count for bound, count in before.items())
@@ -202,7 +205,7 @@ def histogram_quantile(quantile: float, buckets: Mapping[float, float]) -> Maybe
         return Unknown("a histogram without buckets")
     if any(count < 0 for count in counts) or any(low > high for low, high in pairwise(counts)):
         return Unknown("a histogram whose buckets do not add up")
-    if counts[-1] < 1:  # the rank in a tiny fraction of a sample would be rounded to 0
+    if counts[-1] < 1:  # With a tiny fraction of a sample, the rank would be rounded to 0.
         return _NO_SAMPLE
     rank = quantile * counts[-1]
     bucket = bisect_left(counts, rank)
@@ -221,10 +224,10 @@ def _percentile(name: str, last: Scrape, first: Scrape | None, window: float) ->
     buckets = last.histograms.get((name, ""))
     if buckets is None:
         return Unknown(f"/metrics has no {name}")
-    covered = 0.0  # the time since the start
+    covered = 0.0  # A window of 0 stands for the whole time since etcd started.
     if first is not None:
         before = first.histograms.get((name, ""), {})
-        if _went_down(name, last, first):
+        if _was_reset(name, last, first):
             return Unknown(f"{name} went down between two scrapes: the member was restarted meanwhile")
         between = {bound: count - before.get(bound, 0) for bound, count in buckets.items()}
         spent = last.singles.get(f"{name}_sum", 0.0) - first.singles.get(f"{name}_sum", 0.0)
@@ -237,7 +240,7 @@ def _percentile(name: str, last: Scrape, first: Scrape | None, window: float) ->
 
 
 def _median(buckets: Buckets) -> Maybe[Median]:
-    """Return the median since the start: one cut of the network stays in a high percentile for hours."""
+    """Return a histogram's median since etcd started. A high percentile would show one network outage for hours."""
     seconds = histogram_quantile(0.5, buckets)
     total = int(buckets.get(math.inf, 0))
     if isinstance(seconds, Unknown):
@@ -251,33 +254,33 @@ def _read_samples(body: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]
     Raises:
         ValueError: the text is invalid; the message has one line.
     """
-    lines = list(_lines_of(body, _RELEVANT))
+    lines = list(_metric_lines(body, _RELEVANT))
     if len(lines) > LINES:
         raise ValueError(f"{len(lines)} lines of etcd's own metrics")
     if any(len(line) > LINE for line in lines):
         raise ValueError(f"a line of more than {LINE} characters")
     for sample in map(_parse_line, lines):
         lowest = -1 if sample.name == QUOTA else 0
-        if not lowest <= sample.value <= _LIMIT:
+        if not lowest <= sample.value <= _MAX_VALUE:
             raise ValueError(f"{sample.name} is {sample.value:g}")
         yield sample.name, sample.labels, sample.value
 
 
 def _values_by_label(body: bytes, name: str, label: str, pattern: str) -> list[tuple[str, float]]:
-    """Return a label's text and the value of each sample of a metric, if the text matches the pattern."""
+    """Return (label value, sample value) for each sample of a metric whose label matches the pattern."""
     pairs = [(sample.labels.get(label, ""), sample.value) for sample in _optional_samples(body, [name])]
-    return [(text, value) for text, value in pairs if re.fullmatch(pattern, text) and 0 <= value <= _LIMIT]
+    return [(text, value) for text, value in pairs if re.fullmatch(pattern, text) and 0 <= value <= _MAX_VALUE]
 
 
 def _optional_samples(body: bytes, names: Sequence[str]) -> Iterator[Sample]:
-    """Yield the samples of these metrics. An invalid line is skipped, so that it does not make the others unknown."""
-    for line in islice(_lines_of(body, names), LINES):
+    """Yield the samples of these metrics. An invalid line is skipped, so that the valid lines can still be used."""
+    for line in islice(_metric_lines(body, names), LINES):
         if len(line) <= LINE:
             with suppress(ValueError):
                 yield _parse_line(line)
 
 
-def _lines_of(body: bytes, names: Sequence[str]) -> Iterator[str]:
+def _metric_lines(body: bytes, names: Sequence[str]) -> Iterator[str]:
     """Yield the lines that begin with the name of one of these metrics."""
     pattern = rf"\n((?:{'|'.join(names)})\b.*)"
     for line in re.finditer(pattern.encode(), b"\n" + body):
@@ -293,7 +296,7 @@ def _parse_line(line: str) -> Sample:
     with suppress(ValueError, IndexError, OverflowError):
         (family,) = text_string_to_metric_families(line)
         (sample,) = family.samples
-        if re.fullmatch(r"\w+", sample.name):  # prometheus_client takes any text before the labels for a name
+        if re.fullmatch(r"\w+", sample.name):  # prometheus_client accepts any text before the labels as a name.
             return sample._replace(value=float(sample.value))
     raise ValueError("a line that cannot be read")
 

@@ -1,4 +1,4 @@
-"""Identifies the owner of a data directory, from the metadata record at the beginning of a WAL file.
+"""Finds the member and cluster that a data directory belongs to, in the metadata record of a WAL file.
 
 Layout (etcd server/storage/wal: encoder.go, decoder.go, walpb/record.proto): each frame has a little-endian 64-bit
 length field, a walpb.Record and up to 7 bytes of padding. The low 56 bits of the length field are the record's length.
@@ -11,14 +11,15 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 WAL_SEGMENT: Final = 64 * 2**20
-"""Bytes that etcd allocates at once for its WAL (SegmentSizeBytes,
-https://github.com/etcd-io/etcd/blob/v3.5.16/server/storage/wal/wal.go). A member needs several of them to start
-(etcd_free_data_bytes). A running member already has them, and only needs the next one."""
+"""The size of a WAL segment, which etcd allocates at once (SegmentSizeBytes,
+https://github.com/etcd-io/etcd/blob/v3.5.16/server/storage/wal/wal.go). A member needs space for several segments to
+start (etcd_free_data_bytes). A running member only needs space for the next segment.
+"""
 HEAD_BYTES: Final = 1024
-"""Bytes to read from a WAL file. Both records together take only about 60 bytes."""
+"""Bytes to read from the beginning of a WAL file. The CRC and metadata records together take only about 60."""
 LENGTH_FIELD: Final = 8
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = range(1, 6)
-"""Types of records (server/storage/wal/wal.go)."""
+"""The types of WAL records (server/storage/wal/wal.go)."""
 
 
 class Frame(NamedTuple):
@@ -38,7 +39,7 @@ def wal_message(name: str) -> Any:
 
 
 def frame_at(wal: bytes, position: int) -> Frame | None:
-    """Return the frame at a position, which may end after the data; None if only preallocated zeros follow."""
+    """Return the frame at a position, even if it extends beyond `wal`; None if only preallocated zeros follow."""
     start = position + LENGTH_FIELD
     field = int.from_bytes(wal[position:start], "little")
     stop = start + (field & ((1 << 56) - 1))

@@ -1,6 +1,6 @@
-"""Connects to a member with gRPC, with given certificate files and to a given target.
+"""Opens a gRPC connection to a member. The caller supplies the certificate files and the address.
 
-Nornir's connection `etcd` is `nornir_etcd.etcd_client.plugin.EtcdOfHost`, which finds both.
+Nornir's connection `etcd` is `nornir_etcd.etcd_client.plugin.EtcdOfHost`, which looks up both for a host.
 """
 
 from __future__ import annotations
@@ -30,15 +30,15 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 LOOKAHEAD_BYTES = 4 * 1024 * 1024
-"""Bytes of a stream that may wait in memory: enough for 1 Gbit/s with a round trip of 30 ms."""
+"""Maximum unread bytes of a gRPC stream in memory. This is enough for 1 Gbit/s with a round trip of 30 ms."""
 CONNECTION_NAME = "etcd"
 DEFAULT_TIMEOUT_SECONDS = 5.0
-"""Seconds for a call of the client's own methods; the same as etcdctl's --command-timeout."""
+"""The time limit for calls of the etcd3 client's own methods; the same as etcdctl's --command-timeout."""
 CONNECT_TIMEOUT_SECONDS = 2.0
 """Seconds for one connection attempt with TCP and TLS; the same as etcdctl's --dial-timeout."""
 
 FILES_REMEDY = "run `nornir-etcd certs`, or correct connection_options.etcd.extras"
-"""The remedy for an unusable file."""
+"""The remedy for an unusable certificate or key file."""
 EXTRAS = ("cacert", "cert", "connect_timeout", "key", "port", "server_name", "target", "timeout", "tls")
 FILE_EXTRAS = ("cacert", "cert", "key")
 
@@ -83,7 +83,7 @@ class Etcd:
         from etcd3 import Endpoint, MultiEndpointEtcd3Client  # noqa: PLC0415
 
         host = hostname or ""
-        options = _with_seconds(extras or {})
+        options = _parse_timeouts(extras or {})
         _check_extras(host, options)
         timeout = float(options.get("timeout", DEFAULT_TIMEOUT_SECONDS))
         target = options.get("target") or f"{url_host(host)}:{options.get('port', CLIENT_PORT)}"
@@ -111,8 +111,8 @@ class Etcd:
             self.relay = None
 
 
-def _with_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the extras with timeouts such as `5s` as numbers."""
+def _parse_timeouts(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the extras in which timeouts such as `5s` are converted to seconds."""
     texts = {name: text for name in ("timeout", "connect_timeout") if isinstance(text := options.get(name), str)}
     return {**options, **{name: float(time) for name, text in texts.items() if (time := parse_seconds(text, SECOND))}}
 
@@ -146,15 +146,15 @@ def _check_extras(host: str, options: dict[str, Any]) -> None:
 def _channel_options(connect_timeout: float, server_name: str | None) -> list[tuple[str, int | str]]:
     """Return the gRPC channel arguments (names in grpc's include/grpc/impl/channel_arg_names.h)."""
     options: list[tuple[str, int | str]] = [
-        ("grpc.enable_http_proxy", 0),  # a proxy from the environment's https_proxy would get the calls
-        ("grpc.use_local_subchannel_pool", 1),  # a new channel must not reuse a failed or outdated connection
-        ("grpc.initial_reconnect_backoff_ms", 100),  # reconnect soon after a restart of etcd
+        ("grpc.enable_http_proxy", 0),  # Otherwise, the calls would go to the environment's https_proxy.
+        ("grpc.use_local_subchannel_pool", 1),  # A new channel must not reuse a failed or outdated connection.
+        ("grpc.initial_reconnect_backoff_ms", 100),  # Reconnect soon after a restart of etcd.
         ("grpc.max_reconnect_backoff_ms", 150),
         # Despite its name, this is the maximum time for a connection attempt (MIN_CONNECT_TIMEOUT in grpc's
         # doc/connection-backoff.md). 100 ms would interrupt TLS handshakes with a busy member.
         ("grpc.min_reconnect_backoff_ms", int(connect_timeout * 1000)),
-        # Limit what gRPC holds of a database that arrives faster than it is stored. By default the limit grows with the
-        # measured bandwidth.
+        # Limit how much gRPC buffers if a snapshot arrives faster than it is stored. By default, the limit grows with
+        # the measured bandwidth.
         ("grpc.http2.bdp_probe", 0),
         ("grpc.http2.lookahead_bytes", LOOKAHEAD_BYTES),
     ]
@@ -164,11 +164,13 @@ def _channel_options(connect_timeout: float, server_name: str | None) -> list[tu
 
 
 def channel_credentials(host: str, files: Mapping[str, str]) -> grpc.ChannelCredentials:
-    """Read and check the files. gRPC itself would only report "lame client channel", and later.
+    """Read and check the certificate files, and return gRPC's credentials.
+
+    gRPC itself would report an unusable file later, and only as "lame client channel".
 
     Args:
-        host: host name for errors.
-        files: paths by `cacert`, and by `cert` and `key` if there is a client certificate.
+        host: the host's name, for errors.
+        files: the paths, under the key `cacert`, and under `cert` and `key` if there is a client certificate.
 
     Raises:
         PkiError: a file is missing, unreadable or not PEM, or key and certificate do not match.
@@ -200,18 +202,18 @@ def _read_key(text: bytes) -> tuple[bytes, PublicKeyTypes]:
 
 
 def usable_private_key(text: bytes) -> bytes:
-    """Return the private key in a PEM text, if TLS libraries can read it too."""
+    """Return the first private key in a PEM text. Raise PkiError if it has a format that TLS libraries cannot read."""
     key = keys.first_key(text)
     if keys.CFSSL_ED25519 in key:
         remedy = "remove the word Ed25519 from its first and last line"
         raise PkiError("private key", expected="BEGIN PRIVATE KEY", found="cfssl's own format", remedy=remedy)
     if not key or b"ENCRYPTED" in key:
-        keys.load_key(key)  # raises the reason
+        keys.load_key(key)  # This raises an error that explains the problem.
     return key
 
 
 def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
-    """Return what `load` takes from the PEM in a file.
+    """Read a certificate or key file, convert it to PEM, and return the result of `load` for that text.
 
     Raises:
         PkiError: the file is missing or unreadable, or `load` refuses its content.

@@ -1,8 +1,8 @@
-"""The etcd messages that the program sends and reads, in a separate descriptor pool.
+"""The protobuf classes of the etcd messages that the program sends and reads, created from rpc.txtpb.
 
-The messages in the etcd3 package do not know learners, and importing them loads gRPC and etcd3.
-
-If a server does not know a field, it omits it; the field then reads as zero, empty or false.
+They have a separate descriptor pool. The etcd3 package's classes are not used, because they lack the fields for
+learners, and importing them loads gRPC and etcd3. If a server does not know a field, it omits it; the field then reads
+as zero, empty or false.
 """
 
 from pathlib import Path

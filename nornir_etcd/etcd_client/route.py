@@ -27,14 +27,16 @@ if TYPE_CHECKING:
 CONNECT_TIMEOUT_SHARE = 2 / 3
 """Share of `etcd_timeout` for one gRPC connection attempt."""
 DIRECT_TIMEOUT_SHARE = 0.5
-"""Share of `etcd_timeout` for the attempt that decides `etcd_via: auto`. With 3 s, this is enough to resend a lost
-packet after 1 s (RFC 6298)."""
+"""Share of `etcd_timeout` for the direct connection that `etcd_via: auto` tries first. With a timeout of 3 s, this is
+enough to resend a lost packet after 1 s (RFC 6298).
+"""
 
 
 class KeptSession:
     """The HTTPS connection that all requests of one observation of a member share.
 
-    It must end with the observation: an etcd that is stopped waits for connections that have sent nothing yet.
+    The connection must be closed when the observation ends, because an etcd that shuts down waits for connections that
+    have sent nothing yet.
     """
 
     def __init__(self) -> None:
@@ -42,7 +44,7 @@ class KeptSession:
         self._opened = ExitStack()
 
     def open(self, opening: AbstractContextManager[https.HttpSession]) -> https.HttpSession:
-        """Keep a new session."""
+        """Close the previous session, open the given one, and keep it open until `close`."""
         self.close()
         self.session = self._opened.enter_context(opening)
         return self.session
@@ -54,14 +56,14 @@ class KeptSession:
 
 
 class Route(NamedTuple):
-    """The connection to one member.
+    """Describes how the controller reaches one member, and opens gRPC and HTTP connections to it.
 
     Args:
-        host: its connection options are used, and it stores the gRPC connection.
+        host: the member's Nornir host, which has the connection options and stores the gRPC connection.
         config: Nornir's configuration.
-        member: its settings have address and time limits.
+        member: the member, whose settings have the address and the time limits.
         tunnel: a tunnel through the host's SSH session; None to connect directly from the controller.
-        kept: where the HTTPS connection is kept; None if each request gets its own.
+        kept: the holder of a shared HTTPS connection; None if each request opens its own.
     """
 
     host: Host
@@ -72,39 +74,40 @@ class Route(NamedTuple):
 
     @property
     def address(self) -> str:
-        """The member's address: from its own manifest, if the tunnel knows it."""
+        """The member's address: from its manifest if the tunnel has that address, otherwise from the inventory."""
         return (self.tunnel.address if self.tunnel else "") or self.member.address
 
     @property
     def dial(self) -> tls.Dial:
-        """The function that connects to a port."""
+        """The function that opens a TCP connection, through the tunnel or directly."""
         return self.tunnel.dial if self.tunnel else tls.dial
 
     @property
     def timeout(self) -> float:
-        """Seconds for one request."""
+        """The time limit for one request, in seconds."""
         return float(self.member.settings.etcd_timeout)
 
     @property
     def certificate(self) -> str | None:
-        """The path of the client certificate with which the member is asked; None if there is none."""
+        """The path of the client certificate that the controller presents to the member; None if there is none."""
         path = connection_extras(self.host, self.member).get("cert")
         return str(path) if path else None
 
     @property
     def port(self) -> int:
-        """The port at which the member is asked."""
+        """The member's client port, unless the connection options name another port."""
         extras = self.host.get_connection_parameters(CONNECTION_NAME).extras or {}
         return int(extras.get("port", self.member.client_port))
 
     def session(
         self, dial: tls.Dial | None = None, port: HttpPort | None = None
     ) -> AbstractContextManager[https.HttpSession]:
-        """Connect for HTTP requests.
+        """Return a context manager that opens an HTTP or HTTPS connection to the member.
 
         Args:
-            dial: replaces the route's own function.
-            port: replaces the client port. It has the same certificate, which need not contain its address.
+            dial: a function that opens the TCP connection, instead of `self.dial`.
+            port: a port to use instead of the client port. It serves the same certificate, which need not contain this
+                port's address.
         """
         extras = connection_extras(self.host, self.member)
         files = {name: str(extras[name]) for name in FILE_EXTRAS if extras.get(name)}
@@ -142,7 +145,7 @@ class Route(NamedTuple):
 
 
 def switch_to_tunnel(host: Host, config: Config) -> Tunnel:
-    """Return the host's tunnel. From now on, RPCs use it."""
+    """Close the host's gRPC connection, and return its SSH tunnel. Later RPCs go through the tunnel."""
     disconnect(host)
     return open_tunnel(host, config)
 
@@ -159,7 +162,7 @@ def etcd_client(host: Host, config: Config, member: Member) -> MultiEndpointEtcd
 
 
 def route_to(host: Host, config: Config, member: Member) -> Route:
-    """Return how to connect to a member: as in the last observation. Without an observation, this is decided now."""
+    """Return the route to a member that the last observation used. Without an observation, choose by `etcd_via`."""
     tunnel = existing_tunnel(host)
     via = member.settings.etcd_via
     if tunnel is None and CONNECTION_NAME not in host.connections:
@@ -218,7 +221,7 @@ def connection_extras(host: Host, member: Member) -> Mapping[str, Any]:
     """
     extras = host.get_connection_parameters(CONNECTION_NAME).extras or {}
     client_tls = extras.get("tls", member.tls("client"))
-    if client_tls not in MODES_WITH_CERT_FILES:  # the files may be set for a group whose other members need them
+    if client_tls not in MODES_WITH_CERT_FILES:  # The files may be set for a group whose other members need them.
         return {name: value for name, value in extras.items() if name not in FILE_EXTRAS} | {"tls": client_tls}
     if "cacert" in extras:
         return extras

@@ -13,5 +13,5 @@ SSH to a host fails, its member has neither `has_definition` nor `lacks_definiti
 A member's *definition* is its manifest or unit, as text. An *adopted* cluster is one that another tool has built
 (`Layout.foreign`). Its definitions are edited in place instead of being rendered from a template.
 
-Begin with `state.py`. For definitions, continue with `render_definition.py`, and for backups with `lineage.py`.
+Begin with `state.py`. For definitions, continue with `definition.py`, and for backups with `lineage.py`.
 """

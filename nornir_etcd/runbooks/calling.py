@@ -27,7 +27,7 @@ _Arguments = ParamSpec("_Arguments")
 
 def builtin_command(function: Callable[_Arguments, "Report"]) -> Callable[_Arguments, "Report"]:
     """Apply `with_arguments` to a command, and mark the command as one that users' runbooks can run."""
-    function.command_name = function.__name__  # type: ignore[attr-defined]  # `described` reads it
+    function.command_name = function.__name__  # type: ignore[attr-defined]  # `describe_call` reads it
     return with_arguments(function)
 
 

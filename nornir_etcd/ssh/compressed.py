@@ -1,7 +1,8 @@
-"""Sends a long script compressed.
+"""Compresses a long script, so that sending it takes fewer round trips.
 
-Only a script that fits into one packet of 32 KiB follows its request without a round trip: see
-`Transport.start_command`. And a new TCP connection sends only 14 KB before it waits for one (RFC 6928).
+A script can be sent together with the request to run it only if it fits into one SSH packet of 32 KiB: see
+`Transport.start_command`. Also, a new TCP connection sends only 14 KB before it waits for an acknowledgement (RFC
+6928).
 """
 
 import gzip
@@ -14,7 +15,7 @@ EXIT_NO_GZIP = 86
 
 
 def run_compressed(run: Callable[..., CompletedScript], script: str) -> CompletedScript:
-    """Run a script that needs no stdin. A host without gzip gets it as it is, in a second attempt.
+    """Send a script compressed, and run it without stdin. If the host has no gzip, send it again uncompressed.
 
     Args:
         run: `run_script` with all arguments but the script and its payload, and without `check`.

@@ -1,6 +1,6 @@
 """Checks SSH host keys against known_hosts, and adds keys to it (sshd(8), SSH_KNOWN_HOSTS FILE FORMAT).
 
-paramiko's own reader rejects a whole file for one line, and knows neither patterns nor markers.
+paramiko's own reader rejects a whole file if one line is invalid, and supports neither patterns nor markers.
 """
 
 import base64
@@ -23,14 +23,14 @@ from nornir_etcd.pki import keys as private_keys
 from nornir_etcd.util import textfile
 
 USER_KNOWN_HOSTS = Path("~/.ssh/known_hosts")
-"""The user's own file, which ssh reads by default."""
+"""The user's own known_hosts file, which ssh reads by default."""
 FILE_MODE = 0o644
 MAX_BYTES = 128 * textfile.MIB
-"""A host with keys of three types takes about 1 kB, and the file may be that of a whole company."""
+"""Maximum size of a known_hosts file, which may list a whole company. A host with three keys takes about 1 kB."""
 REVOKED = "@revoked"
 AUTHORITY = "@cert-authority"
 _ANY_NAME = "*"
-"""Stands for the entries with patterns or hashed names."""
+"""The key under which `_entries_by_name` lists the entries that have patterns or hashed names."""
 _ADD_LOCK = threading.Lock()
 
 
@@ -56,7 +56,7 @@ class HostKey:
 
     @property
     def label(self) -> str:
-        """Type and fingerprint, for messages."""
+        """The key's type and fingerprint, for messages."""
         return f"{self.kind} {self.fingerprint}"
 
     @property
@@ -79,9 +79,9 @@ class KnownHost(HostKey):
     marker: str = ""
 
     def matches_host(self, name: str) -> bool:
-        """Return whether the line is for a host. Like ssh, a line with `!PATTERN` is for no host that matches it."""
+        """Return whether this entry applies to a host. As in ssh, `!PATTERN` excludes the hosts that match it."""
         if self.name.startswith("|"):
-            return _hashes_to(self.name, name)
+            return _is_hash_of(self.name, name)
         matches = [pattern for pattern in self.name.lower().split(",") if _matches(name.lower(), pattern.lstrip("!"))]
         return bool(matches) and not any(pattern.startswith("!") for pattern in matches)
 
@@ -93,11 +93,11 @@ def _matches(name: str, pattern: str) -> bool:
     return fnmatchcase(name, pattern.replace("[", "[[]"))
 
 
-def _hashes_to(hashed: str, name: str) -> bool:
+def _is_hash_of(hashed: str, name: str) -> bool:
     """Return whether a hashed name, |1|salt|HMAC-SHA1, belongs to a host."""
     try:
         return paramiko.HostKeys.hash_host(name, hashed) == hashed
-    except (ValueError, AssertionError):  # invalid salt
+    except (ValueError, AssertionError):  # The salt is invalid.
         return False
 
 
@@ -108,14 +108,14 @@ def parse_known_hosts(text: str) -> tuple[KnownHost, ...]:
 
 def entries_for_host(text: str, name: str) -> list[KnownHost]:
     """Return a host's entries in a known_hosts file, in their order."""
-    by_name = _by_name(text)
+    by_name = _entries_by_name(text)
     candidates = {*by_name.get(name.lower(), ()), *by_name.get(_ANY_NAME, ())}
     return sorted((entry for entry in candidates if entry.matches_host(name)), key=lambda entry: entry.number)
 
 
-@lru_cache(maxsize=4)  # all sessions of a run read the same file
-def _by_name(text: str) -> Mapping[str, Sequence[KnownHost]]:
-    """Return the entries by each of their names, so that a host's session does not search the lines of all others."""
+@lru_cache(maxsize=4)  # All sessions of a run read the same file.
+def _entries_by_name(text: str) -> Mapping[str, Sequence[KnownHost]]:
+    """Index the entries of a known_hosts file by host name, so that a session need not search every line."""
     by_name = defaultdict(list)
     for entry in parse_known_hosts(text):
         is_plain = set("*?|").isdisjoint(entry.name)
@@ -125,12 +125,12 @@ def _by_name(text: str) -> Mapping[str, Sequence[KnownHost]]:
 
 
 def damaged_lines(text: str) -> list[int]:
-    """Return the numbers of the lines that ssh cannot read either."""
+    """Return the numbers of the invalid lines in a known_hosts file. ssh cannot read them either."""
     return [number for number, entry in _parse_lines(text) if entry is None]
 
 
 def _parse_lines(text: str) -> Iterator[tuple[int, KnownHost | None]]:
-    """Yield the number of each line that should have a key, and its entry; None if it is damaged."""
+    """Yield the number and the entry of each line that should have a key. The entry of a damaged line is None."""
     for number, line in enumerate(text.split("\n"), 1):
         fields = line.split()
         if not fields or fields[0].startswith("#"):
@@ -139,17 +139,17 @@ def _parse_lines(text: str) -> Iterator[tuple[int, KnownHost | None]]:
         names, kind, blob, *_ = *fields, "", "", ""
         if _is_key(kind, blob) and all(names.split(",")) and not names.startswith("@"):
             yield number, KnownHost(names, kind, blob, number, marker)
-        elif not kind.isdigit():  # a key of SSH 1, which ssh ignores
+        elif not kind.isdigit():  # A number here means a key of SSH 1, which ssh ignores.
             yield number, None
 
 
 def _is_key(kind: str, blob: str) -> bool:
-    """Return whether a key is complete: its type and its values, each after its length (RFC 4253, 6.6)."""
+    """Return whether a base64 key is complete: its type and values, each with a length prefix (RFC 4253, 6.6)."""
     try:
         content = base64.b64decode(blob, validate=True)
     except ValueError:
         return False
-    fields = list(iter(paramiko.Message(content).get_binary, b""))  # paramiko fills one that is cut short with zeros
+    fields = list(iter(paramiko.Message(content).get_binary, b""))  # paramiko pads a truncated field with zeros.
     return len(fields) > 1 and fields[0] == kind.encode() and sum(4 + len(field) for field in fields) == len(content)
 
 
@@ -187,22 +187,22 @@ def compare_host_keys(
                 found=key.label,
                 remedy="do not connect before you know why; then create new keys on the host, and trust those",
             )
-        former = [entry for entry in trusted if entry.kind == key.kind] or ([] if has_trusted_key else trusted)
-        if former and key.blob not in trusted_blobs:
+        previous = [entry for entry in trusted if entry.kind == key.kind] or ([] if has_trusted_key else trusted)
+        if previous and key.blob not in trusted_blobs:
             raise HostKeyChanged(
                 "the host key has changed",
                 host=host,
-                expected=former[0].label,
+                expected=previous[0].label,
                 found=key.label,
                 remedy="find out why (reinstalled host, wrong address, or interception); if it is expected, remove "
-                f"line {former[0].number} of {path} (`ssh-keygen -R '{name}' -f {path}`) and trust the host again",
+                f"line {previous[0].number} of {path} (`ssh-keygen -R '{name}' -f {path}`) and trust the host again",
             )
     return {key: "known" if key.blob in trusted_blobs else "new" for key in offered}
 
 
 @dataclass(frozen=True)
 class HostKeyCheck(paramiko.MissingHostKeyPolicy):
-    """Decides whether a session accepts a host key. paramiko itself knows no keys, and so asks for each.
+    """Decides whether a session accepts a host key. paramiko is given no known keys, so it asks about every key.
 
     Args:
         path: the known_hosts file; None to accept every key.
@@ -214,7 +214,7 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
     is_strict: bool = True
     adds_keys: bool = False
     is_probe: ClassVar[bool] = False
-    """Whether it ends every session before the login."""
+    """Whether this policy only collects the host key, and ends the session before the login."""
 
     def known_key_types(self, name: str) -> set[str]:
         """Return the types of the keys that are known for a host. Like ssh, a session asks for them first."""
@@ -260,11 +260,11 @@ def read_known_hosts(path: Path) -> str:
     Raises:
         InventoryError: it cannot be read.
     """
-    return _as_ssh_reads(_read_with_state(path)[0], path).removeprefix(codecs.BOM_UTF8).decode("latin-1")
+    return _to_utf8(_read_with_stat(path)[0], path).removeprefix(codecs.BOM_UTF8).decode("latin-1")
 
 
-def _as_ssh_reads(content: bytes, path: Path) -> bytes:
-    """Return a file's content, in UTF-8 if it is in UTF-16, as after `ssh-keyscan > known_hosts` in PowerShell."""
+def _to_utf8(content: bytes, path: Path) -> bytes:
+    """Convert a file's content to UTF-8 if necessary. `ssh-keyscan > known_hosts` in PowerShell writes UTF-16."""
     is_wide = textfile.byte_order_mark(content) not in {b"", codecs.BOM_UTF8}
     return textfile.decode_text(content, path).encode() if is_wide else content
 
@@ -277,21 +277,21 @@ def add_host_keys(path: Path, keys: Iterable[HostKey]) -> None:
     """
     lines = "".join(dict.fromkeys(key.line for key in keys)).encode()
     with _ADD_LOCK:
-        content, state = _read_with_state(path)
-        content = _as_ssh_reads(content, path)
+        content, file_stat = _read_with_stat(path)
+        content = _to_utf8(content, path)
         if private_keys.contains_key(content):
             raise InventoryError(f"{path}: expected a known_hosts file, found a private key; correct alt_key_file")
         content += b"\n" if content and not content.endswith(b"\n") else b""
         # Root may add keys to another user's file. That user must still be able to read it.
-        owner = (state.st_uid, state.st_gid) if state and state.st_uid != os.geteuid() else None
+        owner = (file_stat.st_uid, file_stat.st_gid) if file_stat and file_stat.st_uid != os.geteuid() else None
         try:
-            textfile.write(path, content + lines, state.st_mode & 0o777 if state else FILE_MODE, owner)
+            textfile.write(path, content + lines, file_stat.st_mode & 0o777 if file_stat else FILE_MODE, owner)
         except OSError as cause:
             raise InventoryError(f"{path}: cannot be written: {cause.strerror}") from cause
 
 
-def _read_with_state(path: Path) -> tuple[bytes, os.stat_result | None]:
-    """Return a file's content and owner. Both are from the same file, even if another user replaces it meanwhile."""
+def _read_with_stat(path: Path) -> tuple[bytes, os.stat_result | None]:
+    """Return a file's content and stat result. Both are from the same file, even if it is replaced meanwhile."""
     try:
         descriptor = textfile.open_safely(path, os.O_RDONLY | os.O_NONBLOCK)
         try:

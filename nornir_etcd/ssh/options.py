@@ -30,15 +30,15 @@ from nornir_etcd.util.quantities import parse_seconds
 OPTIONS_NAME = "netmiko"
 DEVICE_TYPES = ("linux", "linux_ssh")
 
-_TYPES: dict[str, set[type]] = {
+_OPTION_TYPES: dict[str, set[type]] = {
     name: set(get_args(option.annotation) or [option.annotation])
     for name, option in inspect.signature(BaseConnection).parameters.items()
 }
 """The types of netmiko's options."""
-_DURATIONS = ("timeout", "timeout_override", "keepalive")
-"""How the names of its options in seconds end."""
-_WORDS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
-"""What YAML 1.1 means by them. Nornir reads YAML 1.2, for which `yes` and `no` are text."""
+_DURATION_SUFFIXES = ("timeout", "timeout_override", "keepalive")
+"""The name endings of those netmiko options that are given in seconds."""
+_BOOLEAN_WORDS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
+"""The words that are booleans in YAML 1.1. Nornir reads YAML 1.2, in which `yes` and `no` are strings."""
 
 
 def merged_options(host: Host) -> ConnectionOptions:
@@ -62,25 +62,25 @@ def merged_options(host: Host) -> ConnectionOptions:
 
 
 def _convert_types(options: ConnectionOptions) -> ConnectionOptions:
-    """Return the options with the types that netmiko expects, if a text has such a meaning: `"20"`, `5s`, `no`."""
+    """Return the options with strings such as `"20"`, `5s` and `no` converted to the types that netmiko expects."""
     extras = {name: _convert_type(name, value) for name, value in (options.extras or {}).items()}
     return ConnectionOptions(**options.dict() | {"port": _convert_type("port", options.port), "extras": extras})
 
 
 def _convert_type(name: str, value: object) -> Any:
-    types = _TYPES.get(name, {str})
+    types = _OPTION_TYPES.get(name, {str})
     if name == "session_log" and isinstance(value, str):
         return str(Path(value).expanduser())
-    if not isinstance(value, str) or str in types or name == "ssh_strict":  # nobody turns this off by accident
+    if not isinstance(value, str) or str in types or name == "ssh_strict":  # A string must not turn ssh_strict off.
         return value
     if bool in types:
-        return _WORDS.get(value.lower(), value)
-    return _number(name, value) if types & {int, float} else value
+        return _BOOLEAN_WORDS.get(value.lower(), value)
+    return _parse_number(name, value) if types & {int, float} else value
 
 
-def _number(name: str, text: str) -> float | str:
-    """Return the number in the text of an option; the text itself if it has none."""
-    if name.endswith(_DURATIONS) and (seconds := parse_seconds(text)) is not None:
+def _parse_number(name: str, text: str) -> float | str:
+    """Parse an option's value as a number or a duration. Return the text unchanged if it is neither."""
+    if name.endswith(_DURATION_SUFFIXES) and (seconds := parse_seconds(text)) is not None:
         return float(seconds)
     with suppress(ValueError):
         return int(text)
@@ -113,7 +113,7 @@ def resolve_options(
         "ssh_config_file": ssh_config,
     } | (options.extras or {})
     destination = look_up_destination(*(extras.pop(name) for name in ("host", "port", "username", "ssh_config_file")))
-    extras = {name: value for name, value in extras.items() if value is not None or type(None) in _TYPES[name]}
+    extras = {name: value for name, value in extras.items() if value is not None or type(None) in _OPTION_TYPES[name]}
     return destination, extras
 
 
@@ -132,7 +132,7 @@ def check_options(host: str, options: ConnectionOptions) -> None:
 
 
 def option_problems(options: ConnectionOptions) -> Iterator[str]:
-    """Yield why merged options are invalid. Secret values are not shown."""
+    """Yield a message for each problem in a host's merged SSH options. Secret values are not shown."""
     extras = options.extras or {}
     path = f"connection_options.{OPTIONS_NAME}.extras"
     if not options.hostname:
@@ -141,8 +141,8 @@ def option_problems(options: ConnectionOptions) -> Iterator[str]:
         yield f"platform is {options.platform!r}, only 'linux' is supported"
     if (device := extras.get("device_type")) not in {None, *DEVICE_TYPES}:
         yield f"{path}.device_type is {device!r}, only 'linux' is supported"
-    for name in sorted(set(extras) - _TYPES.keys()):
-        similar = "".join(f"; did you mean {option}?" for option in difflib.get_close_matches(name, _TYPES, n=1))
+    for name in sorted(set(extras) - _OPTION_TYPES.keys()):
+        similar = "".join(f"; did you mean {option}?" for option in difflib.get_close_matches(name, _OPTION_TYPES, n=1))
         yield f"{path}.{name} is not an option of netmiko{similar}"
     fields = {"username": options.username, "password": options.password, "port": options.port}
     values = fields | {f"{path}.{name}": value for name, value in extras.items()}
@@ -166,8 +166,8 @@ def _host_key_problems(extras: dict[str, Any], path: str) -> Iterator[str]:
 
 
 def _type_problem(name: str, value: object) -> str:
-    """Return why a value has the wrong type; empty if it has not. Texts may be secret, and are never shown."""
-    types = _TYPES.get(name, set()) - {type(None)}
+    """Return a message if an option has the wrong type, otherwise "". Text options may be secret, and are not shown."""
+    types = _OPTION_TYPES.get(name, set()) - {type(None)}
     if value is None or name == "ssh_strict":
         return ""
     if types == {str} and not isinstance(value, str | os.PathLike):
@@ -196,9 +196,9 @@ DEFAULT_SSH_CONFIG = str(Path("~/.ssh/config").expanduser())
 """The default of `ssh.config_file` in Nornir's configuration."""
 SYSTEM_CONFIG = Path("/etc/ssh/ssh_config")
 SSH_PORT = 22
-_SECONDS = 30  # `Match exec` runs commands, and CanonicalizeHostname uses the resolver
-_JUMP = r"(?:(?P<user>.+)@)?(?:\[(?P<address>.+)\]|(?P<name>[^:]+))(?::(?P<port>\d+))?"
-"""A jump host in the output of `ssh -G`."""
+_SSH_TIMEOUT_SECONDS = 30  # `ssh -G` can be slow: `Match exec` runs commands, and CanonicalizeHostname uses DNS.
+_JUMP_HOST_PATTERN = r"(?:(?P<user>.+)@)?(?:\[(?P<address>.+)\]|(?P<name>[^:]+))(?::(?P<port>\d+))?"
+"""The pattern of a jump host in the output of `ssh -G`."""
 
 
 class Destination(NamedTuple):
@@ -241,32 +241,37 @@ def look_up_destination(host: str, port: int | None, user: str | None, config: s
     """
     options = _config_options(config) if config else None
     if options is None:
-        return Destination(host.lower(), int(port or 22), user or "")  # like ssh, also for known_hosts
-    command = ["ssh", "-G", "-T", *options, "-o", "IdentityFile=none"]  # otherwise ssh lists its default keys
+        return Destination(host.lower(), int(port or 22), user or "")  # ssh uses lower case too, even in known_hosts.
+    command = ["ssh", "-G", "-T", *options, "-o", "IdentityFile=none"]  # Otherwise, ssh lists its default keys.
     command += ["-p", str(port)] if port else []
     command += ["-l", user] if user else []
     try:
-        return _read_destination(host, _ask_ssh(command, host), options)
+        return _read_destination(host, _run_ssh(command, host), options)
     except FileNotFoundError:
         problem = (
             "the program ssh is needed to read this file, but is not installed; install OpenSSH's client, "
             "or set ssh_config_file to null to connect without it"
         )
     except subprocess.TimeoutExpired:
-        problem = f"`ssh -G` did not finish within {_SECONDS} s; check the `Match exec` lines in this file"
+        problem = f"`ssh -G` did not finish within {_SSH_TIMEOUT_SECONDS} s; check the `Match exec` lines in this file"
     except ValueError as cause:
         problem = str(cause)
     raise InventoryError(f"{host}: {config}: {problem}")
 
 
-def _ask_ssh(command: Sequence[str], host: str) -> subprocess.CompletedProcess[str]:
+def _run_ssh(command: Sequence[str], host: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(  # noqa: S603 - ssh, without a shell
-        [*command, "--", host], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_SECONDS, check=False
+        [*command, "--", host],
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=_SSH_TIMEOUT_SECONDS,
+        check=False,
     )
 
 
 def _config_options(config: str) -> list[str] | None:
-    """Return the options that make ssh read a file; None if there is nothing to read."""
+    """Return the command-line options that make ssh read this config file; None if there is nothing to read."""
     path = Path(config).expanduser()
     is_default = path == _default_config()
     files = [path, SYSTEM_CONFIG] if is_default and shutil.which("ssh") else [path]
@@ -279,10 +284,10 @@ def _config_options(config: str) -> list[str] | None:
 
 
 def _default_config() -> Path | None:
-    """Return the file that ssh reads by default. ssh ignores $HOME."""
+    """Return the config file that ssh reads by default. ssh takes the home directory from passwd, not from $HOME."""
     try:
         return Path(pwd.getpwuid(os.getuid()).pw_dir, ".ssh", "config")
-    except KeyError:  # a container's user without a name; ssh does not work either
+    except KeyError:  # In a container, the user may have no passwd entry. Then ssh does not work either.
         return None
 
 
@@ -307,7 +312,7 @@ def _read_destination(host: str, ssh: subprocess.CompletedProcess[str], options:
 def jump_command(jumps: str, options: Sequence[str] = ()) -> str:
     """Return the ProxyCommand that ssh creates from ProxyJump (main() in its ssh.c)."""
     before, _, last = jumps.rpartition(",")
-    jump = re.fullmatch(_JUMP, last)
+    jump = re.fullmatch(_JUMP_HOST_PATTERN, last)
     if jump is None:
         raise ValueError(f"ProxyJump: expected [USER@]HOST[:PORT], found {last!r}")
     words = ["ssh"]
@@ -319,7 +324,7 @@ def jump_command(jumps: str, options: Sequence[str] = ()) -> str:
 
 
 def _identity_files(paths: list[str], tokens: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the private keys that exist. Like ssh, ignore those that do not."""
+    """Expand the paths of IdentityFile options. Like ssh, skip the files that do not exist."""
     name = socket.gethostname()
     tokens = dict(tokens, d=str(Path.home()), i=str(os.getuid()), l=name, L=name.partition(".")[0], u=getpass.getuser())
     files = [Path(os.path.expandvars(_expand_tokens(path, tokens))).expanduser() for path in paths]

@@ -25,17 +25,17 @@ from nornir_etcd.ssh.transport import Transport
 MAX_OUTPUT_BYTES = 16 * 1024 * 1024
 """Maximum bytes of stdout and stderr together."""
 
-_CHUNK = 64 * 1024
-_WINDOW_POLL = 0.005  # seconds between checks of a full send window, because paramiko has no event for it
+_CHUNK_BYTES = 64 * 1024
+_WINDOW_POLL_SECONDS = 0.005  # A full send window must be polled, because paramiko has no event for it.
 _KILL_SECONDS = 3.0
 _WATCHDOG_SECONDS = 2 * _KILL_SECONDS
-_PROBE_SECONDS = 60.0  # PAM takes two or three for a wrong password, longer if a directory service is slow
-_SUDO_VARIES = 5  # how many times longer than the first call sudo may take
-_SLOW_SUDO = "check why sudo is slow on the host: its PAM modules, directory service and DNS"
+_PROBE_SECONDS = 60.0  # PAM takes 2 or 3 s to reject a password, and longer with a slow directory service.
+_SUDO_TIME_FACTOR = 5  # A later call of sudo may take this many times as long as the first.
+_SLOW_SUDO_REMEDY = "check why sudo is slow on the host: its PAM modules, directory service and DNS"
 
-_MARK = rb"=nornir-etcd:([0-9]{1,10})=\n"
+_START_MARK = rb"=nornir-etcd:([0-9]{1,10})=\n"
 """The first line of a script's stdout and stderr, with its process ID. The login shell's output comes before it."""
-_BOOT = (
+_SHELL_PRELUDE = (
     'umask 077; export LC_ALL=C PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"; '
     # Output from the login shell's start-up files comes before this mark and is dropped.
     'echo "=nornir-etcd:$$="; echo "=nornir-etcd:$$=" >&2; '
@@ -55,8 +55,8 @@ kill -TERM -"$group"; sleep 1; kill -KILL -"$group"
 class DeferredInput(NamedTuple):
     """The end of a script's stdin, which is only created when the script asks for it."""
 
-    prompt: bytes  # what the script prints on stdout
-    create: Callable[[], bytes]  # if it raises an error, the script's stdin is closed
+    prompt: bytes  # The text that the script prints on stdout to ask for the input.
+    create: Callable[[], bytes]  # This function returns the input. If it raises, the script's stdin is closed.
 
 
 @dataclass(frozen=True)
@@ -72,21 +72,21 @@ class _Run:
     stderr: bytearray = field(default_factory=bytearray, repr=False)
 
     @property
-    def limit(self) -> float:
-        """The deadline, and the time for sudo."""
-        return self.deadline + _SUDO_VARIES * self.launcher.seconds
+    def limit_seconds(self) -> float:
+        """The time limit of the run: the script's deadline plus an allowance for sudo."""
+        return self.deadline + _SUDO_TIME_FACTOR * self.launcher.seconds
 
     @property
-    def remaining(self) -> float:
-        """The seconds until the limit."""
-        return self.started + self.limit - time.monotonic()
+    def remaining_seconds(self) -> float:
+        """The time that is left until the run's time limit."""
+        return self.started + self.limit_seconds - time.monotonic()
 
-    def expired(self) -> CommandTimeout:
-        output = last_lines(re.sub(_MARK, b"", self.stderr))
+    def timeout_error(self) -> CommandTimeout:
+        output = last_lines(re.sub(_START_MARK, b"", self.stderr))
         return CommandTimeout(
-            f"timed out after {round(self.limit, 2):g} s while trying to {self.purpose}",
+            f"timed out after {round(self.limit_seconds, 2):g} s while trying to {self.purpose}",
             found=f"its last output was: {output}" if output else "",
-            remedy=_SLOW_SUDO if self.launcher.seconds > 1 else "",
+            remedy=_SLOW_SUDO_REMEDY if self.launcher.seconds > 1 else "",
         )
 
 
@@ -169,15 +169,15 @@ def start_script(  # noqa: PLR0913 - all but the first three are keywords
     """
     with add_host_to_errors(host.name):
         run = _prepare_run(host, config, purpose, deadline)
-        with _watch_limit(run), ExitStack() as opened:
+        with _enforce_time_limit(run), ExitStack() as opened:
             channel = opened.enter_context(closing(run.transport.open_session(timeout=deadline)))
-            unsent = _start(run, channel, _build_stdin(script, b""))
+            unsent = _start_shell(run, channel, _build_stdin(script, b""))
             line = _read_first_line(run, channel, chain([unsent], payload))
             if line is not None:
-                opened.pop_all()  # the caller closes the channel
+                opened.pop_all()  # The caller closes the channel.
                 return channel, line
             if not channel.status_event.wait(_KILL_SECONDS):
-                raise run.expired()
+                raise run.timeout_error()
         raise script_error(_read_outcome(run, channel), host.name, purpose) or CommandFailed(
             f"failed to {purpose}", found="the script exited without output, but must keep running"
         )
@@ -199,7 +199,11 @@ def _prepare_run(host: Host, config: Config, purpose: str, deadline: float, *, a
 
 
 def _find_launcher(host: Host, transport: Transport) -> sudo.Launcher | RemoteError:
-    """Probe the host. Refusals are stored too: a wrong password is tried only once, and locks no account."""
+    """Find out how to run scripts as root on a host.
+
+    A refusal is returned, not raised, so that the session can store it. A wrong password is then tried only once, and
+    does not lock the account.
+    """
     user = transport.get_username() or "the user"
     if user == "root":
         return sudo.LOGIN_USER_LAUNCHER
@@ -210,7 +214,7 @@ def _find_launcher(host: Host, transport: Transport) -> sudo.Launcher | RemoteEr
     try:
         answer = _execute(run, _build_stdin(script, f"{password or ''}\n".encode()))
     except CommandTimeout as error:
-        error.remedy = _SLOW_SUDO
+        error.remedy = _SLOW_SUDO_REMEDY
         return error
     try:
         launcher = sudo.read_probe(user, answer.stdout, password, variable)
@@ -220,10 +224,10 @@ def _find_launcher(host: Host, transport: Transport) -> sudo.Launcher | RemoteEr
 
 
 @contextmanager
-def _watch_limit(run: _Run) -> Iterator[None]:
-    """Limit how long paramiko waits, and convert its errors."""
-    # paramiko waits forever for a full TCP buffer. This ends such a wait.
-    watchdog = threading.Timer(run.limit + _WATCHDOG_SECONDS, run.transport.close)
+def _enforce_time_limit(run: _Run) -> Iterator[None]:
+    """Close the session if the block hangs beyond the run's time limit, and convert paramiko's errors to ours."""
+    # paramiko blocks forever while the TCP send buffer is full. Closing the transport ends that wait.
+    watchdog = threading.Timer(run.limit_seconds + _WATCHDOG_SECONDS, run.transport.close)
     watchdog.daemon = True
     watchdog.start()
     try:
@@ -235,10 +239,10 @@ def _watch_limit(run: _Run) -> Iterator[None]:
             remedy="raise MaxSessions in the host's sshd_config, or run fewer commands at once",
         ) from cause
     except (paramiko.SSHException, EOFError, OSError) as cause:
-        if run.remaining <= 0:
-            run.transport.close()  # the next command opens a new session instead of waiting for this one
-            raise run.expired() from cause
-        if isinstance(cause, EOFError):  # a write has failed, but the session looks alive until a read fails too
+        if run.remaining_seconds <= 0:
+            run.transport.close()  # The next command then opens a new session instead of waiting for this one.
+            raise run.timeout_error() from cause
+        if isinstance(cause, EOFError):  # A write has failed, but the session looks alive until a read fails too.
             run.transport.close()
         raise _connection_lost(run.purpose, str(cause) or type(cause).__name__) from cause
     finally:
@@ -248,26 +252,31 @@ def _watch_limit(run: _Run) -> Iterator[None]:
 def _build_stdin(script: str, payload: bytes) -> bytes:
     # Because of the braces, the shell parses everything before it runs any of it.
     body = f"{{\n{script}\n}}".encode()
-    return f'{_BOOT}eval "$(take {len(body)} 2>/dev/null)"\n'.encode() + body + payload
+    return f'{_SHELL_PRELUDE}eval "$(take {len(body)} 2>/dev/null)"\n'.encode() + body + payload
 
 
-def _start(run: _Run, channel: paramiko.Channel, stdin: bytes) -> bytes:
-    """Start the shell, and return what it has not got yet of its stdin."""
+def _start_shell(run: _Run, channel: paramiko.Channel, stdin: bytes) -> bytes:
+    """Start the shell on a channel, and return the part of its stdin that is still to be sent."""
     return run.transport.start_command(channel, run.launcher.command, run.launcher.lead + stdin)
 
 
 def _execute(run: _Run, stdin: bytes, reply: DeferredInput | None = None) -> CompletedScript:
     """Run a script to its end, with any exit status. Kill it if it takes too long or prints too much."""
-    with _watch_limit(run), closing(run.transport.open_session(timeout=max(0.001, run.remaining))) as channel:
-        error = _exchange(run, channel, _start(run, channel, stdin), reply)
-        if error or not channel.status_event.wait(run.remaining):
+    with (
+        _enforce_time_limit(run),
+        closing(run.transport.open_session(timeout=max(0.001, run.remaining_seconds))) as channel,
+    ):
+        error = _exchange_streams(run, channel, _start_shell(run, channel, stdin), reply)
+        if error or not channel.status_event.wait(run.remaining_seconds):
             if run.transport.is_active() and not _kill_script(run):
                 run.transport.close()
-            raise error or run.expired()
+            raise error or run.timeout_error()
     return _read_outcome(run, channel)
 
 
-def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes, reply: DeferredInput | None) -> RemoteError | None:
+def _exchange_streams(
+    run: _Run, channel: paramiko.Channel, stream: bytes, reply: DeferredInput | None
+) -> RemoteError | None:
     """Write stdin and read stdout and stderr at the same time, until the other end has closed both.
 
     Returns:
@@ -283,29 +292,29 @@ def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes, reply: Deferr
             reply = None
         if unsent:
             unsent = _send_stdin(channel, unsent, is_last=reply is None)
-        if out := channel.recv_ready():
-            run.stdout.extend(channel.recv(_CHUNK))
-        if err := channel.recv_stderr_ready():
-            run.stderr.extend(channel.recv_stderr(_CHUNK))
+        if has_stdout := channel.recv_ready():
+            run.stdout.extend(channel.recv(_CHUNK_BYTES))
+        if has_stderr := channel.recv_stderr_ready():
+            run.stderr.extend(channel.recv_stderr(_CHUNK_BYTES))
         if len(run.stdout) + len(run.stderr) > MAX_OUTPUT_BYTES:
             return CommandFailed(
                 f"failed to {run.purpose}", found=f"too much output (more than {MAX_OUTPUT_BYTES} bytes)"
             )
-        if closed and not out and not err:
+        if closed and not has_stdout and not has_stderr:
             return None
-        if (remaining := run.remaining) <= 0:
-            return run.expired()
+        if (remaining := run.remaining_seconds) <= 0:
+            return run.timeout_error()
         # paramiko cancels a wake-up for one stream while the other one is being emptied. So wait only after both were
         # found empty.
-        if not out and not err:
-            poller.poll(1000 * (min(remaining, _WINDOW_POLL) if unsent else remaining))
+        if not has_stdout and not has_stderr:
+            poller.poll(1000 * (min(remaining, _WINDOW_POLL_SECONDS) if unsent else remaining))
 
 
 def _send_stdin(channel: paramiko.Channel, unsent: memoryview, *, is_last: bool) -> memoryview:
-    """Send as much as the window allows and return the rest; empty if the other end no longer reads."""
+    """Send as much stdin as the window allows. Return the unsent part; empty if the script no longer reads."""
     try:
         while unsent and channel.send_ready():
-            sent = channel.send(bytes(unsent[:_CHUNK]))
+            sent = channel.send(bytes(unsent[:_CHUNK_BYTES]))
             unsent = unsent[sent:] if sent else unsent[:0]
         if is_last and not unsent:
             channel.shutdown_write()
@@ -320,31 +329,31 @@ def _read_first_line(run: _Run, channel: paramiko.Channel, stream: Iterable[byte
     Raises:
         TimeoutError: there was no line in time.
     """
-    channel.settimeout(max(0.001, run.remaining))
-    with suppress(OSError):  # it has already ended, or the time is over: the loop determines which
+    channel.settimeout(max(0.001, run.remaining_seconds))
+    with suppress(OSError):  # The script has ended, or the time is up. The loop below finds out which.
         for piece in filter(None, stream):
             # After `start_command`, the window is below zero until the host opens it. paramiko only waits at zero.
             while not channel.send_ready():
-                if run.remaining <= 0:
+                if run.remaining_seconds <= 0:
                     raise TimeoutError
-                time.sleep(_WINDOW_POLL)
+                time.sleep(_WINDOW_POLL_SECONDS)
             channel.sendall(piece)
     while True:
-        channel.settimeout(max(0.001, run.remaining))
-        data = channel.recv(_CHUNK)
+        channel.settimeout(max(0.001, run.remaining_seconds))
+        data = channel.recv(_CHUNK_BYTES)
         run.stdout.extend(data)
         while channel.recv_stderr_ready():
-            run.stderr.extend(channel.recv_stderr(_CHUNK))
-        _, *script_output = re.split(_MARK, run.stdout, maxsplit=1)
+            run.stderr.extend(channel.recv_stderr(_CHUNK_BYTES))
+        _, *script_output = re.split(_START_MARK, run.stdout, maxsplit=1)
         if script_output and b"\n" in script_output[-1]:
             return bytes(script_output[-1].partition(b"\n")[0])
-        if not data or len(run.stdout) + len(run.stderr) > _CHUNK:
+        if not data or len(run.stdout) + len(run.stderr) > _CHUNK_BYTES:
             return None
 
 
 def _kill_script(run: _Run) -> bool:
     """Kill a script's process group over the same session. Return whether the session still answers."""
-    mark = re.search(_MARK, run.stderr) or re.search(_MARK, run.stdout)
+    mark = re.search(_START_MARK, run.stderr) or re.search(_START_MARK, run.stdout)
     script = _KILL_SCRIPT.format(pid=int(mark[1])) if mark else ":"
     try:
         _execute(_Run(run.transport, run.launcher, run.purpose, _KILL_SECONDS), _build_stdin(script, b""))
@@ -359,7 +368,7 @@ def _read_outcome(run: _Run, channel: paramiko.Channel) -> CompletedScript:
     # cannot do. Whether the transport is alive proves little: it closes its channels before it reports that it is dead.
     if status < 0 and not (channel.eof_received and run.transport.is_active()):
         raise _connection_lost(run.purpose, "no exit status arrived")
-    stdout, stderr = (re.split(_MARK, stream, maxsplit=1) for stream in (run.stdout, run.stderr))
+    stdout, stderr = (re.split(_START_MARK, stream, maxsplit=1) for stream in (run.stdout, run.stderr))
     if len(stdout) > 1 and len(stderr) > 1:
         took = time.monotonic() - run.started
         return CompletedScript(status, bytes(stdout[-1]), bytes(stderr[-1]), took, run.launcher.seconds)

@@ -36,7 +36,7 @@ __all__ = [
 
 CONNECTION_NAME = "etcd_ssh"
 BEGUN_LOGIN = "etcd_ssh_login"
-"""A host stores a login that has begun under this name, among its connections."""
+"""The key in `host.connections` under which `begin_login` stores a login until `connect` takes it over."""
 
 _CONNECTING: dict[int, Future[NetmikoSession]] = {}
 """The running calls of `connect`, keyed by `id(host)`, because a run works on copies of the caller's hosts."""
@@ -121,7 +121,7 @@ def connect(host: Host, config: Config) -> NetmikoSession:
     if running_call is not own_call:
         return running_call.result()
     try:
-        session = _live_session(host, config)
+        session = _reuse_or_open_session(host, config)
     except BaseException as error:
         del _CONNECTING[id(host)]  # Remove the entry first, so that a thread that gets the error can try again.
         own_call.set_exception(error)
@@ -131,8 +131,8 @@ def connect(host: Host, config: Config) -> NetmikoSession:
     return session
 
 
-class _BegunLogin:
-    """A login that runs in a thread, which does not keep the program from ending."""
+class _BackgroundLogin:
+    """An SSH login in the background. It runs in a daemon thread, so that it cannot keep the program from exiting."""
 
     def __init__(self, host: Host, config: Config) -> None:
         self.session: Future[NetmikoSession] = Future()
@@ -145,7 +145,7 @@ class _BegunLogin:
             self.session.set_exception(error)
 
     def close(self) -> None:
-        """End a session that nobody has asked for."""
+        """Disconnect as soon as the login has finished. Nornir calls this if `connect` never took the session over."""
         self.session.add_done_callback(self._disconnect)
 
     @staticmethod
@@ -155,18 +155,18 @@ class _BegunLogin:
 
 
 def begin_login(host: Host, config: Config) -> None:
-    """Start to log in, without waiting. The next `connect` gets the session, or the error."""
-    host.connections[BEGUN_LOGIN] = cast("Any", _BegunLogin(host, config))
+    """Start to log in to a host in the background. The next `connect` returns that session, or raises its error."""
+    host.connections[BEGUN_LOGIN] = cast("Any", _BackgroundLogin(host, config))
 
 
-def _live_session(host: Host, config: Config) -> NetmikoSession:
+def _reuse_or_open_session(host: Host, config: Config) -> NetmikoSession:
     plugin = host.connections.get(CONNECTION_NAME)
     if plugin is not None and plugin.connection.is_alive():
         return cast("NetmikoSession", plugin.connection)
     if plugin is not None:
         host.close_connection(CONNECTION_NAME)
     opened = EtcdSsh()
-    begun = cast("_BegunLogin | None", host.connections.pop(BEGUN_LOGIN, None))
+    begun = cast("_BackgroundLogin | None", host.connections.pop(BEGUN_LOGIN, None))
     opened.connection = begun.session.result() if begun else open_session(host.name, merged_options(host), config)
     host.connections[CONNECTION_NAME] = cast("Any", opened)
     if host.connections.get(NETMIKO) in {None, plugin}:

@@ -11,21 +11,21 @@ _Value = TypeVar("_Value")
 
 
 def in_this_context(function: Callable[_Arguments, _Value]) -> Callable[_Arguments, _Value]:
-    """Return a function that runs with the present context variables, in whichever threads it is called."""
+    """Wrap a function so that it runs with a copy of the current context variables, in any thread."""
     context = copy_context()
 
     @wraps(function)
     def call(*arguments: _Arguments.args, **keywords: _Arguments.kwargs) -> _Value:
-        return context.copy().run(function, *arguments, **keywords)  # only one thread can be in a context at a time
+        return context.copy().run(function, *arguments, **keywords)  # Only one thread can be in a context at a time.
 
     return call
 
 
 class ThreadPool(ThreadPoolExecutor):
-    """Threads that run each function with the context variables of the code that has submitted it."""
+    """A thread pool that runs each function with the context variables of the code that submitted it."""
 
     def submit(
         self, function: Callable[_Arguments, _Value], /, *arguments: _Arguments.args, **keywords: _Arguments.kwargs
     ) -> Future[_Value]:
-        """Start a function. `map` calls this too."""
+        """Schedule a function with the caller's context variables. `map` calls this method too."""
         return super().submit(in_this_context(function), *arguments, **keywords)

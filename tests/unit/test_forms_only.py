@@ -1,4 +1,4 @@
-"""How etcd is started is only asked in forms/, so that a new way to start it is one file."""
+"""Only deployment/modes/ asks how etcd is started, so that a new deploy mode is one file."""
 
 from __future__ import annotations
 

@@ -31,9 +31,9 @@ class ContainerdCri:
         """Call a CRI method.
 
         Args:
-            method: name of the rpc, e.g. ListContainers.
+            method: the name of the RPC, such as ListContainers.
             request: its request in protobuf's JSON form.
-            timeout: seconds.
+            timeout: the time limit in seconds.
 
         Returns:
             The response in protobuf's JSON form, fields without a value included, as crictl prints it.

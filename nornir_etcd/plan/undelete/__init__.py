@@ -7,7 +7,7 @@ recreated meanwhile is reported, not overwritten.
 For example, a namespace had a StatefulSet with a PersistentVolumeClaim. The namespace is created first, then the claim,
 and only then the StatefulSet, which would otherwise create an empty claim. Its Pods are left to its controller.
 
-Begin with `choice.choose_image`, which returns an `item.UndeleteItem` for each object. `accident` selects the deletions to
+Begin with `choice.choose`, which returns an `item.UndeleteItem` for each object. `accident` selects the deletions to
 undo, and `planner` builds the plan. The package uses these terms:
 
 - A source is a database that is searched: etcd's history, a backup or a snapshot file.

@@ -7,7 +7,7 @@ change is refused if it would be dangerous; otherwise there is a warning:
 - authentication, between 3.4 and 3.5: refused, because they cannot read each other's WAL entries. Only a warning for
   the rollback of an unfinished step, because leaving it unfinished is no safer;
 - v2 data, for an upgrade to 3.6, which does not start with it: etcdutl checks every member's store
-  (observe/v2store.py), and the upgrade is refused if it finds any. If the check was impossible: refused if the v2 API
+  (observe/v2store.sh), and the upgrade is refused if it finds any. If the check was impossible: refused if the v2 API
   is on, or the flags are unknown. Only a warning if it is off, because few clusters ever used it, and 3.5 still starts
   after 3.6 has refused to;
 - a downgrade that may be enabled: refused for a change to another minor version. The change might then span two minor

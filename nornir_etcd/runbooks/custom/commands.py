@@ -46,7 +46,7 @@ def _bind_command(
     """
     if misplaced := [name for name in _RUNBOOK_ARGUMENTS if name in arguments]:
         raise InventoryError(f"{misplaced[0]} applies to the whole runbook; pass it to the runbook's call")
-    # `described` refuses a function that is not a command.
+    # `describe_call` refuses a function that is not a command.
     parameters = signature(function).parameters if hasattr(function, "command_name") else ()
     inherited = {name: value for name, value in session.shared.items() if name in parameters}
     command = describe_call(function, session.nr, **{**inherited, **arguments})

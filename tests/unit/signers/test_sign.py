@@ -1,7 +1,7 @@
 """Who signs, and that what a signer returns is looked at before it is used.
 
 The cfssl of these tests is a stand-in, a script: a real one makes none of these faults. What the real one does is held
-in tests/contract/test_interop_cfssl.py.
+in tests/contract/test_interop_cluster.py.
 """
 
 from __future__ import annotations
