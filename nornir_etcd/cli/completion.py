@@ -20,7 +20,7 @@ from nornir_etcd.util import textfile
 from nornir_etcd.util.escape import escape_controls
 
 SHELLS = ("bash", "zsh", "fish")
-FILES = 3
+EXIT_OFFER_FILES = 3
 """Exit code of `complete_words` if the shell should offer file names."""
 
 
@@ -54,7 +54,7 @@ def complete_words(app: typer.Typer, words: Sequence[str]) -> int:
         ]
     for value, text in proposals:
         print(f"{option}{value}\t{escape_controls(text)}")  # noqa: T201 - the shell reads it
-    return 0 if proposals or metavar not in {"DIR", "FILE", "PATH", ""} else FILES
+    return 0 if proposals or metavar not in {"DIR", "FILE", "PATH", ""} else EXIT_OFFER_FILES
 
 
 def _innermost_context(command: Any, words: Sequence[str]) -> Any:
@@ -110,7 +110,7 @@ def _complete_hosts(config: Path, start: str) -> list[str]:
         return []
 
 
-def shell() -> str:
+def current_shell() -> str:
     """Return the name of the shell that started the program.
 
     Raises:
@@ -138,7 +138,7 @@ def install() -> str:
     Raises:
         InventoryError: the shell is not supported, or a file cannot be written.
     """
-    name = shell()
+    name = current_shell()
     if name == "fish":
         path = _folder_from_environment("XDG_CONFIG_HOME", ".config") / "fish/completions/nornir-etcd.fish"
         startup_file = None

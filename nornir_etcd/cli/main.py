@@ -88,7 +88,7 @@ def _handle_global_options(
     elif install_completion or show_completion:
         with prompts.exit_on_error():
             sys.stdout.write(
-                completion.install() if install_completion else completion.completion_script(completion.shell())
+                completion.install() if install_completion else completion.completion_script(completion.current_shell())
             )
     else:
         return

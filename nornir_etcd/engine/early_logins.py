@@ -15,13 +15,13 @@ from nornir_etcd.engine.mistakes import check_access
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.ssh.session import begin_login
 
-MOST_HOSTS = 9
+MAX_HOSTS = 9
 """Maximum inventory size for early logins. With more hosts, reading the settings twice costs more than is saved."""
 
 
 def begin_logins(nr: Nornir, overrides: Mapping[str, str]) -> None:
     """Start background logins to all members' hosts. Ignore configuration errors, which the run reports later."""
-    if len(nr.inventory.hosts) > min(MOST_HOSTS, getattr(nr.runner, "num_workers", 1)):
+    if len(nr.inventory.hosts) > min(MAX_HOSTS, getattr(nr.runner, "num_workers", 1)):
         return
     with suppress(NornirEtcdError):
         clusters, _ = clusters_in(nr.inventory, overrides)

@@ -37,19 +37,19 @@ SERVER_ID = "etcd_server_id"
 QUANTILE = 0.99
 MIN_SAMPLES = 10
 """Minimum number of samples between two scrapes for a percentile of that interval."""
-BUSY = 0.5
+BUSY_SHARE = 0.5
 """If disk operations took more than this share of the time between two scrapes, fewer than `MIN_SAMPLES` are enough:
 the disk is so slow that there cannot be more.
 """
-SUSPECT = 1000
+MIN_SUSPECT_SAMPLES = 1000
 """Minimum number of samples since etcd's start for suspecting a slow disk. With fewer, the start-up dominates."""
-COMMIT_INTERVAL = 0.1
+COMMIT_INTERVAL_SECONDS = 0.1
 """Seconds between two commits of a member that gets writes (--backend-batch-interval)."""
-PROBES = 3
+MIN_ROUND_TRIPS = 3
 """Minimum number of round trips to a peer for a median. The first round trip includes a TLS handshake."""
-LINES = 10_000
+MAX_LINES = 10_000
 """Maximum number of relevant lines in /metrics. A histogram has about 20, and there is a histogram for each peer."""
-LINE = 1024
+MAX_LINE_CHARACTERS = 1024
 """Maximum length of a relevant line in /metrics. etcd's lines have fewer than 150 characters."""
 
 _HISTOGRAMS = (WAL_FSYNC, BACKEND_COMMIT, ROUND_TRIP)
@@ -153,7 +153,7 @@ def _compacted_at(scrape: Scrape) -> Maybe[float]:
     return scrape.singles.get(COMPACTED_AT, Unknown(f"/metrics has no {COMPACTED_AT}"))
 
 
-def continues(last: Scrape, first: Scrape) -> bool:
+def is_continuation(last: Scrape, first: Scrape) -> bool:
     """Return whether `last` is a later scrape of the same process as `first`, so that their counters are comparable."""
     return first.at <= last.at and not any(_was_reset(name, last, first) for name in (WAL_FSYNC, BACKEND_COMMIT))
 
@@ -177,10 +177,10 @@ def may_be_slow(name: str, limit: float, last: Scrape, first: Scrape | None) -> 
 
     if first is not None and slow_count(last) > slow_count(first):
         return True
-    if first is not None and last.at - first.at >= COMMIT_INTERVAL:
+    if first is not None and last.at - first.at >= COMMIT_INTERVAL_SECONDS:
         return False
     overall = _percentile(name, last, None, 0)
-    return isinstance(overall, Quantile) and overall.samples >= SUSPECT and overall.seconds > limit
+    return isinstance(overall, Quantile) and overall.samples >= MIN_SUSPECT_SAMPLES and overall.seconds > limit
 
 
 def _was_reset(name: str, last: Scrape, first: Scrape) -> bool:
@@ -231,7 +231,7 @@ def _percentile(name: str, last: Scrape, first: Scrape | None, window: float) ->
             return Unknown(f"{name} went down between two scrapes: the member was restarted meanwhile")
         between = {bound: count - before.get(bound, 0) for bound, count in buckets.items()}
         spent = last.singles.get(f"{name}_sum", 0.0) - first.singles.get(f"{name}_sum", 0.0)
-        if between.get(math.inf, 0) >= MIN_SAMPLES or spent > BUSY * window:
+        if between.get(math.inf, 0) >= MIN_SAMPLES or spent > BUSY_SHARE * window:
             buckets = between
             covered = window
     samples = int(buckets.get(math.inf, 0))
@@ -245,7 +245,7 @@ def _median(buckets: Buckets) -> Maybe[Median]:
     total = int(buckets.get(math.inf, 0))
     if isinstance(seconds, Unknown):
         return seconds
-    return Median(seconds, total) if total >= PROBES else _NO_SAMPLE
+    return Median(seconds, total) if total >= MIN_ROUND_TRIPS else _NO_SAMPLE
 
 
 def _read_samples(body: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]:
@@ -255,10 +255,10 @@ def _read_samples(body: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]
         ValueError: the text is invalid; the message has one line.
     """
     lines = list(_metric_lines(body, _RELEVANT))
-    if len(lines) > LINES:
+    if len(lines) > MAX_LINES:
         raise ValueError(f"{len(lines)} lines of etcd's own metrics")
-    if any(len(line) > LINE for line in lines):
-        raise ValueError(f"a line of more than {LINE} characters")
+    if any(len(line) > MAX_LINE_CHARACTERS for line in lines):
+        raise ValueError(f"a line of more than {MAX_LINE_CHARACTERS} characters")
     for sample in map(_parse_line, lines):
         lowest = -1 if sample.name == QUOTA else 0
         if not lowest <= sample.value <= _MAX_VALUE:
@@ -274,8 +274,8 @@ def _values_by_label(body: bytes, name: str, label: str, pattern: str) -> list[t
 
 def _optional_samples(body: bytes, names: Sequence[str]) -> Iterator[Sample]:
     """Yield the samples of these metrics. An invalid line is skipped, so that the valid lines can still be used."""
-    for line in islice(_metric_lines(body, names), LINES):
-        if len(line) <= LINE:
+    for line in islice(_metric_lines(body, names), MAX_LINES):
+        if len(line) <= MAX_LINE_CHARACTERS:
             with suppress(ValueError):
                 yield _parse_line(line)
 

@@ -25,13 +25,13 @@ from google.protobuf.message import DecodeError
 from nornir_etcd.etcd.wal import (
     CRC,
     ENTRY,
-    LENGTH_FIELD,
+    LENGTH_FIELD_BYTES,
     METADATA,
     SNAPSHOT,
     STATE,
     Frame,
     frame_at,
-    identify,
+    member_and_cluster_id,
     wal_message,
 )
 from nornir_etcd.util.escape import printable
@@ -140,7 +140,7 @@ def read_raft_log(files: Sequence[bytes], applied: tuple[int, int] = (0, 0)) -> 
     Raises:
         ValueError: the first file is not a WAL file of etcd.
     """
-    node_id, cluster_id = identify(files[0])
+    node_id, cluster_id = member_and_cluster_id(files[0])
     entries: list[tuple[Any, Write | None]] = []  # The entries that the database lacks.
     commit = applied[1]
     first_index = 0
@@ -199,7 +199,7 @@ def _read_records(files: Sequence[bytes]) -> Iterator[tuple[int, Any]]:
     for number, wal in enumerate(files, start=1):
         is_last = number == len(files)
         position = 0
-        while position + LENGTH_FIELD <= len(wal) and (frame := frame_at(wal, position)):
+        while position + LENGTH_FIELD_BYTES <= len(wal) and (frame := frame_at(wal, position)):
             if frame.stop > len(wal):
                 if not is_last:
                     yield _DAMAGE, f"a record of {frame.stop - frame.start} bytes at byte {position} is cut short"

@@ -10,14 +10,14 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-WAL_SEGMENT: Final = 64 * 2**20
+WAL_SEGMENT_BYTES: Final = 64 * 2**20
 """The size of a WAL segment, which etcd allocates at once (SegmentSizeBytes,
 https://github.com/etcd-io/etcd/blob/v3.5.16/server/storage/wal/wal.go). A member needs space for several segments to
 start (etcd_free_data_bytes). A running member only needs space for the next segment.
 """
 HEAD_BYTES: Final = 1024
 """Bytes to read from the beginning of a WAL file. The CRC and metadata records together take only about 60."""
-LENGTH_FIELD: Final = 8
+LENGTH_FIELD_BYTES: Final = 8
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = range(1, 6)
 """The types of WAL records (server/storage/wal/wal.go)."""
 
@@ -40,13 +40,13 @@ def wal_message(name: str) -> Any:
 
 def frame_at(wal: bytes, position: int) -> Frame | None:
     """Return the frame at a position, even if it extends beyond `wal`; None if only preallocated zeros follow."""
-    start = position + LENGTH_FIELD
+    start = position + LENGTH_FIELD_BYTES
     field = int.from_bytes(wal[position:start], "little")
     stop = start + (field & ((1 << 56) - 1))
     return Frame(start, stop, stop + ((field >> 56) & 0x7 if field >> 63 else 0)) if field else None
 
 
-def identify(wal_head: bytes) -> tuple[int, int]:
+def member_and_cluster_id(wal_head: bytes) -> tuple[int, int]:
     """Return the IDs of the member and of the cluster that a WAL file belongs to.
 
     Args:
@@ -73,14 +73,14 @@ def identify(wal_head: bytes) -> tuple[int, int]:
 def _read_record(wal: bytes, position: int) -> tuple[Any, int]:
     """Return the record at a position, and where the next frame begins."""
     length = len(wal) - position
-    if length < LENGTH_FIELD:
+    if length < LENGTH_FIELD_BYTES:
         raise ValueError(f"WAL file cut short: {length} bytes where a record begins")
     frame = frame_at(wal, position)
     if frame is None or frame.start == frame.stop:
         raise ValueError("WAL file ends before its metadata")
     if frame.following > len(wal):
         size = frame.stop - frame.start
-        raise ValueError(f"WAL file cut short, or none: a record of {size} bytes in {length - LENGTH_FIELD}")
+        raise ValueError(f"WAL file cut short, or none: a record of {size} bytes in {length - LENGTH_FIELD_BYTES}")
     return _parse("Record", wal[frame.start : frame.stop]), frame.following
 
 

@@ -11,7 +11,14 @@ from http import HTTPStatus
 from nornir.core.task import Task
 
 from nornir_etcd.etcd.answers import Metrics, Scrape
-from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, continues, may_be_slow, parse_metrics, read_metrics
+from nornir_etcd.etcd.metrics import (
+    BACKEND_COMMIT,
+    WAL_FSYNC,
+    is_continuation,
+    may_be_slow,
+    parse_metrics,
+    read_metrics,
+)
 from nornir_etcd.etcd_client.http_route import request_over_http
 from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.etcd_client.route import KeptSession, Route
@@ -55,7 +62,7 @@ def measure_metrics(route: Route, last: Maybe[Scrape], first: Scrape | None, *, 
     min_seconds = settings.etcd_metrics_window
     if not measure or min_seconds == 0:
         return read_metrics(last)
-    first = first if first and continues(last, first) else None
+    first = first if first and is_continuation(last, first) else None
     limits = {WAL_FSYNC: settings.etcd_wal_fsync_warning_ms, BACKEND_COMMIT: settings.etcd_backend_commit_warning_ms}
     if min_seconds is None:
         min_seconds = (

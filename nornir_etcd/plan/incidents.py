@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from itertools import combinations
 
-from nornir_etcd.etcd.wal import WAL_SEGMENT
+from nornir_etcd.etcd.wal import WAL_SEGMENT_BYTES
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import Unknown
@@ -52,7 +52,7 @@ def _lacks_room_for_wal(member: MemberState) -> bool | None:
     volumes = member.host_details.volumes
     if isinstance(volumes, Unknown) or member.paths.data not in volumes:
         return None
-    return volumes[member.paths.data].free < min(WAL_SEGMENT, member.settings.etcd_free_data_bytes)
+    return volumes[member.paths.data].free < min(WAL_SEGMENT_BYTES, member.settings.etcd_free_data_bytes)
 
 
 def _link_incidents(pairs: list[tuple[MemberState, MemberState]]) -> Iterator[str]:

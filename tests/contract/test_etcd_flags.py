@@ -30,7 +30,7 @@ from nornir_etcd.etcd import flags, versions
 from nornir_etcd.etcd.flags import REFUSED_FLAGS
 from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path
-from nornir_etcd.etcd.wal import HEAD_BYTES, identify
+from nornir_etcd.etcd.wal import HEAD_BYTES, member_and_cluster_id
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import TEMPLATE, command_flags
 from nornir_etcd.workspace import templates
@@ -267,7 +267,7 @@ def test_etcd_starts_with_the_flags_of_its_manifest(
         assert server.probe(live_path(version)) == 200
         listed = server.etcdctl("member", "list")
     head = next((tmp_path / "data" / "member" / "wal").glob("*.wal")).read_bytes()[:HEAD_BYTES]
-    assert identify(head) == (listed["header"]["member_id"], listed["header"]["cluster_id"])
+    assert member_and_cluster_id(head) == (listed["header"]["member_id"], listed["header"]["cluster_id"])
     assert [member["name"] for member in listed["members"]] == ["node-1"]
 
 

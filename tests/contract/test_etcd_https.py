@@ -68,7 +68,7 @@ def test_the_client_port_serves_metrics_and_every_probe_that_the_version_has(tmp
 
 
 def test_the_metrics_of_a_real_etcd_hold_every_figure(three: EtcdCluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(metrics, "PROBES", 1)  # a member takes 30 s for each
+    monkeypatch.setattr(metrics, "MIN_ROUND_TRIPS", 1)  # a member takes 30 s for each
     deadline = time.monotonic() + 30
     while True:  # a peer is first measured some seconds after the start
         with https.session(three.nodes[0].address, 2379, files(three), timeout=TIMEOUT) as session:

@@ -166,7 +166,7 @@ def test_a_single_run_takes_its_first_scrape_while_it_reads_the_hosts(
 
     compared: list[bool] = []
     monkeypatch.setattr("nornir_etcd.observe.cluster._observe_hosts", read_hosts)
-    monkeypatch.setattr(metrics, "continues", lambda last, first: compared.append(first.at < last.at))
+    monkeypatch.setattr(metrics, "is_continuation", lambda last, first: compared.append(first.at < last.at))
     nr, found = nornir(three)
     observe(nr, found, deep=True, measure=True)
     for host in nr.inventory.hosts.values():

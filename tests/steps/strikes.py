@@ -6,7 +6,7 @@ import shutil
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, NamedTuple
 
-from nornir_etcd.etcd.wal import WAL_SEGMENT
+from nornir_etcd.etcd.wal import WAL_SEGMENT_BYTES
 from nornir_etcd.plan.actions import Action
 from tests.faults.faults import Faults
 from tests.steps import disks
@@ -116,7 +116,7 @@ def fill_disk(moment: Moment) -> Struck:
         hosts = ()
         needed = 2**20
     else:
-        needed = WAL_SEGMENT  # a member that crashes frees a part of one
+        needed = WAL_SEGMENT_BYTES  # a member that crashes frees a part of one
         host = moment.victim()
         disk = moment.stage.lab.node(host).disk.directory
         hosts = (host,)

@@ -6,7 +6,7 @@ import shlex
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.hosts import fitness, kubelet, network
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, by_kubelet
-from nornir_etcd.etcd.wal import WAL_SEGMENT
+from nornir_etcd.etcd.wal import WAL_SEGMENT_BYTES
 from nornir_etcd.report.figures import size
 
 check = Checks()
@@ -56,7 +56,7 @@ def _check_space(check: Check, member: MemberState) -> Finding:
     data = member.paths.data
     settings = member.settings
     expected = dict.fromkeys(member.paths.volumes, settings.etcd_free_config_bytes)
-    expected[data] = min(WAL_SEGMENT, settings.etcd_free_data_bytes)
+    expected[data] = min(WAL_SEGMENT_BYTES, settings.etcd_free_data_bytes)
     check, short = fitness.short_of_space(check, member, expected)
     if data in short:
         remedy = fitness.space_remedy(

@@ -14,7 +14,7 @@ from nornir_etcd.deployment.files.service import WRAPPERS
 from nornir_etcd.deployment.runtimes import Runtime
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.deployment.runtimes.systemd import NO_APISERVER
-from nornir_etcd.etcd.wal import HEAD_BYTES, identify
+from nornir_etcd.etcd.wal import HEAD_BYTES, member_and_cluster_id
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener, Process
 from nornir_etcd.model.paths import PURGED_INFIX, REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout
@@ -319,7 +319,7 @@ def _previous_data_ids(text: str) -> Iterator[tuple[int, int]]:
     """Yield the member and cluster IDs of each data directory that was set aside. Skip unreadable WAL files."""
     for line in text.splitlines():
         with suppress(ValueError):
-            yield identify(bytes.fromhex(line))
+            yield member_and_cluster_id(bytes.fromhex(line))
 
 
 def _present_data(output: HostOutput, paths: Layout, content: tuple[str, ...]) -> Maybe[DataDirectory]:
@@ -329,7 +329,7 @@ def _present_data(output: HostOutput, paths: Layout, content: tuple[str, ...]) -
     try:
         head = bytes.fromhex("".join(wal.stdout.split()))
         return (
-            DataDirectory("member", *identify(head), content)
+            DataDirectory("member", *member_and_cluster_id(head), content)
             if head
             else _directory_without_wal(content, output["guard"])
         )

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd.cli.completion import FILES
+from nornir_etcd.cli.completion import EXIT_OFFER_FILES
 from nornir_etcd.cli.main import COMPLETION_VARIABLE
 from tests.unit.program import HEAVY_MODULES, PROGRAM, ROOT, run
 
@@ -140,7 +140,7 @@ def test_every_command_is_offered(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("words", "answer"),
     [
-        (("verify", "--config", ""), (FILES, [])),
+        (("verify", "--config", ""), (EXIT_OFFER_FILES, [])),
         (("verify", "--set", ""), (0, [])),
         (("verify", "--exit-style", "=", "n"), (0, ["nagios"])),
         (("certs", "rotate-ca", "--clients-"), (0, ["--clients-trust-new", "--clients-use-new"])),

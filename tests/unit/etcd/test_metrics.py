@@ -266,10 +266,10 @@ def test_two_scrapes_right_after_each_other_do_not_clear_a_disk(counts: tuple[in
 
 def test_a_scrape_continues_only_an_earlier_one_of_its_own_process() -> None:
     first = counted(100, 0)._replace(at=10)
-    assert metrics.continues(counted(100, 1)._replace(at=11), first)
-    assert not metrics.continues(counted(100, 1)._replace(at=9), first)
-    assert not metrics.continues(counted(99, 0)._replace(at=11), first)
-    assert not metrics.continues(counted(200, 0, started="1.8e+09")._replace(at=11), first)
+    assert metrics.is_continuation(counted(100, 1)._replace(at=11), first)
+    assert not metrics.is_continuation(counted(100, 1)._replace(at=9), first)
+    assert not metrics.is_continuation(counted(99, 0)._replace(at=11), first)
+    assert not metrics.is_continuation(counted(200, 0, started="1.8e+09")._replace(at=11), first)
 
 
 def test_a_scrape_that_a_saved_report_has_kept_measures_like_the_original() -> None:

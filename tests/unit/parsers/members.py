@@ -61,7 +61,7 @@ def scrapes() -> list[Reader]:
         if isinstance(scrape, Unknown):
             return scrape
         for last, first in ((scrape, valid), (valid, scrape)):
-            metrics.may_be_slow(metrics.WAL_FSYNC, 0.01, last, first if metrics.continues(last, first) else None)
+            metrics.may_be_slow(metrics.WAL_FSYNC, 0.01, last, first if metrics.is_continuation(last, first) else None)
             metrics.read_metrics(last, first, window=2)
         return metrics.read_metrics(scrape)
 

@@ -74,7 +74,7 @@ def _as_last_run(valid: Report, report: Report, chance: Random) -> None:
     """Use a report as `verify` and `usage` use that of their last run."""
     scrapes = scrapes_in(valid.members)
     for name, first in scrapes_in(report.members).items():
-        if name in scrapes and metrics.continues(last := scrapes[name]._replace(at=scrapes[name].at + 60), first):
+        if name in scrapes and metrics.is_continuation(last := scrapes[name]._replace(at=scrapes[name].at + 60), first):
             metrics.may_be_slow(metrics.WAL_FSYNC, 0.01, last, first)
             metrics.read_metrics(last, first, window=last.at - first.at)
     if any(cluster.usage for cluster in valid.clusters):
