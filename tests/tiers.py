@@ -72,7 +72,7 @@ FILES = Budgeted(
         "tests/contract/test_yaml_kubectl.py": 2,
         "tests/unit/test_advice.py": 34,
         "tests/unit/test_contributing.py": 13,
-        "tests/unit/test_forms_only.py": 7,
+        "tests/unit/test_deploy_modes_only.py": 7,
         "tests/unit/test_imports.py": 10,
         "tests/unit/test_plain_lines.py": 11,
         "tests/unit/test_private_names.py": 16,

@@ -94,7 +94,7 @@ def _exit_now(then: str, doing: Callable[[], str]) -> NoReturn:
         )
         # The module is loaded only if the run has opened a tunnel.
         if tunnel := sys.modules.get("nornir_etcd.ssh.tunnel"):
-            tunnel.remove_folders()
+            tunnel.remove_socket_folders()
     finally:  # An error must not let the run continue. One can occur if the tunnel module is only half loaded.
         os._exit(INTERRUPTED)
 

@@ -42,7 +42,11 @@ def changed(tmp_path: Path) -> Path:
     copy = tmp_path / "copy"
     shutil.copytree(ROOT, copy, ignore=shutil.ignore_patterns(".*", "demo", "dist"))
     (field,) = examples("Add a setting")
-    insert(copy / "nornir_etcd/settings/defaults.py", textwrap.indent(field, "    "), after='more often."""\n')
+    insert(
+        copy / "nornir_etcd/settings/defaults.py",
+        textwrap.indent(field, "    "),
+        after='restarted more often than this."""\n',
+    )
     insert(copy / "docs/generator/settings.py", "etcd_backlog_limit ", after="etcd_metrics_window ")
     default = '"etcd_backlog_limit": 5000,'
     insert(copy / "tests/unit/settings/test_settings.py", default, after='"etcd_restarts_warning": 3,')
@@ -50,7 +54,7 @@ def changed(tmp_path: Path) -> Path:
     check, follows, test = examples("Add a check")
     with (copy / "nornir_etcd/checks/data/database.py").open("a", encoding="utf-8") as module:
         module.write(f"\n\n{check}")
-    insert(copy / "nornir_etcd/checks/causes.py", follows, after="FOLLOWS: dict[str, tuple[str, ...]] = {\n")
+    insert(copy / "nornir_etcd/checks/causes.py", follows, after="POSSIBLE_CAUSES: dict[str, tuple[str, ...]] = {\n")
     insert(copy / "tests/faults/remedies.py", '"member.backlog": "it needs hardware",', after="\nBY_HAND = {")
     insert(copy / "tests/unit/checks/test_checks.py", '"member.backlog",', after="\nDEEP_CODES = {")
     (copy / "tests/unit/checks/test_backlog.py").write_text(test, encoding="utf-8")

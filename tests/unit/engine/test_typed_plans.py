@@ -65,7 +65,7 @@ def test_newest_is_the_last_backup_and_an_oversized_manifest_does_not_hide_it(tm
 
 
 def test_hosts_of_the_other_byte_order_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nornir_etcd.runbooks.commands.restore.platform_of", lambda *_: "linux/amd64")
+    monkeypatch.setattr("nornir_etcd.runbooks.commands.restore.read_platform", lambda *_: "linux/amd64")
     (tmp_path / "packed").write_bytes(WHOLE["gzip"])
     report = planned(file="packed")
     assert not report.plan

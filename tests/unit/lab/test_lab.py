@@ -126,7 +126,7 @@ def test_the_lab_reports_that_it_needs_root(monkeypatch: pytest.MonkeyPatch) -> 
 
 
 @pytest.mark.costly
-def test_the_lab_imports_nothing_of_the_program() -> None:
+def test_the_lab_imports_nothing_of_the_program_but_its_yaml_writer() -> None:
     """Held against what is really imported, transitively: with the package's own __init__ left out of the way."""
     program = """
 import sys, types
@@ -138,7 +138,8 @@ print(*(name for name in sys.modules if name.startswith(("nornir_etcd.", "nornir
     done = subprocess.run(  # noqa: S603 - ourselves
         [sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=True, timeout=60
     )
-    assert [name for name in done.stdout.split() if not name.startswith("nornir_etcd.lab")] == []
+    others = {name for name in done.stdout.split() if not name.startswith("nornir_etcd.lab")}
+    assert others == {"nornir_etcd.util", "nornir_etcd.util.yaml_writer"}
 
 
 def test_no_etcd_version_but_the_default_is_written_in_the_lab() -> None:

@@ -34,7 +34,9 @@ def test_no_finding_is_made_without_a_kind_on_the_page() -> None:
     declaration = r'\.(?:member|cluster)\(\s*"([a-z_]+\.[a-z_.]+)",'
     declared = {code for source in sources().values() for code in re.findall(declaration, source)}
     assert declared == CODES - {"waiver.expired"}
-    makers = {path for path, source in sources().items() if re.search(r"(?<!class )\bFinding\(", source)}
+    makers = {
+        path for path, source in sources().items() if re.search(r"(?m)^(?!class |>>> |\.\.\. ).*\bFinding\(", source)
+    }
     assert makers == {"checks/kinds.py", "checks/waivers.py"}
 
 

@@ -402,7 +402,7 @@ def test_a_notebook_gets_whole_fragments_that_run_only_our_script_and_style_noth
         assert len(page.all("script")) == 1
         assert page.raw["script"] == (files("nornir_etcd.report") / "page/tables.js").read_text(encoding="utf-8")
         style = re.sub(r"/\*.*?\*/", "", page.raw["style"], flags=re.DOTALL)
-        assert all(rule.strip().startswith(".nornir-etcd") for rule in re.findall(r"([^{}]+)\{", style))
+        assert all(rule.strip().startswith((".nornir-etcd", "@media")) for rule in re.findall(r"([^{}]+)\{", style))
         assert not any("id" in given_ or "style" in given_ for _, given_ in page.tags)
 
 

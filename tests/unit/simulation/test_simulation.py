@@ -82,8 +82,8 @@ REFUSED = Command("set", View(refused=ALL, direct=True))
             3,
             REFUSED,
         ),
-        ("plan.deployment.rolling_restart.may_serve plan.gate.voters.may_serve", lambda *_: "", 3, REFUSED),
-        ("apply.gate.answer", lambda *_: (None, []), 3, Command("set", dying=3, dies_at=1)),
+        ("plan.deployment.rolling_restart.why_may_serve plan.gate.voters.why_may_serve", lambda *_: "", 3, REFUSED),
+        ("apply.gate.ask_gate", lambda *_: (None, []), 3, Command("set", dying=3, dies_at=1)),
         ("apply.gate.restart_refusals", lambda *_: [], 5, Command("set", dying=3, dies_at=3)),
     ],
 )

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.apply.members.leader import _candidates
+from nornir_etcd.apply.members.leader import _leader_candidates
 from nornir_etcd.checks.deployment import apiserver
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.hosts import boot
@@ -54,7 +54,9 @@ def test_only_a_voter_that_reaches_all_others_gets_the_leadership(broken: set[tu
     assert bool(objections(Question("hand-over", state, LEADER))) == (not fit)
     if fit:
         task: Any = SimpleNamespace(host=SimpleNamespace(name=LEADER))
-        assert set(_candidates(task, world.cluster, seen, 0)) == {world.entry(world.nodes[name]).id for name in fit}
+        assert set(_leader_candidates(task, world.cluster, seen, 0)) == {
+            world.entry(world.nodes[name]).id for name in fit
+        }
 
 
 def test_two_members_of_one_cluster_on_a_machine_stop_together() -> None:

@@ -59,12 +59,12 @@ def test_no_other_folder_asks_which_form_a_member_has() -> None:
         ("'manifest' != member.deploy_mode.other_mode", True),
         ("member.deploy_mode.mode == Service.mode", True),
         ("isinstance(member.deploy_mode, systemd.Service | StaticPod)", True),
-        ("reader_of(text) is StaticPod", True),
+        ("mode_of_definition(text) is StaticPod", True),
         ("match form.mode:\n case 'process': pass", True),
         ("'etcd_deploy_mode' in member.set_variables", False),
         ("file.mode != 0o600", False),
         ("action.touches == 'manifest'", False),
-        ("isinstance(member.deploy_mode, reader_of(former))", False),
+        ("isinstance(member.deploy_mode, mode_of_definition(former))", False),
     ],
 )
 def test_the_guard_knows_a_question(source: str, *, is_question: bool) -> None:
