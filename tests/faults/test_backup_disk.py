@@ -96,7 +96,8 @@ def test_a_store_that_never_answers_ends_a_command_with_one_line(dead: Path, tmp
         (tmp_path / name).write_text(content, encoding="utf-8")
     code = (
         "import sys\nfrom nornir_etcd.backups import watched\nfrom nornir_etcd.cli.main import main\n"
-        f"watched.TIMEOUT_SECONDS = 2.0\nsys.argv = ['nornir-etcd', 'backup', 'list', '--set', 'etcd_backup_store={dead}']\n"
+        "watched.TIMEOUT_SECONDS = 2.0\n"
+        f"sys.argv = ['nornir-etcd', 'backup', 'list', '--set', 'etcd_backup_store={dead}']\n"
         "main()\n"
     )
     done = run(sys.executable, "-c", code, cwd=tmp_path)
