@@ -16,10 +16,10 @@ from nornir_etcd.report.exit_codes import (
     REFUSED,
     UNREACHED,
     USAGE,
-    exit_code,
 )
 from nornir_etcd.report.model import Report
 from nornir_etcd.report.parts import TEST_RESTORE_STEP
+from nornir_etcd.report.summary import exit_code
 from nornir_etcd.runbooks import catalogue
 
 INTRODUCTION: Final = f"""

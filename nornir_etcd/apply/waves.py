@@ -44,8 +44,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.recovery import Recovery
-from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK
-from nornir_etcd.plan.data.restore import undo_restore as former_state
+from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK, undo_restore
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import image_digests
 from nornir_etcd.plan.members.planner import Removal, undo_join
@@ -212,7 +211,7 @@ def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterO
         return
     was_live = cluster_state(context.cluster, before).phase == "live"
     outcome = "the former state was put back on all hosts"
-    for wave in former_state(state, lived=was_live):
+    for wave in undo_restore(state, lived=was_live):
         run_host_steps(context, wave, observation, applied)
         if any(step.status is StepStatus.FAILED for step in applied.steps[-len(wave) :]):
             outcome = f"the former state could not be put back; {RERUN_REMEDY}"

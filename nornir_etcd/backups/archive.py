@@ -94,7 +94,11 @@ def save_archive(
 
 
 def fetch(
-    store: Store, manifest: BackupManifest, identity: Path | None, folder: Path | None, tell: Callable[[int], None]
+    store: Store,
+    manifest: BackupManifest,
+    identity: Path | None,
+    folder: Path | None,
+    report_progress: Callable[[int], None],
 ) -> dict[str, Path]:
     """Unpack a backup and verify all of it. If that fails, nothing is left in the folder.
 
@@ -104,7 +108,7 @@ def fetch(
         identity: the file with the private key; unused if the backup is not encrypted.
         folder: where to unpack; created if it does not exist. Only its owner can read the files. If None, the files are
             only verified.
-        tell: called with the number of bytes of the archive that have been read.
+        report_progress: called with the number of bytes of the archive that have been read.
 
     Returns:
         The path of each file by its name in the archive.
@@ -113,7 +117,10 @@ def fetch(
         BackupError: the backup is damaged, the key is wrong, or the store or the folder does not work.
     """
     keys = encryption.identities_in(identity, manifest.recipients) if manifest.recipients else []
-    with closing(ArchiveUnpacker(manifest, folder)) as target, closing(_read_archive(store, manifest, tell)) as chunks:
+    with (
+        closing(ArchiveUnpacker(manifest, folder)) as target,
+        closing(_read_archive(store, manifest, report_progress)) as chunks,
+    ):
         if keys:
             encryption.decrypt(chunks, target, keys)
         else:
@@ -124,14 +131,16 @@ def fetch(
         return target.finish()
 
 
-def verify_archive(store: Store, manifest: BackupManifest, identity: Path | None, tell: Callable[[int], None]) -> bool:
+def verify_archive(
+    store: Store, manifest: BackupManifest, identity: Path | None, report_progress: Callable[[int], None]
+) -> bool:
     """Verify the checksum of a backup's archive, and the checksums of the files in it if they can be decrypted.
 
     Args:
         store: the store that has the backup.
         manifest: the backup's manifest.
         identity: the file with the private key. If None, only the archive of an encrypted backup is verified.
-        tell: called with the number of bytes of the archive that have been read.
+        report_progress: called with the number of bytes of the archive that have been read.
 
     Returns:
         Whether the files in the archive were verified, too.
@@ -140,14 +149,14 @@ def verify_archive(store: Store, manifest: BackupManifest, identity: Path | None
         BackupError: the backup is damaged, the key is wrong, or the store does not work.
     """
     if manifest.recipients and identity is None:
-        for _ in _read_archive(store, manifest, tell):
+        for _ in _read_archive(store, manifest, report_progress):
             pass
         return False
-    fetch(store, manifest, identity, None, tell)
+    fetch(store, manifest, identity, None, report_progress)
     return True
 
 
-def _read_archive(store: Store, manifest: BackupManifest, tell: Callable[[int], None]) -> Generator[bytes]:
+def _read_archive(store: Store, manifest: BackupManifest, report_progress: Callable[[int], None]) -> Generator[bytes]:
     """Yield a stored archive in chunks. At the end, compare its size and SHA-256 with the manifest."""
     archive = manifest.archive
     if archive is None:
@@ -157,7 +166,7 @@ def _read_archive(store: Store, manifest: BackupManifest, tell: Callable[[int], 
     with store.reading(path) as file:
         while chunk := file.read(CHUNK_BYTES):
             checksum.update(chunk)
-            tell(checksum.size)
+            report_progress(checksum.size)
             yield chunk
     if (checksum.size, checksum.sha256) != (archive.size, archive.sha256):
         actual = f"{checksum.size} bytes" if checksum.size != archive.size else "another SHA-256"

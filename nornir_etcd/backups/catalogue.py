@@ -98,13 +98,13 @@ def read_test_restore_result(store: Store, backup: Backup) -> RestoreTestResult 
     return None
 
 
-def save_test_restore_result(store: Store, backup: Backup, proof: RestoreTestResult) -> None:
+def save_test_restore_result(store: Store, backup: Backup, restore_result: RestoreTestResult) -> None:
     """Store the result of a successful test restore, replacing any earlier result for this backup.
 
     Raises:
         BackupError: the store does not work.
     """
-    store.put(backup.proof, proof.model_dump_json(indent=1).encode() + b"\n")
+    store.put(backup.proof, restore_result.model_dump_json(indent=1).encode() + b"\n")
 
 
 def save_start_record(store: Store, cluster: str, start: ClusterStartRecord) -> None:

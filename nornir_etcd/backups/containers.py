@@ -160,13 +160,13 @@ class _ForwardReader:
         return True
 
 
-def zip_files(file: BinaryIO, name: str, tell: Callable[[int], None]) -> Generator[PackedFile]:
+def zip_files(file: BinaryIO, name: str, report_progress: Callable[[int], None]) -> Generator[PackedFile]:
     """Yield the files in a zip.
 
     Raises:
         BackupError: it is truncated or damaged, has a password or an unusual compression, or exceeds a limit.
     """
-    source = _LimitedZipReader(file, name, tell)
+    source = _LimitedZipReader(file, name, report_progress)
     if not zipfile.is_zipfile(source):  # The file begins like a zip, but has no central directory at its end.
         raise truncated_archive_error(name, "zip")
     with unpacking_errors(name, "zip"), zipfile.ZipFile(cast("BinaryIO", source)) as archive:
@@ -198,10 +198,10 @@ def _check_readable(entry: zipfile.ZipInfo, name: str) -> None:
 class _LimitedZipReader:
     """A view of a zip file that reports progress and rejects huge reads, so its directory cannot fill the memory."""
 
-    def __init__(self, file: BinaryIO, name: str, tell: Callable[[int], None]) -> None:
+    def __init__(self, file: BinaryIO, name: str, report_progress: Callable[[int], None]) -> None:
         self._file = file
         self._name = name
-        self._tell = tell
+        self._report_progress = report_progress
         self._bytes_read = 0
         self.seek = file.seek
         self.tell = file.tell
@@ -214,7 +214,7 @@ class _LimitedZipReader:
             )
         data = self._file.read(size)
         self._bytes_read += len(data)
-        self._tell(self._bytes_read)
+        self._report_progress(self._bytes_read)
         return data
 
 

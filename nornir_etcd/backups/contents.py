@@ -33,7 +33,7 @@ class SnapshotContents:
 
     Args:
         snapshot: the database.
-        tell: called with the number of bytes of the file that have been read.
+        report_progress: called with the number of bytes of the file that have been read.
 
     Attributes:
         size: the size of the database in bytes.
@@ -43,8 +43,8 @@ class SnapshotContents:
         prefixes: the key prefixes of Kubernetes API servers; complete before the first key is yielded.
     """
 
-    def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
-        self._file = DatabaseFile(snapshot, tell)
+    def __init__(self, snapshot: Snapshot, report_progress: Callable[[int], None]) -> None:
+        self._file = DatabaseFile(snapshot, report_progress)
         self.size = self._file.size
         self.revision = self.compact_revision = self.lease_count = 0
         self.prefixes = Prefixes()

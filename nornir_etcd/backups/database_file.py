@@ -22,17 +22,17 @@ class DatabaseFile:
 
     Args:
         snapshot: the database.
-        tell: called with the number of bytes of the file that have been read.
+        report_progress: called with the number of bytes of the file that have been read.
 
     Attributes:
         size: bytes of the database, without its checksum.
     """
 
-    def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
+    def __init__(self, snapshot: Snapshot, report_progress: Callable[[int], None]) -> None:
         self._descriptor = snapshot.file.fileno()
         self._name = snapshot.name
         self._has_checksum = snapshot.has_checksum
-        self._tell = tell
+        self._report_progress = report_progress
         self.size = snapshot.size - checksum_size(snapshot.size)
 
     def read(self, start: int, size: int) -> bytes:
@@ -40,7 +40,7 @@ class DatabaseFile:
         if start > self.size or size > max(CHUNK_BYTES, self.size - start):  # a damaged page may ask for terabytes
             return b""
         if size >= CHUNK_BYTES:
-            self._tell(start)
+            self._report_progress(start)
         return os.pread(self._descriptor, size, start)
 
     @contextmanager

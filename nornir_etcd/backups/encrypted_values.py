@@ -8,18 +8,18 @@ from nornir_etcd.etcd.encryption_counts import EncryptionCount, EncryptionTally
 from nornir_etcd.etcd.keys import locate_key
 
 
-def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[EncryptionCount, ...]:
+def count_encryption(snapshot: Snapshot, report_progress: Callable[[int], None]) -> tuple[EncryptionCount, ...]:
     """Count the current values by how they are encrypted, without decrypting any. `EncryptionTally` defines the rows.
 
     Args:
         snapshot: the database.
-        tell: called with the number of bytes of the file that have been read.
+        report_progress: called with the number of bytes of the file that have been read.
 
     Raises:
         BackupError: the file is damaged, or TMPDIR is full.
         OSError: it cannot be read.
     """
-    contents = SnapshotContents(snapshot, tell)
+    contents = SnapshotContents(snapshot, report_progress)
     tally = EncryptionTally(contents.prefixes)
     folder = None
     for key, size, _, _, header in contents:

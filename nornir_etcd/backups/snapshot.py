@@ -59,7 +59,7 @@ class Snapshot(NamedTuple):
         """Whether the file ends with its SHA-256. The database in a data directory does not."""
         return bool(checksum_size(self.size))
 
-    def verified_sha256(self, tell: Callable[[int], None]) -> str:
+    def verified_sha256(self, report_progress: Callable[[int], None]) -> str:
         """Read the whole file, verify the checksum at its end if present, and return the SHA-256 of the whole file.
 
         Raises:
@@ -69,7 +69,7 @@ class Snapshot(NamedTuple):
         with file_errors(self.path):
             while chunk := os.pread(self.file.fileno(), CHUNK_BYTES, checksum.size):
                 checksum.update(chunk)
-                tell(checksum.size)
+                report_progress(checksum.size)
         if self.has_checksum and not checksum.is_snapshot:
             found = "the snapshot does not match its SHA-256"
             raise BackupDamaged(self.name, found=found, remedy="it is damaged: use another one")
@@ -90,14 +90,16 @@ def file_status(path: Path) -> os.stat_result:
 
 
 @contextmanager
-def open_snapshot(path: Path, name: str, identities: Identities, tell: Callable[[int], None]) -> Iterator[Snapshot]:
+def open_snapshot(
+    path: Path, name: str, identities: Identities, report_progress: Callable[[int], None]
+) -> Iterator[Snapshot]:
     """Find the only snapshot in a file or a folder, and yield it unpacked and open.
 
     Args:
         path: the file or folder.
         name: the name of the file or folder in messages.
         identities: returns the private keys, if a file is encrypted.
-        tell: called with the number of bytes of a packed file that have been read.
+        report_progress: called with the number of bytes of a packed file that have been read.
 
     Raises:
         BackupDamaged: the file is truncated or damaged.
@@ -105,7 +107,7 @@ def open_snapshot(path: Path, name: str, identities: Identities, tell: Callable[
             key is missing; or TMPDIR is full.
     """
     with ExitStack() as opened:
-        search = _SnapshotSearch(name, opened, identities, tell)
+        search = _SnapshotSearch(name, opened, identities, report_progress)
         with file_errors(path):
             mode = file_status(path).st_mode
             if stat.S_ISDIR(mode):
@@ -120,23 +122,25 @@ def open_snapshot(path: Path, name: str, identities: Identities, tell: Callable[
 
 @contextmanager
 def unpack_snapshot(
-    archive: ReadableFile, name: str, identities: Identities, tell: Callable[[int], None]
+    archive: ReadableFile, name: str, identities: Identities, report_progress: Callable[[int], None]
 ) -> Iterator[Snapshot]:
     """Yield the only snapshot in a stream, such as a backup in its store. See `open_snapshot`."""
     with ExitStack() as opened:
-        search = _SnapshotSearch(name, opened, identities, tell)
-        search.search_stream(Stream(archive, name, tell=tell), layers=0)
+        search = _SnapshotSearch(name, opened, identities, report_progress)
+        search.search_stream(Stream(archive, name, report_progress=report_progress), layers=0)
         yield search.result()
 
 
 class _SnapshotSearch:
     """Searches all layers and files for a snapshot. It continues after a match, because two snapshots are an error."""
 
-    def __init__(self, name: str, opened: ExitStack, identities: Identities, tell: Callable[[int], None]) -> None:
+    def __init__(
+        self, name: str, opened: ExitStack, identities: Identities, report_progress: Callable[[int], None]
+    ) -> None:
         self._name = name
         self._opened = opened
         self._identities = identities
-        self._tell = tell
+        self._report_progress = report_progress
         self._snapshot: Snapshot | None = None
         self._wrong_file_error: BackupError | None = None
         self._file_count = 0
@@ -168,11 +172,11 @@ class _SnapshotSearch:
             head = os.pread(file.fileno(), HEAD_BYTES, 0)
             container = container_format(head)
             if container == "zip":
-                self._search_archive(containers.zip_files(file, name, self._tell), layers=1)
+                self._search_archive(containers.zip_files(file, name, self._report_progress), layers=1)
             elif container is None and (meta := _meta_page(head)):
                 self._accept_database(file, name, path, meta, opened)
             else:
-                self.search_stream(Stream(file, name, tell=self._tell), layers=0)
+                self.search_stream(Stream(file, name, report_progress=self._report_progress), layers=0)
 
     def search_stream(self, stream: Stream, layers: int) -> bool:
         """Search a stream for a snapshot, and return whether its unpacked content was a database or an archive."""

@@ -57,7 +57,7 @@ class StoredValues:
 
     Args:
         snapshot: the database.
-        tell: called with the number of bytes that have been read, while the index is built.
+        report_progress: called with the number of bytes that have been read, while the index is built.
 
     Attributes:
         revision: the newest revision of the database; set on entering.
@@ -69,8 +69,8 @@ class StoredValues:
         OSError: the file cannot be read.
     """
 
-    def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
-        self._file = DatabaseFile(snapshot, tell)
+    def __init__(self, snapshot: Snapshot, report_progress: Callable[[int], None]) -> None:
+        self._file = DatabaseFile(snapshot, report_progress)
         self._quiet_file = DatabaseFile(snapshot, lambda _: None)
         self.revision = self.compact_revision = 0
         self._bumped_revision = 0

@@ -23,17 +23,17 @@ class Stream:
         source: the file or decompressor to read from.
         name: the name of the stream in messages.
         packing: the format that the source unpacks, such as gzip; empty for a plain file.
-        tell: called with the number of bytes that have been read.
+        report_progress: called with the number of bytes that have been read.
     """
 
     def __init__(
-        self, source: ReadableFile, name: str, packing: str = "", tell: Callable[[int], None] | None = None
+        self, source: ReadableFile, name: str, packing: str = "", report_progress: Callable[[int], None] | None = None
     ) -> None:
         self.name = name
         self.position = 0
         self._source = source
         self._packing = packing
-        self._tell = tell
+        self._report_progress = report_progress
         self._ahead = b""
 
     def peek(self, size: int) -> bytes:
@@ -47,8 +47,8 @@ class Stream:
         data = self.peek(size)
         self._ahead = self._ahead[size:]
         self.position += len(data)
-        if self._tell:
-            self._tell(self.position)
+        if self._report_progress:
+            self._report_progress(self.position)
         return data
 
     def _read_source(self, size: int) -> bytes:

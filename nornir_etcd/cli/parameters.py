@@ -69,7 +69,7 @@ def option_names() -> dict[str, str]:
 
 def user_argument_names(runbook: Callable[..., Any]) -> tuple[str, ...]:
     """Return the names of the arguments that a user's `@runbook` has added. Their values are passed on unchanged."""
-    names: tuple[str, ...] = getattr(runbook, "own_arguments", ())
+    names: tuple[str, ...] = getattr(runbook, "user_parameters", ())
     return names
 
 

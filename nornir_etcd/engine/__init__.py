@@ -9,6 +9,7 @@ For example, `deploy(nr, hosts="master-1")` passes through these modules. Read t
 1. `command` and `options` define what `deploy` passes to the engine.
 2. `all_clusters` finds the cluster of master-1, and `fleet` starts a thread for that cluster.
 3. `one_cluster` runs in the thread, where `reading` observes all members.
-4. `changes` plans the steps for master-1, locks the cluster and applies the steps.
-5. `outcome` runs the final checks and builds the cluster's report.
+4. `situation` holds that observation with the expected state, and what the run has planned and done so far.
+5. `changes` plans the steps for master-1, locks the cluster and applies the steps.
+6. `outcome` runs the final checks and builds the cluster's report.
 """

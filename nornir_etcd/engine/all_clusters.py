@@ -81,12 +81,12 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interrupted
     workspace = workspace_folder(inventory.defaults.data)
     texts = templates(workspace)
     run = RunContext(
-        command.name,
-        options,
-        frozenset(hosts),
-        dry_run,
-        texts,
-        selection,
+        name=command.name,
+        options=options,
+        scope=frozenset(hosts),
+        dry_run=dry_run,
+        templates=texts,
+        selection=selection,
         refused={},
         interrupted=interrupted,
         changes_hosts=command.changes_hosts and not dry_run,

@@ -188,7 +188,7 @@ class ChangeRunner:
             after = read_again(self.command, before, deep=False)
         except NornirEtcdError as error:
             return replace(done, notes=(*done.notes, f"the cluster could not be read after the last step: {error}"))
-        return replace(done, situation=after, setbacks=find_incidents(before.state, after.state))
+        return replace(done, situation=after, incidents=find_incidents(before.state, after.state))
 
     @property
     def _checks_deeply(self) -> bool:
@@ -233,7 +233,7 @@ class ChangeRunner:
         degradation = harm(first_state, situation.state) if applied.steps else ""
         incidents = find_incidents(first_state, situation.state)
         return ClusterProgress(
-            situation, planned, findings, applied, tuple(notes), harm=degradation, setbacks=incidents
+            situation, planned, findings, applied, tuple(notes), harm=degradation, incidents=incidents
         )
 
     def _next_plan(
@@ -258,14 +258,20 @@ def lasting_notes(plans: Iterable[Plan], last: Plan, applied: Applied) -> list[s
 
 
 def refusal_for_hold(situation: Situation, locks: Locks) -> Refusal | None:
-    """Return the refusal if a hold of `safe-to-stop` forbids the run, or else None."""
+    """Return the refusal if a hold of `safe-to-stop` forbids the run, or else None.
+
+    The hold is only read if the command respects holds and the cluster has a quorum.
+    """
     if not locks.respects_hold or situation.state.phase != "live":
         return None
     return hold_refusal(situation.nr, situation.cluster, situation.state.healthy)
 
 
 def hold_locks(situation: Situation, locks: Locks) -> AbstractContextManager[ClusterLocks]:
-    """Return a context manager that holds the cluster's locks. It raises LocksRefused if they cannot be taken."""
+    """Return a context manager that holds the cluster's locks. It raises LocksRefused if they cannot be taken.
+
+    Only the hosts that could be read are locked. `locks.etcd` decides whether the lock in etcd is taken too.
+    """
     return cluster_locks(
         situation.nr,
         situation.cluster,
@@ -299,7 +305,7 @@ def reread_if_degraded(command: Command, first_state: ClusterState, situation: S
 
 
 def _with_rollback_note(progress: ClusterProgress) -> ClusterProgress:
-    """Add a note on how to roll back the restarted members by hand, if the operator would need one."""
+    """Add a note on how to roll back the restarted members by hand, if no step failed and that is possible."""
     steps = progress.applied.steps
     restarted = [step.host for step in steps if step.action in RESTART_ACTIONS and step.status is StepStatus.DONE]
     if (

@@ -64,34 +64,37 @@ class ObservedMachine(NamedTuple):
         """Observe all clusters on the machine again, and return a copy with their new states."""
         with ThreadPool(max_workers=MAX_PARALLEL_CLUSTERS, thread_name_prefix="machine") as pool:
             states = pool.map(
-                lambda tenant: _observe_state(tenant.nr, tenant.state.cluster, ssh=self.ssh), self.tenants
+                lambda colocated: _observe_state(colocated.nr, colocated.state.cluster, ssh=self.ssh), self.tenants
             )
-        tenants = (tenant._replace(state=state) for tenant, state in zip(self.tenants, states, strict=True))
-        return self._replace(tenants=tuple(tenants))
+        on_machine = (colocated._replace(state=state) for colocated, state in zip(self.tenants, states, strict=True))
+        return self._replace(tenants=tuple(on_machine))
 
     def question(self) -> Question:
         """Run trial starts and look for other etcd processes. Return the gate's question: may the machine stop?"""
         began = time.monotonic()
-        trials = [try_starts(tenant.nr, starts_to_try(_question(tenant, tenant.hosts[0]))) for tenant in self.tenants]
+        trials = [
+            try_starts(colocated.nr, starts_to_try(_question(colocated, colocated.hosts[0])))
+            for colocated in self.tenants
+        ]
         named_cluster, *other_clusters = (
             self.observed_again() if time.monotonic() - began > FRESH_SECONDS else self
         ).tenants
         neighbours = tuple(
-            replace(_question(tenant, tenant.hosts[0]), trials=results)
-            for tenant, results in zip(other_clusters, trials[1:], strict=True)
+            replace(_question(colocated, colocated.hosts[0]), trials=results)
+            for colocated, results in zip(other_clusters, trials[1:], strict=True)
         )
         state = named_cluster.state
         host = state.observation.hosts[self.host]
         if host.error is None:
-            members = [member for tenant in self.tenants for member in tenant.members]
+            members = [member for colocated in self.tenants for member in colocated.members]
             etcds = run_on_hosts(named_cluster.nr, observe_other_etcds, hosts=[self.host], members=members)[self.host]
             hosts = state.observation.hosts | {self.host: replace(host, other_etcds=etcds)}
             state = cluster_state(state.cluster, replace(state.observation, hosts=hosts))
         return replace(_question(named_cluster, self.host), state=state, trials=trials[0], neighbours=neighbours)
 
 
-def _question(tenant: ColocatedCluster, host: str) -> Question:
-    return Question("machine", tenant.state, host, together=frozenset(tenant.hosts) - {host})
+def _question(colocated: ColocatedCluster, host: str) -> Question:
+    return Question("machine", colocated.state, host, together=frozenset(colocated.hosts) - {host})
 
 
 def _observe_state(nr: Nornir, cluster: Cluster, *, ssh: bool) -> ClusterState:
@@ -133,14 +136,14 @@ def observe_named_machine(
         def hosts_here(cluster: Cluster) -> tuple[str, ...]:
             return tuple(member.name for member in cluster.members if _is_on_same_machine(member, named, inventory))
 
-        tenants = [
+        on_machine = [
             ColocatedCluster(named_nr, state, hosts_here(named_cluster) if named_cluster.declared else (named.name,))
         ]
         for cluster in clusters:
             if cluster is not named_cluster and (hosts := hosts_here(cluster)):
                 cluster_nr = nornir_for(cluster)
-                tenants.append(ColocatedCluster(cluster_nr, _observe_state(cluster_nr, cluster, ssh=ssh), hosts))
-        yield ObservedMachine(tuple(tenants), named.name, ssh)
+                on_machine.append(ColocatedCluster(cluster_nr, _observe_state(cluster_nr, cluster, ssh=ssh), hosts))
+        yield ObservedMachine(tuple(on_machine), named.name, ssh)
 
 
 def _is_on_same_machine(member: Member, named: MemberState, inventory: Inventory) -> bool:

@@ -20,7 +20,10 @@ MAX_HOSTS = 9
 
 
 def begin_logins(nr: Nornir, overrides: Mapping[str, str]) -> None:
-    """Start background logins to all members' hosts. Ignore configuration errors, which the run reports later."""
+    """Start background logins to all members' hosts, unless there are more hosts than `MAX_HOSTS` or Nornir's threads.
+
+    Configuration errors are ignored, because the run reports them later.
+    """
     if len(nr.inventory.hosts) > min(MAX_HOSTS, getattr(nr.runner, "num_workers", 1)):
         return
     with suppress(NornirEtcdError):

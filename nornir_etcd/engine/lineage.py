@@ -39,7 +39,7 @@ def with_empty_start_consent(planned: Plan, situation: Situation) -> Plan:
 
 
 def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
-    """If the plan starts a cluster, record that in the backup store. Return a note if the record cannot be saved.
+    """Record in the backup store that the plan starts a cluster that has backups. Return a note if that fails.
 
     No error is raised, because a broken store must not prevent a restore or a recovery.
     """

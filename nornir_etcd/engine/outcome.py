@@ -60,7 +60,7 @@ def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport
         restored_backup=_restored_backup(situation),
         # Without an inventory, the peer ports are unknown.
         mesh=mesh(cluster, observation) if cluster.declared else [],
-        setbacks=list(progress.setbacks),
+        setbacks=list(progress.incidents),
     )
     report = report.model_copy(update={"renewal_due_at": _renewal_due_at(report, situation, now)})
     return with_harm(report, progress.harm)
@@ -163,8 +163,8 @@ def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
     if backup := backup_report(situation.backups):
         yield from backup_lines(backup, datetime.now(tz=timezone.utc))
     yield from connection_notes(situation.observation)
-    if command.checks and (left_out := run.selection.left_out):
-        yield f"not checked without access to the hosts ({argument('ssh', '=False')}): {', '.join(left_out)}"
+    if command.checks and (skipped_codes := run.selection.left_out):
+        yield f"not checked without access to the hosts ({argument('ssh', '=False')}): {', '.join(skipped_codes)}"
 
 
 def _outcome(command: Command, progress: ClusterProgress) -> Outcome:

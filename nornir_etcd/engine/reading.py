@@ -43,12 +43,12 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     Raises:
         NornirEtcdError: something on the controller cannot be read, such as the store of the backups.
     """
-    content = store_of(cluster).read()
+    store = store_of(cluster).read()
     observation = _observe_for_command(command, nr, cluster, run, deep=deep)
     surveyed = [run.surveyed[cluster.name]] if cluster.name in run.surveyed else []
     inputs = before.desired.inputs if before else (*command.inputs, *surveyed)
-    desired = desired_state(nr, cluster, run, content, observation).with_inputs(*inputs)
-    situation = Situation(nr, run, content, observation, desired, cluster, deep, notes=before.notes if before else ())
+    desired = desired_state(nr, cluster, run, store, observation).with_inputs(*inputs)
+    situation = Situation(nr, run, store, observation, desired, cluster, deep, notes=before.notes if before else ())
     situation.announce("observed")
     for read in command.reads:
         situation = read(situation)
@@ -61,7 +61,10 @@ def read_again(command: Command, before: Situation, *, deep: bool) -> Situation:
 
 
 def read_encryption_state(command: Command, situation: Situation) -> Situation:
-    """Add the API servers' keys and a sample of values to the situation, if a check of encryption will run."""
+    """Add the API servers' keys and a sample of values to the situation.
+
+    They are only read if a check of encryption will run, and a member's host has an API server.
+    """
     is_selected = any(situation.run.selection.selects(kind.code) for kind in encryption.check.kinds)
     has_apiserver = any(isinstance(host.apiserver, ApiServerState) for host in situation.observation.hosts.values())
     if encryption.check not in command.checks or not is_selected or not has_apiserver:
@@ -75,7 +78,7 @@ def _observe_for_command(
 ) -> ClusterObservation:
     ssh = run.options.ssh and cluster.declared
     only_reads = command.plans is None  # After a change, a measurement of the disk would only show the member's start.
-    has_former = command.hosts == "with former"
+    reads_unlisted = command.hosts == "with former"
     exposes = only_reads and exposure.check in command.checks and any(map(run.selection.selects, exposure.CODES))
     observation = observe(
         nr,
@@ -87,9 +90,9 @@ def _observe_for_command(
         earlier=run.options.scrapes,
         sockets=exposes,
     )
-    if has_former:
+    if reads_unlisted:
         observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
-    if (deep or has_former) and any(host.has_crashed for host in observation.hosts.values()):
+    if (deep or reads_unlisted) and any(host.has_crashed for host in observation.hosts.values()):
         observation = replace(observation, crash_logs=observe_crash_logs(nr, cluster, observation))
     if deep and only_reads and observation.witnesses:
         observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))

@@ -96,23 +96,23 @@ class Situation:
     def evidence(self) -> ClusterFacts:
         """The facts about the cluster that the checks evaluate."""
         cluster = with_present_releases(self.state, upgrades=self.keeps_releases)
-        content = self.content
+        store = self.content
         observation = self.observation
         inventory = self.nr.inventory
-        issued = {name: pair.certificate for name, pair in content.leaves.items() if pair.certificate is not None}
+        issued = {name: pair.certificate for name, pair in store.leaves.items() if pair.certificate is not None}
         definitions, uneditable = self._accepted_definitions(cluster)
-        authority = authority_report(cluster, content, observation)
+        authority = authority_report(cluster, store, observation)
         member = next((member for member in cluster.members if member.tls("client") == "mutual"), cluster.members[0])
         client = None
         with suppress(PkiError, KeyError):  # These errors are reported when the controller connects.
             client = load_pem_file(
                 "", str(connection_extras(inventory.hosts[member.name], member)["cert"]), only_certificates
             )
-        if cluster.declared and content.trusted is not None and not named_ca(inventory, cluster):
-            cluster = replace(cluster, ca=content.trusted)  # The run may have changed the trusted CAs.
+        if cluster.declared and store.trusted is not None and not named_ca(inventory, cluster):
+            cluster = replace(cluster, ca=store.trusted)  # The run may have changed the trusted CAs.
         state = cluster_state(cluster, observation)
         now = datetime.now(tz=timezone.utc)
-        left_out = frozenset(self.run.selection.left_out)
+        skipped_codes = frozenset(self.run.selection.left_out)
         return ClusterFacts(
             state,
             issued,
@@ -122,7 +122,7 @@ class Situation:
             client,
             backups=self.backups,
             uneditable=uneditable,
-            left_out=left_out,
+            left_out=skipped_codes,
             has_selection=bool(self.run.selection.check),
             encryption=self.encryption,
         )
@@ -147,7 +147,7 @@ class ClusterProgress:
         is_locked_out: whether the plan was refused because the locks could not be taken.
         is_unsupported: whether the command does not support such a cluster. Only the refusal is then reported.
         harm: a description of how the run has degraded the cluster; empty if it has not.
-        setbacks: the incidents on hosts, disks and links during the run.
+        incidents: the incidents on hosts, disks and links during the run.
     """
 
     situation: Situation
@@ -158,7 +158,7 @@ class ClusterProgress:
     is_locked_out: bool = False
     is_unsupported: bool = False
     harm: str = ""
-    setbacks: Sequence[str] = ()
+    incidents: Sequence[str] = ()
 
 
 def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Cluster:
@@ -189,7 +189,7 @@ def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Clus
 
 
 def desired_state(
-    nr: Nornir, cluster: Cluster, run: RunContext, content: StoreContent, observation: ClusterObservation
+    nr: Nornir, cluster: Cluster, run: RunContext, store: StoreContent, observation: ClusterObservation
 ) -> DesiredState:
     """Return the expected state of a cluster, with the CAs that are now in the controller's folder.
 
@@ -197,7 +197,7 @@ def desired_state(
         InventoryError: the manifest's template cannot be rendered.
     """
     cluster = with_host_details(cluster, observation)
-    definitions, uneditable = _definitions(nr, cluster, run, content, observation)
+    definitions, uneditable = _definitions(nr, cluster, run, store, observation)
     return DesiredState(
         cluster,
         definitions,
@@ -213,7 +213,7 @@ def _definitions(  # noqa: PLR0913 - those of `render_definitions`
     nr: Nornir,
     cluster: Cluster,
     run: RunContext,
-    content: StoreContent,
+    store: StoreContent,
     observation: ClusterObservation,
     *,
     trusting_hosts: bool = False,
@@ -221,4 +221,4 @@ def _definitions(  # noqa: PLR0913 - those of `render_definitions`
     """Return the result of `render_definitions`. Without SSH it is empty, because no host's definition is read."""
     if not run.options.ssh:
         return {}, {}
-    return render_definitions(nr, cluster, run.templates, content, observation, trusting_hosts=trusting_hosts)
+    return render_definitions(nr, cluster, run.templates, store, observation, trusting_hosts=trusting_hosts)

@@ -56,7 +56,7 @@ DAMAGE_PATTERNS = (
 Each was observed with deliberately damaged data of 3.4.23, 3.5.16 or 3.5.30 (tests/contract/test_damage.py), and is in
 the sources of 3.4 to 3.6. The same test has passed with 3.6.14 and 3.7.1.
 
-Some messages are left out because they may have other causes: SIGBUS ("unexpected fault address"), caused by a
+Some messages are omitted because they may have other causes: SIGBUS ("unexpected fault address"), caused by a
 truncated database but also by an unreadable disk; "wal: max entry size limit exceeded" in 3.4, also caused by a request
 above 10 MB; "has already been bootstrapped", caused by a missing WAL but also by a wrong --data-dir; and any message
 with "no space left on device", "permission denied" or "version mismatch".

@@ -15,6 +15,7 @@ it has no leader, but it may still apply a request that timed out:
 EtcdRefused False
 EtcdTimeout True
 
-Begin with `route.py`, which chooses how to reach a member. Then read `rpc.py` for gRPC calls, and `https.py` for
-metrics and probes.
+Begin with `route.py`, which connects over either route. During an observation, `observe/member.py` chooses the route.
+`route.py` keeps to that choice, and only chooses itself if the member was not observed. Then read `rpc.py` for gRPC
+calls, and `https.py` for metrics and probes.
 """

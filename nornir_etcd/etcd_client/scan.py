@@ -37,7 +37,7 @@ class KeyScan:
         client: the client of the connection plugin `etcd`; if authentication is on, its user must be allowed to read
             all keys.
         timeout: the time limit in seconds for each request.
-        tell: a callback that gets the number of bytes read so far.
+        report_progress: a callback that gets the number of bytes read so far.
 
     Attributes:
         revision: the revision at which the first keys are read.
@@ -49,10 +49,12 @@ class KeyScan:
         EtcdError: a call failed; the subclass shows why.
     """
 
-    def __init__(self, client: MultiEndpointEtcd3Client, *, timeout: float, tell: Callable[[int], None]) -> None:
+    def __init__(
+        self, client: MultiEndpointEtcd3Client, *, timeout: float, report_progress: Callable[[int], None]
+    ) -> None:
         self._client = client
         self._timeout = timeout
-        self._report_progress = tell
+        self._report_progress = report_progress
         self._round_trip_seconds = timeout
         self.last_revision = 0
         self.prefixes = Prefixes()

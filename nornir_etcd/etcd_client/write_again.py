@@ -47,13 +47,13 @@ def repeat_writes(
     Raises:
         EtcdError: the member does not answer. It is safe to run again, because no write is applied twice.
     """
-    own_revisions: dict[bytes, int] = {}
+    written_revisions: dict[bytes, int] = {}
     outcomes = []
     for write in writes:
         reason = "etcd does not allow repeating it"
         if write.operation:
             try:
-                reason = _repeat_write(client, write, since, own_revisions, timeout)
+                reason = _repeat_write(client, write, since, written_revisions, timeout)
             except EtcdRefused as error:  # For example, the key's lease has expired.
                 reason = f"etcd refuses it: {error.found}"
         outcomes.append(WriteOutcome(write, reason))
@@ -61,25 +61,25 @@ def repeat_writes(
 
 
 def _repeat_write(
-    client: MultiEndpointEtcd3Client, write: Write, since: int, own_revisions: dict[bytes, int], timeout: float
+    client: MultiEndpointEtcd3Client, write: Write, since: int, written_revisions: dict[bytes, int], timeout: float
 ) -> str:
     """Replay one write. Return why it was skipped; empty if it was applied, now or by an earlier run."""
     operation = messages.RequestOp.FromString(write.operation)
     reads = [{"request_range": {"key": key_range.key, "range_end": key_range.end}} for key_range in write.keys]
-    unchanged = [_unchanged_condition(key_range, since, own_revisions) for key_range in write.keys]
+    unchanged = [_unchanged_condition(key_range, since, written_revisions) for key_range in write.keys]
     answer = call_etcd(client, "KV/Txn", timeout, compare=unchanged, success=[operation], failure=reads)
     if not answer.succeeded:
         return "" if _has_value(write, operation, answer) else "changed since"
     if write.kind == "txn" and not answer.responses[0].response_txn.succeeded:
         return "its own condition does not hold"
-    own_revisions.update({key_range.key: answer.header.revision for key_range in write.keys if not key_range.end})
+    written_revisions.update({key_range.key: answer.header.revision for key_range in write.keys if not key_range.end})
     return ""
 
 
-def _unchanged_condition(keys: KeyRange, since: int, own_revisions: dict[bytes, int]) -> dict[str, Any]:
+def _unchanged_condition(keys: KeyRange, since: int, written_revisions: dict[bytes, int]) -> dict[str, Any]:
     """Return the transaction's comparison that holds if no other client has changed the keys."""
-    if keys.key in own_revisions and not keys.end:
-        return {"result": _EQUAL, "target": _MOD, "key": keys.key, "mod_revision": own_revisions[keys.key]}
+    if keys.key in written_revisions and not keys.end:
+        return {"result": _EQUAL, "target": _MOD, "key": keys.key, "mod_revision": written_revisions[keys.key]}
     return {"result": _LESS, "target": _MOD, "key": keys.key, "range_end": keys.end, "mod_revision": since + 1}
 
 

@@ -86,7 +86,9 @@ def load_image(
     if is_listed():
         return False
     bundle = Bundle(reference, build)
-    path = upload(host, config, bundle, room=FREE_SPACE_FACTOR * bundle.size, purpose=purpose, tell=begin(bundle.size))
+    path = upload(
+        host, config, bundle, room=FREE_SPACE_FACTOR * bundle.size, purpose=purpose, report_progress=begin(bundle.size)
+    )
     use_upload(host, config, bundle.sha256, host_runtime.load(path), deadline=LOAD_SECONDS, purpose=purpose)
     deadline = time.monotonic() + LISTING_TIMEOUT_SECONDS
     while not is_listed():
@@ -144,7 +146,11 @@ def public_registry_advice(image: str, cause: str) -> str:
 
 
 def upload_etcd_binaries(
-    host: Host, config: Config, image: str, source: str | None, tell: Callable[[int, int], None] = lambda *_: None
+    host: Host,
+    config: Config,
+    image: str,
+    source: str | None,
+    report_progress: Callable[[int, int], None] = lambda *_: None,
 ) -> None:
     """Upload the etcd binaries of an image to a host, into the folder of their release. This does not activate them.
 
@@ -153,7 +159,7 @@ def upload_etcd_binaries(
         config: Nornir's configuration.
         image: the image's full reference.
         source: a directory or an archive with the binaries; None to take them from the image's registry.
-        tell: called with the number of bytes that the host has received, and the total.
+        report_progress: called with the number of bytes that the host has received, and the total.
 
     Raises:
         ImageError: the binaries cannot be found, or are for another platform or release.
@@ -171,7 +177,7 @@ def upload_etcd_binaries(
         error.remedy = "set etcd_programs to a directory or an archive with the programs of this release and platform"
         raise
     size = archive.stat().st_size
-    _install(host, config, image, digest, archive, lambda done: tell(done, size))
+    _install(host, config, image, digest, archive, lambda done: report_progress(done, size))
 
 
 def load_binaries(
@@ -196,13 +202,15 @@ def load_binaries(
 
 
 def _install(  # noqa: PLR0913, PLR0917 - host, image and its programs
-    host: Host, config: Config, image: str, digest: str, archive: Path, tell: Callable[[int], None]
+    host: Host, config: Config, image: str, digest: str, archive: Path, report_progress: Callable[[int], None]
 ) -> None:
     """Upload an archive of binaries (see `images.programs`), and unpack it into the folder of its release."""
     content = local_file(archive)
     purpose = f"upload the programs of {image}"
     tag = parse_reference(image).tag
-    upload(host, config, content, room=FREE_SPACE_FACTOR * content.size, purpose=purpose, tell=tell)
+    upload(
+        host, config, content, room=FREE_SPACE_FACTOR * content.size, purpose=purpose, report_progress=report_progress
+    )
     release = parse_version(tag)
     values = {"target": f"{RELEASES_FOLDER}/{tag}", "image": f"{image} {digest}".strip(), "release": release}
     script = load_scripts("images/provide.sh", **values)

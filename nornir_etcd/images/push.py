@@ -26,13 +26,13 @@ RETRY_SECONDS = 1.0
 _RANGE = r"(?:bytes=)?0-(\d{1,15})"
 
 
-def push_image(registry: Registry, chosen: ChosenImage, tell: Callable[[int], None]) -> bool:
+def push_image(registry: Registry, chosen: ChosenImage, report_progress: Callable[[int], None]) -> bool:
     """Push an image. Its manifest is last, so that a tag never refers to an incomplete image.
 
     Args:
         registry: the registry to push to.
         chosen: the image.
-        tell: called with the number of bytes that have arrived.
+        report_progress: called with the number of bytes that have arrived.
 
     Returns:
         Whether anything was sent; False if the tag already refers to this image.
@@ -47,7 +47,7 @@ def push_image(registry: Registry, chosen: ChosenImage, tell: Callable[[int], No
     arrived = 0
     for build in chosen.builds:
         for blob in build.blobs.values():
-            _BlobUpload(registry, repository, blob, tell, arrived).run()
+            _BlobUpload(registry, repository, blob, report_progress, arrived).run()
             arrived += blob.size
         _put_manifest(registry, repository, build.digest if chosen.index else tag, build.raw)
     if chosen.index:
@@ -82,7 +82,7 @@ class _BlobUpload:
     registry: Registry
     repository: str
     blob: Blob
-    tell: Callable[[int], None]
+    report_progress: Callable[[int], None]
     earlier_bytes: int  # The total size of the image's earlier blobs, for the progress display.
     reported: int = 0
     failures: int = 0
@@ -177,6 +177,6 @@ class _BlobUpload:
     def _report(self, done: int) -> None:
         """Report progress. Bytes that are sent again do not count twice."""
         if done > self.reported:
-            self.tell(self.earlier_bytes + done)
+            self.report_progress(self.earlier_bytes + done)
             self.reported = done
             self.failures = 0

@@ -278,10 +278,10 @@ class MemberState(Member):
         One push writes both files, the copy first, and the copy stays after the member has started. If the definition
         was touched later, their times differ.
         """
-        former = self.paths.former
-        if not self.host.has(former) or not self.has_definition:
+        previous = self.paths.former
+        if not self.host.has(previous) or not self.has_definition:
             return False
-        return abs(self.definition_mtime - self.host.files[former].mtime) <= SAME_PUSH_SECONDS
+        return abs(self.definition_mtime - self.host.files[previous].mtime) <= SAME_PUSH_SECONDS
 
     @property
     def is_overdue(self) -> bool:
@@ -290,10 +290,10 @@ class MemberState(Member):
         This is false if the file was only touched or reformatted, because that starts no new container.
         """
         container = self.host.container
-        former = self.host.files.get(self.paths.former)
-        if container is None or not container.running or former is None or not self.has_definition:
+        previous = self.host.files.get(self.paths.former)
+        if container is None or not container.running or previous is None or not self.has_definition:
             return False
-        replaced = self.definition_mtime if self.was_replaced else former.mtime
+        replaced = self.definition_mtime if self.was_replaced else previous.mtime
         is_other = not starts_alike(self.previous_definition or "", self.definition or "")
         return is_other and 0 < container.created_ns / 1e9 < replaced
 

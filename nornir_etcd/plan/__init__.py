@@ -10,5 +10,7 @@ leadership away from a, restart a. If the run is interrupted after b, the next r
 and plans only the last three steps.
 
 Begin with `step.py` for the types and `actions.py` for what steps can do. `planner.py` builds the plan of any command,
-and `deploy.py` is a typical planner.
+and `deploy.py` is a typical planner. The order in which members restart is decided in `deployment/rolling_restart.py`.
+Two modules with similar names decide something else: `members/order.py` orders changes of the member list, and
+`rollout.py` decides when a run on many clusters begins the next cluster.
 """

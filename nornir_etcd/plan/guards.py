@@ -91,7 +91,10 @@ def uneditable_release(desired: DesiredState, state: ClusterState) -> list[Refus
 
 
 UNCLEAR_CLUSTER = (only_endpoints, differing_lists, unfinished_replacement)
-"""The guards of every command that changes a cluster and keeps its data."""
+"""The guards against a missing inventory, differing member lists, and an interrupted restore or recovery.
+
+Every command that changes a cluster and keeps its data has them.
+"""
 
 
 def with_other_tool_notes(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:

@@ -25,26 +25,24 @@ PHASES = {
 }
 
 
-def authority_report(
-    cluster: Cluster, content: StoreContent, observation: ClusterObservation
-) -> AuthorityReport | None:
+def authority_report(cluster: Cluster, store: StoreContent, observation: ClusterObservation) -> AuthorityReport | None:
     """Return the report of a cluster's CAs, or None if it has no CA or another tool manages its certificates.
 
     Args:
         cluster: the cluster.
-        content: the content of the cluster's certificate folder on the controller.
+        store: the content of the cluster's certificate folder on the controller.
         observation: the state of the hosts, which shows whether an old CA is still trusted.
     """
-    if content.ca.certificate is None or content.trusted is None or not cluster.managed:
+    if store.ca.certificate is None or store.trusted is None or not cluster.managed:
         return None
-    trust = content.trust
-    authorities = content.authorities
+    trust = store.trust
+    authorities = store.authorities
     # Without an old CA in the folder, there was no rotation, even if something is wrong on a host.
-    may_drop = trust.phase == "settled" and len(content.known) > 1
+    may_drop = trust.phase == "settled" and len(store.known) > 1
     return AuthorityReport(
         kind="cluster" if trust.signer == CLUSTER else "dedicated",
-        phase="drop-old" if may_drop and _trusts_old_ca(cluster, content.trusted, observation) else trust.phase,
-        signer=describe(content.ca.certificate).subject,
+        phase="drop-old" if may_drop and _trusts_old_ca(cluster, store.trusted, observation) else trust.phase,
+        signer=describe(store.ca.certificate).subject,
         trusted=[describe(authorities[name].certificate or b"").subject for name in trust.trusted],
     )
 

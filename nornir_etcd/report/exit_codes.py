@@ -1,17 +1,19 @@
-"""The exit codes of the commands, for shells and for Nagios-like monitoring."""
+"""The exit codes of the commands, for shells and for Nagios-like monitoring.
 
-from __future__ import annotations
+`ClusterData.exit_code` in `data/cluster.py` decides the code of one cluster, and `ReportData.exit_code` in
+`data/run.py` chooses the worst code of a run's clusters. `summary.exit_code` applies the `ExitStyle`.
+"""
 
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
-if TYPE_CHECKING:
-    from nornir_etcd.report.data.run import ReportData
-
-
+CRITICAL_FINDINGS = 1
+"""Exit code if a report has a critical finding."""
 DAMAGED = 1
 """Exit code of `backup`: a backup is damaged, or a cluster has none."""
 USAGE = 2
 """Exit code for a usage or inventory error. Nothing was changed."""
+FAILED_OR_REFUSED = 3
+"""Exit code if a step failed or was refused."""
 REFUSED = 3
 """Exit code of `hosts` and `images`: a host key has changed, the user did not confirm, or a transfer failed."""
 UNREACHED = 4
@@ -22,26 +24,17 @@ INTERRUPTED = 130
 """Exit code after Ctrl-C: 128 plus the signal's number, as usual."""
 
 ExitStyle = Literal["default", "nagios"]
-EXIT_CODES = {1: "critical findings", 3: "a step failed or was refused", 4: "a check could not run"}
+EXIT_CODES = {
+    CRITICAL_FINDINGS: "critical findings",
+    FAILED_OR_REFUSED: "a step failed or was refused",
+    NOT_CHECKED: "a check could not run",
+}
 NAGIOS_WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
 """The status words of Nagios, indexed by exit code.
 
 The source is https://nagios-plugins.org/doc/guidelines.html, "Plugin Return Codes".
 """
 NAGIOS_UNKNOWN = 3
-
-
-def exit_code(report: ReportData, style: ExitStyle = "default") -> int:
-    """Return the exit code for this report.
-
-    default: `Report.exit_code`. nagios: 2 if a step failed or a finding is critical; 3 if a step was refused or a check
-        could not run; 1 for warnings; otherwise 0. In both styles, unknown takes precedence over a warning.
-    """
-    from nornir_etcd.report.summary import nagios_status  # noqa: PLC0415 - loads pydantic
-
-    if style == "default":
-        return report.exit_code
-    return NAGIOS_WORDS.index(nagios_status(report))
 
 
 def status_line(code: int, text: str) -> str:

@@ -33,7 +33,7 @@ def merge_reports(parts: Sequence[ClusterReport], state: ClusterReport, notes: S
         ),
         "notes": list(dict.fromkeys([*(note for report in parts for note in report.notes), *notes, *state.notes])),
         "error": "; ".join(dict.fromkeys(report.error for report in reports if report.error)),
-        "setbacks": list(dict.fromkeys(setback for report in reports for setback in report.setbacks)),
+        "setbacks": list(dict.fromkeys(incident for report in reports for incident in report.setbacks)),
         "usage": next((report.usage for report in parts if report.usage), None),
         "objects": [row for rows in objects for row in rows] if objects else None,
         "backup": state.backup or next((report.backup for report in parts if report.backup), None),

@@ -1,4 +1,4 @@
-"""The summary line at the end of every output format."""
+"""The summary line at the end of every output format, and the status and exit code that sum up a report."""
 
 from collections.abc import Iterable, Sequence
 
@@ -8,6 +8,7 @@ from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import MemberReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport, StepStatus
+from nornir_etcd.report.exit_codes import NAGIOS_WORDS, ExitStyle
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.undelete.attention import LABELS, attention_counts, is_listing, is_only_objects
 from nornir_etcd.unknown import NOT_ASKED
@@ -108,6 +109,17 @@ def nagios_status(report: ReportData) -> str:
     if report.exit_code:
         return "UNKNOWN"
     return "WARNING" if report.count(Severity.WARNING) or attention_counts(report.clusters) else "OK"
+
+
+def exit_code(report: ReportData, style: ExitStyle = "default") -> int:
+    """Return the exit code for this report.
+
+    default: `Report.exit_code`. nagios: 2 if a step failed or a finding is critical; 3 if a step was refused or a check
+        could not run; 1 for warnings; otherwise 0. In both styles, unknown takes precedence over a warning.
+    """
+    if style == "default":
+        return report.exit_code
+    return NAGIOS_WORDS.index(nagios_status(report))
 
 
 def run_name(report: ReportData) -> str:

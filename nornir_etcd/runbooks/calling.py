@@ -61,22 +61,22 @@ def describe_call(function: Callable[..., "Report"], nr: "Nornir", /, **argument
 
 
 def parse_call_arguments(
-    function: Callable[..., Any], arguments: dict[str, Any], own: Collection[str] = ()
+    function: Callable[..., Any], arguments: dict[str, Any], user_parameters: Collection[str] = ()
 ) -> dict[str, Any]:
     """Return the arguments of a call with their text parsed into lists, numbers and booleans.
 
-    `own` names the parameters that a user's runbook declares itself. Among these, only booleans are parsed.
+    `user_parameters` names the parameters that a user's runbook declares itself. Among these, only booleans are parsed.
     """
     from nornir_etcd.runbooks.argument_values import read_arguments  # noqa: PLC0415 - loads pydantic
 
     parameters = signature(function).parameters.values()
     switches = [parameter.name for parameter in parameters if parameter.annotation in (bool, bool | None)]
-    to_parse = {name: value for name, value in arguments.items() if name not in own or name in switches}
+    to_parse = {name: value for name, value in arguments.items() if name not in user_parameters or name in switches}
     return arguments | read_arguments(to_parse, switches)
 
 
 def with_arguments(
-    function: Callable[_Arguments, "Report"], own: Collection[str] = ()
+    function: Callable[_Arguments, "Report"], user_parameters: Collection[str] = ()
 ) -> Callable[_Arguments, "Report"]:
     """Wrap a runbook so that its arguments are parsed before each call.
 
@@ -101,7 +101,7 @@ def with_arguments(
     def call(*nornir: Any, **arguments: Any) -> Any:
         if nornir and hasattr(nornir[0], "nornir"):
             return _not_a_task_result(nornir[0], function.__name__)
-        return function(*nornir, **parse_call_arguments(function, arguments, own))
+        return function(*nornir, **parse_call_arguments(function, arguments, user_parameters))
 
     # The command line reads its options from the annotations. Since Python 3.14, `wraps` only copies annotations that a
     # `def` has made (PEP 749).

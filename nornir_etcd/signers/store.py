@@ -99,14 +99,14 @@ class CertificateStore:
         """
         return self.read().authority(now=now, passphrase=self._passphrase())
 
-    def controller_files(self, content: StoreContent) -> dict[str, bytes]:
+    def controller_files(self, stored: StoreContent) -> dict[str, bytes]:
         """Return the controller's own certificates by path: its client certificate and the trusted CAs.
 
         Args:
-            content: the result of `read`.
+            stored: the result of `read`.
         """
-        files = {_pair_paths(self.directory, "client")[0]: content.client.certificate}
-        files |= {self._ca_path(name): content.authorities[name].certificate for name in content.trust.trusted}
+        files = {_pair_paths(self.directory, "client")[0]: stored.client.certificate}
+        files |= {self._ca_path(name): stored.authorities[name].certificate for name in stored.trust.trusted}
         return {str(path): certificate for path, certificate in files.items() if certificate is not None}
 
     def cacert(self) -> Path:
@@ -142,19 +142,19 @@ class CertificateStore:
         Raises:
             PkiError: the store cannot be read, or has no client certificate.
         """
-        content = self.read()
-        if content.client.certificate is None or content.client.key is None:
+        stored = self.read()
+        if stored.client.certificate is None or stored.client.key is None:
             cause = "the controller's client certificate is missing"
             raise PkiError(str(self.directory), found=cause, remedy=RUN_CERTS)
-        files = {Path(path): certificate for path, certificate in self.controller_files(content).items()}
-        files[_pair_paths(self.directory, "client")[1]] = content.client.key
-        for folder, pairs in ((self._members, content.leaves), (self._apiservers, content.apiservers)):
+        files = {Path(path): certificate for path, certificate in self.controller_files(stored).items()}
+        files[_pair_paths(self.directory, "client")[1]] = stored.client.key
+        for folder, pairs in ((self._members, stored.leaves), (self._apiservers, stored.apiservers)):
             files |= {
                 _pair_paths(folder, name)[0]: pair.certificate for name, pair in pairs.items() if pair.certificate
             }
-        files[self.directory / TRUST] = trusts.dump_trust(content.trust)
-        if len(content.trust.trusted) > 1:
-            files[self.directory / BUNDLE] = content.trusted or b""
+        files[self.directory / TRUST] = trusts.dump_trust(stored.trust)
+        if len(stored.trust.trusted) > 1:
+            files[self.directory / BUNDLE] = stored.trusted or b""
         files[self.directory / private_files.GIT_IGNORE] = private_files.IGNORE_ALL
         return files
 
@@ -201,12 +201,12 @@ class CertificateStore:
         """
         folder = self._authorities / name
         with private_files.lock_for_writing(self.directory, self._members, self._authorities, folder):
-            content = self.read()
-            if (folder / CA_CERTIFICATES[0]).exists() or content.trust.phase != "settled":
+            stored = self.read()
+            if (folder / CA_CERTIFICATES[0]).exists() or stored.trust.phase != "settled":
                 raise PkiError(f"{folder}", found="this CA already exists, or a CA rotation is in progress")
             self._write_ca(folder, authority)
-            in_use = content.client.certificate is not None or content.leaves
-            self._write_trust(content.trust.adding(name) if in_use else Trust(name, (name,)))
+            in_use = stored.client.certificate is not None or stored.leaves
+            self._write_trust(stored.trust.adding(name) if in_use else Trust(name, (name,)))
 
     def switch_signer(self, *, now: datetime) -> None:
         """Start signing with the new CA of a rotation.
@@ -218,11 +218,11 @@ class CertificateStore:
             PkiError: there is no second trusted CA; the CA, its key or the key's passphrase is missing or unusable; or
                 the change cannot be written.
         """
-        content = self.read()
+        stored = self.read()
         # Load the new CA first, because a switch to a CA that cannot sign could not be undone.
-        if content.trust.phase == "trust-both":
-            new = content.other_authorities.get(content.trust.trusted[-1], Pair())
-            content._replace(ca=new).authority(now=now, passphrase=self._passphrase())
+        if stored.trust.phase == "trust-both":
+            new = stored.other_authorities.get(stored.trust.trusted[-1], Pair())
+            stored._replace(ca=new).authority(now=now, passphrase=self._passphrase())
         self._change_phase("trust-both", Trust.switched)
 
     def retire_previous_ca(self) -> None:

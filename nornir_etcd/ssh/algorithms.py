@@ -31,19 +31,21 @@ _KINDS = {
 """For each field of `Algorithms`, its name in messages and its keywords in sshd_config(5)."""
 
 
-def mismatch_error(problem: str, own: Algorithms, offered: Algorithms, *, has_disabled: bool) -> HostUnreachable | None:
+def mismatch_error(
+    problem: str, supported: Algorithms, offered: Algorithms, *, has_disabled: bool
+) -> HostUnreachable | None:
     """Return an error that names each kind of algorithm without a match; None if controller and host agree.
 
     Args:
         problem: the start of the message.
-        own: the algorithms that the controller offers.
+        supported: the algorithms that the controller offers.
         offered: the algorithms that the host offers.
         has_disabled: whether the inventory disables some algorithms.
     """
     causes = {}
-    for (kind, keyword), own_names, offered_names in zip(_KINDS.items(), own, offered, strict=True):
-        if set(own_names).isdisjoint(offered_names):
-            strong = [name for name in own_names if not any(mark in name for mark in _WEAK_MARKERS)]
+    for (kind, keyword), supported_names, offered_names in zip(_KINDS.items(), supported, offered, strict=True):
+        if set(supported_names).isdisjoint(offered_names):
+            strong = [name for name in supported_names if not any(mark in name for mark in _WEAK_MARKERS)]
             causes[keyword] = (
                 f"no common {kind} (the host has {_join_names(offered_names)}; nornir-etcd has {_join_names(strong)})"
             )

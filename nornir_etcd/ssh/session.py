@@ -116,18 +116,18 @@ def connect(host: Host, config: Config) -> NetmikoSession:
         InventoryError: an option is invalid.
         RemoteError: the connection or the login failed; the subclass shows why.
     """
-    own_call: Future[NetmikoSession] = Future()
-    running_call = _CONNECTING.setdefault(id(host), own_call)
-    if running_call is not own_call:
+    this_call: Future[NetmikoSession] = Future()
+    running_call = _CONNECTING.setdefault(id(host), this_call)
+    if running_call is not this_call:
         return running_call.result()
     try:
         session = _reuse_or_open_session(host, config)
     except BaseException as error:
         del _CONNECTING[id(host)]  # Remove the entry first, so that a thread that gets the error can try again.
-        own_call.set_exception(error)
+        this_call.set_exception(error)
         raise
     del _CONNECTING[id(host)]
-    own_call.set_result(session)
+    this_call.set_result(session)
     return session
 
 

@@ -137,7 +137,7 @@ def upload_path(sha256: str) -> str:
 
 
 def upload(  # noqa: PLR0913 - host, content, free space and progress
-    host: Host, config: Config, source: UploadSource, *, room: int, purpose: str, tell: Callable[[int], None]
+    host: Host, config: Config, source: UploadSource, *, room: int, purpose: str, report_progress: Callable[[int], None]
 ) -> str:
     """Upload a file to a host, or resume an earlier upload. If the SSH session breaks, a new one is opened.
 
@@ -147,7 +147,7 @@ def upload(  # noqa: PLR0913 - host, content, free space and progress
         source: the file.
         room: required free space in bytes, including the part that the host already has.
         purpose: a short description, for errors.
-        tell: a callback that gets the number of bytes uploaded so far.
+        report_progress: a callback that gets the number of bytes uploaded so far.
 
     Returns:
         The path of the complete file. `use_upload` checks its SHA-256.
@@ -166,7 +166,7 @@ def upload(  # noqa: PLR0913 - host, content, free space and progress
                 if offset > highest_offset:
                     failures = 0
                     highest_offset = offset
-                tell(offset)
+                report_progress(offset)
                 if offset == source.size:
                     return upload_path(source.sha256)
                 offset = _append_chunk(run, source, offset)

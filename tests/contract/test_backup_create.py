@@ -150,14 +150,16 @@ def test_a_compaction_between_hash_and_copy_begins_the_backup_again(
         fill(one)
         with client_of(one) as client:
             monkeypatch.setattr(rpc, "hash_kv", _compacting(client, MAX_ATTEMPTS - 1))
-            with stream_database(client, timeout=TIMEOUT, patience=TIMEOUT, tell=lambda *_: None) as database:
+            with stream_database(
+                client, timeout=TIMEOUT, patience=TIMEOUT, report_progress=lambda *_: None
+            ) as database:
                 assert database.hashed.compact_revision == rpc.member_status(client, timeout=TIMEOUT).revision
                 assert sum(map(len, database.chunks)) == database.size
             monkeypatch.undo()
             monkeypatch.setattr(rpc, "hash_kv", _compacting(client, MAX_ATTEMPTS))
             with (
                 pytest.raises(BackupError, match=r"compaction.*hash"),
-                stream_database(client, timeout=TIMEOUT, patience=TIMEOUT, tell=lambda *_: None),
+                stream_database(client, timeout=TIMEOUT, patience=TIMEOUT, report_progress=lambda *_: None),
             ):
                 pass
 

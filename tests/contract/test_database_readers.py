@@ -108,7 +108,7 @@ def assert_keys_agree(client: MultiEndpointEtcd3Client, content: bytes, folder: 
     """Compare what the readers of keys find in a file, and in the member, with the member's answers."""
     answer = all_keys(client)
     compacted = max(0, rpc.hash_kv(client, revision=0, timeout=TIMEOUT).compact_revision)
-    scan = KeyScan(client, timeout=TIMEOUT, tell=ignore)
+    scan = KeyScan(client, timeout=TIMEOUT, report_progress=ignore)
     with opened(content, folder) as snapshot, StoredValues(snapshot, ignore) as values:
         contents = SnapshotContents(snapshot, ignore)
         sizes = {pair.key: pair.ByteSize() for pair in answer.kvs}

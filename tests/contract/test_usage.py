@@ -113,7 +113,7 @@ def test_writes_do_not_count_until_a_compaction_removes_the_revision(tmp_path: P
         for key in [b"/a/%d" % number for number in range(10)] * 3:
             revision = put(client, key)
         client.compact(12)
-        scan = KeyScan(client, timeout=TIMEOUT, tell=lambda _: None)
+        scan = KeyScan(client, timeout=TIMEOUT, report_progress=lambda _: None)
         keys = iter(scan)
         first = next(keys)
         newest = put(client, b"/z")

@@ -32,10 +32,10 @@ def _pull_image(task: Task, work: StepWork) -> Result:
 def start_member(
     task: Task, work: StepWork, first_start: FirstStart | None = None, *, take_out: bool = False
 ) -> Result:
-    """Write the member's definition if it differs, and wait until the member answers.
+    """Write the member's definition if it differs, and wait until the member answers a linearizable read.
 
     If the definition has changed, the answer must come from a newly started etcd. A member that joins a cluster starts
-    as a learner.
+    as a learner, which only has to answer and know the leader.
     """
     cluster = work.cluster
     observation = work.observation
@@ -55,7 +55,7 @@ def start_member(
     undo="write the former manifest or unit again; the diff shows its text",
 )
 def _replace_manifest(task: Task, work: StepWork) -> Result:
-    """Restart the member with another manifest."""
+    """Restart the member with its planned manifest or unit, and wait until it answers a linearizable read."""
     with prepare_restart(task, work.cluster, work.observation) as take_out:
         return start_member(task, work, take_out=take_out)
 
@@ -100,7 +100,7 @@ def _move_back(task: Task, work: StepWork) -> Result:
     undo="none needed: nothing is changed",
 )
 def _await_member(task: Task, work: StepWork) -> Result:
-    """Wait until the member answers."""
+    """Wait until the member answers a linearizable read, which needs a quorum and shows that it has caught up."""
     return await_member(task, work.cluster, work.observation)
 
 
@@ -111,5 +111,5 @@ def _await_member(task: Task, work: StepWork) -> Result:
     undo="none needed: nothing is changed",
 )
 def _await_restart(task: Task, work: StepWork) -> Result:
-    """Wait for a member whose manifest was already changed."""
+    """Wait for any restart that an already written manifest causes, and then for a linearizable read."""
     return await_restart(task, work.cluster, work.observation)

@@ -27,7 +27,7 @@ def _compact(task: Task, work: StepWork) -> Result:
     undo="none needed: the data is the same",
 )
 def _defragment(task: Task, work: StepWork) -> Result:
-    """Release the free space in a member's database."""
+    """Release the free space in the database of a member while it runs."""
     member = cluster_state(work.cluster, work.observation).member(task.host.name)
     return maintenance.defragment(task, member, work.step.revision, divert=work.step.diverts)
 
@@ -39,7 +39,7 @@ def _defragment(task: Task, work: StepWork) -> Result:
     undo="none needed: the data is the same, and the host starts the member however the step ends",
 )
 def _defragment_offline(task: Task, work: StepWork) -> Result:
-    """Release the free space in the database of a member while it is stopped."""
+    """Stop the member, release the free space in its database, and start it again."""
     return offline.defragment_offline(task, cluster_state(work.cluster, work.observation), work.step.revision)
 
 
@@ -50,7 +50,7 @@ def _defragment_offline(task: Task, work: StepWork) -> Result:
     undo="none needed: the member runs as before",
 )
 def _finish_defragmentation(task: Task, work: StepWork) -> Result:
-    """Start a member that an interrupted run has stopped."""
+    """Start a member that an interrupted offline defragmentation has left stopped."""
     return offline.finish_defragmentation(task, cluster_state(work.cluster, work.observation))
 
 

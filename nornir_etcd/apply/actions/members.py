@@ -24,7 +24,7 @@ from nornir_etcd.plan.members.planner import Removal
     undo="none needed: any member may lead",
 )
 def _move_leader(task: Task, work: StepWork) -> Result:
-    """Move leadership to another member."""
+    """Move leadership away from the step's member, to another voter that has caught up."""
     return move_leader(task, work.cluster, work.observation, member_id=work.step.member_id)
 
 
@@ -74,7 +74,7 @@ def _start_learner(task: Task, work: StepWork) -> Result:
     undo="remove the member",
 )
 def _promote_member(task: Task, work: StepWork) -> Result:
-    """Make a learner a voter."""
+    """Make a learner a voter, once it has caught up with the leader."""
     return change.promote_member(task, work.cluster, member_id=work.step.member_id)
 
 
@@ -96,7 +96,7 @@ def _remove_member(task: Task, work: StepWork) -> Result:
     undo="the data directory is kept beside it under another name; the rest is written again",
 )
 def _clear_member(task: Task, work: StepWork) -> Result:
-    """Remove static Pod and certificates, and rename the data directory."""
+    """Delete a removed member's definition and certificates. Rename its data directory, or delete it with `purge`."""
     purge = work.desired.get(Removal, default=Removal()).purge
     return clear_member(task, work.cluster, work.observation, certificates=True, purge=purge)
 
@@ -108,7 +108,7 @@ def _clear_member(task: Task, work: StepWork) -> Result:
     undo="the data directory is kept beside it under another name",
 )
 def _set_data_aside(task: Task, work: StepWork) -> Result:
-    """Remove the static Pod, and rename the data directory."""
+    """Remove the member's definition but not its certificates. Rename its data directory, or delete it with `purge`."""
     keep_listed_urls(task, cluster_state(work.cluster, work.observation))
     purge = work.desired.get(Removal, default=Removal()).purge
     return clear_member(task, work.cluster, work.observation, purge=purge)
@@ -132,7 +132,7 @@ def _update_peer_url(task: Task, work: StepWork) -> Result:
     undo="write the former manifest or unit again",
 )
 def _readdress_member(task: Task, work: StepWork) -> Result:
-    """Write the certificates and the definition for the member's new address, and wait until the member answers."""
+    """Write the certificates and the definition for the member's new address, and wait for a linearizable read."""
     task.run(task=place_member_files, work=work)
     return start_member(task, work)
 
@@ -144,7 +144,7 @@ def _readdress_member(task: Task, work: StepWork) -> Result:
     undo="none needed: a member that is corrupt raises its own",
 )
 def _disarm_alarm(task: Task, work: StepWork) -> Result:
-    """Disarm the alarms of removed members."""
+    """Disarm the alarms of removed members or, if the step has no member ID, the CORRUPT alarm that names no member."""
     if work.step.member_id:
         return restore.disarm_alarms_of_former_members(task, work.cluster)
     return change.disarm_corrupt_alarm(task, work.cluster, member_id=0)

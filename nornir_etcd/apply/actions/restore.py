@@ -96,7 +96,7 @@ def _stop_member(task: Task, work: StepWork) -> Result:
     undo="move the former data back; nothing is deleted",
 )
 def _replace_data(task: Task, work: StepWork) -> Result:
-    """Put the restored data in place of the present data."""
+    """Put the restored data in place of the present data, which is kept beside it."""
     return restore.replace_data(task, work.cluster, work.restoration.token)
 
 
@@ -107,7 +107,7 @@ def _replace_data(task: Task, work: StepWork) -> Result:
     undo="stop all members and move the former data back",
 )
 def _start_restored_member(task: Task, work: StepWork) -> Result:
-    """Start a member on its restored data, and wait until it answers.
+    """Start a member on its restored data, and wait until it answers a linearizable read.
 
     A member that another tool has set up starts with its previous definition. Alarms of the previous cluster's members
     are disarmed.
@@ -132,7 +132,7 @@ def _start_restored_member(task: Task, work: StepWork) -> Result:
     undo="stop all members and move the former data back",
 )
 def _compare_data(task: Task, work: StepWork) -> Result:
-    """Compare the restored member with the backup."""
+    """Check that the restored member has the backup's revision and number of keys."""
     return restore.compare_data(task, work.cluster, work.restoration)
 
 
@@ -176,7 +176,7 @@ def _rebuild_data(task: Task, work: StepWork) -> Result:
     undo="none needed: a key that has changed since is left as it is",
 )
 def _write_again(task: Task, work: StepWork) -> Result:
-    """Repeat writes of a lost cluster that were not known to be committed."""
+    """Repeat the writes of a lost cluster that were not known to be committed, unless their keys have changed since."""
     return recovery.write_lost_writes(task, work.cluster, work.observation)
 
 

@@ -18,7 +18,7 @@ from nornir_etcd.plan.actions import Action
     undo="none needed: the data itself is only read, and the copy is removed",
 )
 def _rehearse_upgrade(task: Task, work: StepWork) -> Result:
-    """Start the new release on a copy of the member's data."""
+    """Start the new release on a copy of the member's data, without a network. The member keeps running."""
     return rehearse_upgrade(task, work.cluster, work.observation, planned=work.definition)
 
 
@@ -40,7 +40,7 @@ def _upgrade_member(task: Task, work: StepWork) -> Result:
     undo="write the former manifest or unit again, which is kept beside it",
 )
 def _finish_upgrade(task: Task, work: StepWork) -> Result:
-    """Wait for the new release of a member whose manifest was already changed."""
+    """Wait until a member whose definition was already changed runs the new release and answers a linearizable read."""
     return await_version(task, work.cluster, work.observation)
 
 
@@ -51,7 +51,7 @@ def _finish_upgrade(task: Task, work: StepWork) -> Result:
     undo="run the same command again",
 )
 def _roll_back_member(task: Task, work: StepWork) -> Result:
-    """Restart the member with its previous manifest."""
+    """Restart the member with its previous manifest or unit."""
     return roll_back_member(task, work.cluster, work.observation)
 
 

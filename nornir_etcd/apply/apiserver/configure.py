@@ -45,8 +45,8 @@ def place_apiserver_files(
         RemoteError: the host could not be read or changed.
     """
     member = member_state(task, cluster, observation)
-    content = store_of(cluster).read()
-    certificate, key, _ = content.placeable(content.apiservers, member.name)
+    store = store_of(cluster).read()
+    certificate, key, _ = store.placeable(store.apiservers, member.name)
     pair = Pair(certificate, key)
     differences = apiserver_file_differences(member.paths, pair, member.host)
     if differences and not task.is_dry_run(dry_run):

@@ -82,24 +82,24 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
         RemoteError: the host could not be changed.
     """
     state = cluster_state(cluster, observation)
-    content = store_of(cluster).read()
+    store = store_of(cluster).read()
     member = state.member(task.host.name)
     stale = [
         (certificate, copy, reason)
-        for certificate in existing_certificates(state, content)
+        for certificate in existing_certificates(state, store)
         for copy in certificate.copies
         if copy.member.name == member.name
         and not host_not_in_inventory(certificate, state)
         and (reason := certificate.stale_reason(copy))
     ]
     cas = missing_cas(member, state)
-    ca_keys = missing_ca_keys(member, state, content)
+    ca_keys = missing_ca_keys(member, state, store)
     lines = [*(f"{path} is absent" for path in (*cas, *ca_keys)), *(reason for _, _, reason in stale)]
     if first_start:
         lines.append(f"{member.paths.data} is to be prepared")
     if lines and not task.is_dry_run():
         files = [WriteFile(path, text.encode(), CERTIFICATE_MODE) for path, text in cas.items()]
-        files += [WriteFile(path, content.ca.key or b"", KEY_MODE) for path in ca_keys]
+        files += [WriteFile(path, store.ca.key or b"", KEY_MODE) for path in ca_keys]
         files += [file for certificate, copy, _ in stale for file in _renewed_files(certificate, copy)]
         write_to_host(task, [*_missing_folders(member, files, first_start=first_start), *files])
         renewed = {copy.path: certificate.pair.certificate or b"" for certificate, copy, _ in stale if certificate.pair}

@@ -51,19 +51,19 @@ def place_files(
         StepFailed: the member does not serve the new certificate.
         RemoteError: the host could not be read or changed.
     """
-    content = store_of(cluster).read()
+    store = store_of(cluster).read()
     member = member_state(task, cluster, observation)
-    differences = certificate_differences(member, content)
+    differences = certificate_differences(member, store)
     if first_start:
         differences.append(f"{member.paths.guard} is to be prepared")
     if differences and not task.is_dry_run(dry_run):
         paths = member.paths
-        items = _certificate_files(member, content)
+        items = _certificate_files(member, store)
         if first_start:
             items += [MakeDirectory(path, DIRECTORY_MODE, paths.user) for path in (paths.data, paths.guard)]
         write_to_host(task, items)
         if not is_deployed_by_role(member):  # The Ansible role mounts single files, so its Pod keeps the old content.
-            certificate = content.placeable(content.leaves, member.name)[0]
+            certificate = store.placeable(store.leaves, member.name)[0]
             await_served(task, member, {member.client_port: certificate, PEER_PORT: certificate})
     return Result(task.host, changed=bool(differences), diff="".join(f"{line}\n" for line in differences))
 
@@ -115,15 +115,15 @@ def _has_expired(certificate: bytes, now: datetime) -> bool:
         return False
 
 
-def _certificate_files(member: MemberState, content: StoreContent) -> list[PushItem]:
+def _certificate_files(member: MemberState, store: StoreContent) -> list[PushItem]:
     paths = member.paths
     owner = member.key_owner
-    certificate, key, trusted = content.placeable(content.leaves, member.name)
+    certificate, key, trusted = store.placeable(store.leaves, member.name)
     now = datetime.now(tz=timezone.utc)
     if problems := certificate_faults(certificate, key, trusted_pem=trusted, request=leaf_request(member), now=now):
         command = "`nornir-etcd certs renew`" if _has_expired(certificate, now) else "`nornir-etcd certs`"
         raise PkiError(
-            f"{content.directory}: peers and clients would refuse the certificate",
+            f"{store.directory}: peers and clients would refuse the certificate",
             host=member.name,
             found="; ".join(problems),
             remedy=f"nothing was placed; run {command}, which issues another one",
@@ -133,6 +133,6 @@ def _certificate_files(member: MemberState, content: StoreContent) -> list[PushI
     items.append(SwitchDirectory(paths.etcd, files, owner))
     if member.settings.etcd_ca == "cluster" and member.host.lacks(paths.ca):
         items.append(WriteFile(paths.ca, trusted, CERTIFICATE_MODE))
-    if (bundle := ca_file_without_key(member, content)) is not None:
+    if (bundle := ca_file_without_key(member, store)) is not None:
         items.append(WriteFile(paths.ca, bundle, CERTIFICATE_MODE))
     return [*items, *(MakeLink(path, target) for path, target in paths.links.items())]

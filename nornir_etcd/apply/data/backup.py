@@ -170,7 +170,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         created_at = _await_unused_time(store, cluster.name)
         timeout = settings.etcd_snapshot_timeout
         request_timeout = settings.etcd_timeout
-        with stream_database(client, timeout=timeout, patience=request_timeout, tell=tell) as database:
+        with stream_database(client, timeout=timeout, patience=request_timeout, report_progress=tell) as database:
             manifest = _backup_manifest(created_at, cluster, member, state, database)
             # If the history is unreadable, no lineage is recorded. It is then evaluated when the store is read.
             if accept_new_line or not isinstance(history, Unknown):

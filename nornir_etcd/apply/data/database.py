@@ -65,7 +65,7 @@ class DatabaseStream(NamedTuple):
 
 @contextmanager
 def stream_database(
-    client: MultiEndpointEtcd3Client, *, timeout: float, patience: float, tell: Callable[[int, int], None]
+    client: MultiEndpointEtcd3Client, *, timeout: float, patience: float, report_progress: Callable[[int, int], None]
 ) -> Iterator[DatabaseStream]:
     """Open a stream of a member's database, which has every write that etcd has confirmed so far.
 
@@ -76,7 +76,7 @@ def stream_database(
         client: the member's client; if authentication is on, its user needs the role root.
         timeout: seconds for the whole stream, and for the hash, for which the member reads its whole database.
         patience: seconds for every other request.
-        tell: called with the bytes that have arrived, and their total.
+        report_progress: called with the bytes that have arrived, and their total.
 
     Raises:
         EtcdError: the member does not answer, there is no quorum, or the stream ends early.
@@ -100,7 +100,7 @@ def stream_database(
                     continue
                 raise
             size = len(first.blob) + first.remaining_bytes + CHECKSUM_BYTES
-            chunks = _read_chunks(chain([first], stream), size, client.endpoint_in_use.netloc, tell)
+            chunks = _read_chunks(chain([first], stream), size, client.endpoint_in_use.netloc, report_progress)
             yield DatabaseStream(hashed, keys, status, members, alarms, size, chunks, sample)
             return
     raise BackupError(
@@ -110,8 +110,10 @@ def stream_database(
     )
 
 
-def _read_chunks(answers: Iterator[Any], size: int, endpoint: str, tell: Callable[[int, int], None]) -> Iterator[bytes]:
-    """Yield the bytes of etcd's snapshot responses, and report the progress to `tell`."""
+def _read_chunks(
+    answers: Iterator[Any], size: int, endpoint: str, report_progress: Callable[[int, int], None]
+) -> Iterator[bytes]:
+    """Yield the bytes of etcd's snapshot responses, and report the progress to `report_progress`."""
     arrived = 0
     for answer in answers:
         # If etcd cannot read its database to the end, it sends empty chunks forever: see rpc.snapshot.
@@ -122,7 +124,7 @@ def _read_chunks(answers: Iterator[Any], size: int, endpoint: str, tell: Callabl
                 remedy=f"check its disk, and save the backup from another member with {argument('hosts')}",
             )
         arrived += len(answer.blob)
-        tell(arrived, size)
+        report_progress(arrived, size)
         yield answer.blob
 
 
@@ -180,7 +182,9 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
     timeout = settings.etcd_snapshot_timeout
     patience = settings.etcd_timeout
     checksum = Checksum()
-    with stream_database(client, timeout=timeout, patience=patience, tell=lambda _arrived, _total: None) as database:
+    with stream_database(
+        client, timeout=timeout, patience=patience, report_progress=lambda _arrived, _total: None
+    ) as database:
         revision = database.hashed.revision
         name = f"etcd-{cluster.name}-{datetime.now(tz=timezone.utc):%Y%m%dT%H%M%SZ}-rev{revision}.db"
         path = Path(store.place, name)

@@ -54,11 +54,11 @@ def read_controller_files(cluster: Cluster) -> list[PrivateFile]:
     Raises:
         PkiError: the folder cannot be read.
     """
-    content = store_of(cluster).read()
-    if not content.known:
+    store = store_of(cluster).read()
+    if not store.known:
         return []
-    files = {TRUST: trusts.dump_trust(content.trust)}
-    for name, pair in content.authorities.items():
+    files = {TRUST: trusts.dump_trust(store.trust)}
+    for name, pair in store.authorities.items():
         folder = "" if name == CLUSTER else f"authorities/{name}/"
         files |= {f"{folder}{CA_CERTIFICATES[0]}": pair.certificate or b"", f"{folder}{CA_KEYS[0]}": pair.key or b""}
     return [PrivateFile(f"{CONTROLLER}/{name}", 0o600, pem) for name, pem in files.items() if pem]

@@ -38,13 +38,13 @@ _BIG_ENDIAN = ("linux/s390x", "linux/ppc64", "linux/sparc64")
 """The big-endian platforms. Among them, etcd has releases only for s390x."""
 
 
-def fetch_backup(cluster: Cluster, restoration: Restoration, tell: Callable[[int, int], None]) -> None:
+def fetch_backup(cluster: Cluster, restoration: Restoration, report_progress: Callable[[int, int], None]) -> None:
     """Download a backup into a private folder on the controller, and verify its whole content.
 
     Args:
         cluster: the cluster to restore.
         restoration: the data to restore.
-        tell: called with the bytes of the archive that were read, and their total.
+        report_progress: called with the bytes of the archive that were read, and their total.
 
     Raises:
         BackupError: the backup is damaged, the private key is wrong, or the store or the folder does not work.
@@ -61,7 +61,7 @@ def fetch_backup(cluster: Cluster, restoration: Restoration, tell: Callable[[int
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     total = restoration.manifest.archive.size if restoration.manifest.archive else 0
     with private_files.lock_for_writing(folder.parent):
-        fetch(backup_store(settings), restoration.manifest, identity, folder, lambda done: tell(done, total))
+        fetch(backup_store(settings), restoration.manifest, identity, folder, lambda done: report_progress(done, total))
 
 
 def restore_cas(cluster: Cluster) -> None:
@@ -103,7 +103,11 @@ def _download_folder(cluster: Cluster) -> Path:
 
 
 def restore_snapshot(
-    task: Task, cluster: Cluster, restoration: Restoration, tell: Callable[[int, int], None], members: str = ""
+    task: Task,
+    cluster: Cluster,
+    restoration: Restoration,
+    report_progress: Callable[[int, int], None],
+    members: str = "",
 ) -> Result:
     """Send the snapshot to the host, and restore it beside the present data. Interrupted uploads are resumed.
 
@@ -111,7 +115,7 @@ def restore_snapshot(
         task: the Nornir task.
         cluster: the host's cluster.
         restoration: the data to restore.
-        tell: called with the bytes that the host has, and their total.
+        report_progress: called with the bytes that the host has, and their total.
         members: the value of --initial-cluster; by default, with the one peer URL of each member in the inventory.
 
     Raises:
@@ -130,7 +134,14 @@ def restore_snapshot(
     with file_errors(path), path.open("rb") as file, suppress(ValueError):
         is_big_endian = read_meta(file_reader(file)).layout.is_big_endian
         check_byte_order(member.name, read_platform(task.host, config), restoration.name, is_big_endian=is_big_endian)
-    upload(task.host, config, source, room=source.size, purpose=purpose, tell=lambda done: tell(done, source.size))
+    upload(
+        task.host,
+        config,
+        source,
+        room=source.size,
+        purpose=purpose,
+        report_progress=lambda done: report_progress(done, source.size),
+    )
     members = members or cluster.initial_cluster
     new = RestoreArguments(upload_path(source.sha256), token, members, restoration.bump, restoration.checksum)
     script = restore_script(member, new)

@@ -19,7 +19,7 @@ def render_definitions(  # noqa: PLR0913 - the cluster, and all that its definit
     nr: Nornir,
     cluster: Cluster,
     templates: Mapping[str, str],
-    content: StoreContent,
+    store: StoreContent,
     observation: ClusterObservation,
     *,
     trusting_hosts: bool = False,
@@ -32,7 +32,7 @@ def render_definitions(  # noqa: PLR0913 - the cluster, and all that its definit
         nr: Nornir with the hosts of the cluster.
         cluster: the expected cluster.
         templates: the text of each deploy mode's template (`workspace.templates`).
-        content: the controller's certificates, including the CAs that members trust.
+        store: the controller's certificates, including the CAs that members trust.
         observation: the hosts' known state.
         trusting_hosts: if the controller has no CA, for example because it only verifies, use the CA on each host.
 
@@ -44,7 +44,7 @@ def render_definitions(  # noqa: PLR0913 - the cluster, and all that its definit
     uneditable = {}
     for member in members:
         ca = member.host.texts.get(member.paths.trusted_ca, "") if trusting_hosts else ""
-        trusted = content.trusted or ca.encode() or None
+        trusted = store.trusted or ca.encode() or None
         try:
             definition = render_definition(nr, member, cluster, templates=templates, trusted=trusted, members=members)
         except Uneditable as error:

@@ -50,7 +50,7 @@ _VERSION_LINE = r"(?m)^(?:etcd|etcdutl|etcdctl) [Vv]ersion: (\S+)"
 
 
 def run_test_restore(
-    nr: Nornir, cluster: Cluster, manifest: BackupManifest, tell: Callable[[int], None] = lambda _: None
+    nr: Nornir, cluster: Cluster, manifest: BackupManifest, report_progress: Callable[[int], None] = lambda _: None
 ) -> RestoreTestResult:
     """Restore a backup into a temporary etcd, compare the data with its manifest, and store the result.
 
@@ -61,7 +61,7 @@ def run_test_restore(
         nr: Nornir with the whole inventory.
         cluster: the cluster (`clusters_in`).
         manifest: the backup's manifest (`nornir_etcd.backups.catalogue.read_backup_manifest`).
-        tell: called with the number of bytes of the backup that were read.
+        report_progress: called with the number of bytes of the backup that were read.
 
     Raises:
         BackupDamaged: the restored data is not that of the cluster.
@@ -87,7 +87,13 @@ def run_test_restore(
         raise InventoryError(f"etcd_rehearsal_host: expected a host of the inventory, found {name!r}")
     try:
         result = restore_and_compare(
-            store, manifest, restore, identity=identity, timeout=timeout, on_host=not binaries, tell=tell
+            store,
+            manifest,
+            restore,
+            identity=identity,
+            timeout=timeout,
+            on_host=not binaries,
+            report_progress=report_progress,
         )
     finally:
         nr.close_connections(on_failed=True)
@@ -138,7 +144,7 @@ def restore_and_compare(  # noqa: PLR0913 - backup, programs and progress
     identity: Path | None,
     timeout: float,
     on_host: bool = False,
-    tell: Callable[[int], None] = lambda _: None,
+    report_progress: Callable[[int], None] = lambda _: None,
 ) -> RestoreTestResult:
     """Restore a backup into a temporary etcd, compare revision, keys and hash with its manifest, and count its values.
 
@@ -151,7 +157,7 @@ def restore_and_compare(  # noqa: PLR0913 - backup, programs and progress
         identity: file with the private key, if the backup is encrypted.
         timeout: seconds for each answer of etcd.
         on_host: whether that etcd runs on a host, so that the controller needs no space for its data.
-        tell: called with the number of bytes that were read.
+        report_progress: called with the number of bytes that were read.
 
     Raises:
         BackupDamaged: the backup is damaged, or has other data than its manifest.
@@ -162,7 +168,7 @@ def restore_and_compare(  # noqa: PLR0913 - backup, programs and progress
     database = 0 if on_host else WAL_BYTES + _database_size(manifest)
     try:
         with ScratchDirectory(unpacked + database) as scratch:
-            files = archive.fetch(store, manifest, identity, scratch.folder / "backup", tell)
+            files = archive.fetch(store, manifest, identity, scratch.folder / "backup", report_progress)
             fetched = time.monotonic()
             encryption = _try_count_encryption(files[DATABASE])  # Count first, because the restore deletes the file.
             start += time.monotonic() - fetched  # Exclude the counting, which a real restore does not do.

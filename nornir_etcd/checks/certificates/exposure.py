@@ -43,10 +43,11 @@ def _was_port_tried(facts: ClusterFacts, member: str, port: Port) -> bool:
 def _check_clients(check: Check, member: MemberState) -> Finding:
     """Does the member refuse clients that have neither a certificate nor a password?
 
-    It connects without a certificate, whatever etcd's flags say. If the port requires one, that holds for all its
-    https:// URLs. On every other TCP socket of etcd's process, except those for metrics, it counts one key. A refusal
-    by etcd's authentication is not open. Without SSH, it only knows the member's address and the URLs that it
-    advertises there. This finding stops no command.
+    The check connects without a certificate, whatever etcd's flags say. If the client port demands one, all its
+    https:// URLs count as closed. On every other TCP socket of etcd's process, except those for metrics, the check
+    sends a read request that only counts one key. The socket is open if etcd answers with the count, and closed if etcd
+    demands a login. Without SSH, only the member's address and the URLs that it advertises there are tried. This
+    finding stops no command.
 
     Severity: critical if the address is not loopback, whatever a firewall does; warning on loopback. Also a warning if
     only a password protects the port, and etcd is older than 3.4.42, 3.5.28 or 3.6.9: these releases serve some calls

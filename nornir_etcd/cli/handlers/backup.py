@@ -95,7 +95,7 @@ def load_backup_inventory(config: Path, settings: list[str] | None) -> BackupInv
     return BackupInventory(nr, {cluster.name: cluster for cluster in clusters}, stores)
 
 
-def _cells(manifest: BackupManifest, proof: RestoreTestResult | None) -> tuple[str, ...]:
+def _cells(manifest: BackupManifest, restore_result: RestoreTestResult | None) -> tuple[str, ...]:
 
     return (
         manifest.cluster,
@@ -106,13 +106,13 @@ def _cells(manifest: BackupManifest, proof: RestoreTestResult | None) -> tuple[s
         str(manifest.revision),
         str(manifest.keys),
         "yes" if manifest.recipients else "no",
-        f"{_age_text(proof.at)} ago" if proof else "no",
+        f"{_age_text(restore_result.at)} ago" if restore_result else "no",
         ", ".join(manifest.alarms) or "none",
     )
 
 
 def _json_entry(
-    manifest: BackupManifest, proof: RestoreTestResult | None, breaks: Sequence[LineageBreak]
+    manifest: BackupManifest, restore_result: RestoreTestResult | None, breaks: Sequence[LineageBreak]
 ) -> dict[str, Any]:
     return {
         "cluster": manifest.cluster,
@@ -123,7 +123,7 @@ def _json_entry(
         "revision": manifest.revision,
         "keys": manifest.keys,
         "recipients": list(manifest.recipients),
-        "proven_at": proof.at.isoformat() if proof else None,
+        "proven_at": restore_result.at.isoformat() if restore_result else None,
         "alarms": list(manifest.alarms),
         "does_not_continue": [gap.after for gap in breaks if gap.after < manifest.backup.id],
     }

@@ -17,11 +17,12 @@ from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
 from nornir_etcd.engine.interruption import RunInterrupted
 from nornir_etcd.report.advised_commands import with_config
 from nornir_etcd.report.console import print_report
-from nornir_etcd.report.exit_codes import USAGE, exit_code, status_line
+from nornir_etcd.report.exit_codes import USAGE, status_line
 from nornir_etcd.report.model import Report, Severity
 from nornir_etcd.report.news import is_change
 from nornir_etcd.report.outputs import write_outputs
 from nornir_etcd.report.problems import verdict
+from nornir_etcd.report.summary import exit_code
 from nornir_etcd.report.undelete.attention import attention_counts
 from nornir_etcd.workspace import change_directory
 

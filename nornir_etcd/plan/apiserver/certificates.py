@@ -47,16 +47,16 @@ def client_certificate_request(member: Member) -> LeafRequest:
     return apiserver_request(member.settings.etcd_cert_days, member.settings.etcd_key_type)
 
 
-def plan_apiserver_files(member: MemberState, content: StoreContent, *, new: bool) -> list[Step]:
+def plan_apiserver_files(member: MemberState, store: StoreContent, *, new: bool) -> list[Step]:
     """Return the step that copies the API server's client certificate to a member's host, if anything differs.
 
     Args:
         member: the member on the same host.
-        content: content of the controller's folder.
+        store: the CAs and certificates in the controller's folder.
         new: whether a new certificate is issued first.
     """
     paths = member.paths
-    pair = content.apiservers.get(member.name)
+    pair = store.apiservers.get(member.name)
     by_path = apiserver_file_differences(paths, pair, member.host) if pair is not None else {}
     differences = [f"{path} {text}" for path, text in by_path.items()]
     if new:
@@ -66,7 +66,7 @@ def plan_apiserver_files(member: MemberState, content: StoreContent, *, new: boo
     return [Step(member.name, Action.PLACE_APISERVER_FILES, "; ".join(differences))]
 
 
-def plan_apiserver_rotation(state: ClusterState, content: StoreContent, scope: Collection[str]) -> ApiServers:
+def plan_apiserver_rotation(state: ClusterState, store: StoreContent, scope: Collection[str]) -> ApiServers:
     """Return the steps that make API servers use the currently trusted CAs, if their manifests differ."""
     hosts = []
     restarts = []
@@ -80,15 +80,15 @@ def plan_apiserver_rotation(state: ClusterState, content: StoreContent, scope: C
                 unready += [f"{member.name}: kube-apiserver: {reason}" for reason in reasons]
                 continue
             hosts.append(member.name)
-            if member.name in scope and (difference := _restart_reason(member, apiserver, content)):
+            if member.name in scope and (difference := _restart_reason(member, apiserver, store)):
                 restarts.append((Step(member.name, Action.REPLACE_APISERVER, f"the API server: {difference}"),))
     return ApiServers(tuple(hosts), tuple(restarts), tuple(unready))
 
 
-def _restart_reason(member: MemberState, apiserver: ApiServer, content: StoreContent) -> str:
+def _restart_reason(member: MemberState, apiserver: ApiServer, store: StoreContent) -> str:
     flags = expected_flags(member.paths)
     differing = [f"--{name} will be {path}" for name, path in flags.items() if apiserver.files[name] != path]
-    if apiserver.trusted_ca != hashlib.sha256(content.trusted or b"").hexdigest():
+    if apiserver.trusted_ca != hashlib.sha256(store.trusted or b"").hexdigest():
         differing.append("it must restart to trust the current CAs")
     return "; ".join(differing)
 

@@ -94,13 +94,16 @@ class StaleClient(NamedTuple):
 
 
 def uses_this_cluster(member: Member, apiserver: ApiServer, state: ClusterState) -> bool:
-    """Whether the API server on a member's host uses this etcd, and not another one."""
+    """Whether the API server on a member's host has a member in its --etcd-servers, or names no endpoint at all."""
     ownership = endpoint_owners(state.cluster, (), state.observation.hosts)
     return not apiserver.etcd_servers or bool(group_by_owner(member, apiserver.etcd_servers, ownership).hosts_by_url)
 
 
 def should_use_all_members(member: Member, *, requested: bool = False) -> bool:
-    """Whether the API server on a member's host should use all members, by its setting or as `requested`."""
+    """Whether the API server on a member's host should use all members.
+
+    It should if etcd_apiserver_endpoints is `all`, or if the operator has `requested` it and the setting is not `keep`.
+    """
     setting = member.settings.etcd_apiserver_endpoints
     return setting == "all" or (requested and setting != "keep")
 
@@ -128,8 +131,8 @@ def stale_client(
     loopback_urls = (
         url for url in endpoints.hosts_by_url if (place := parse_endpoint(url)) and is_loopback(place.host)
     )
-    own_url = next(loopback_urls, member.client_url)
-    expected = (own_url, *(url for name, url in client_urls.items() if name != member.name), *endpoints.unknown)
+    local_url = next(loopback_urls, member.client_url)
+    expected = (local_url, *(url for name, url in client_urls.items() if name != member.name), *endpoints.unknown)
     return StaleClient(member.name, endpoints.gone, endpoints.leaving, missing, expected)
 
 
@@ -160,7 +163,7 @@ def stale_clients(state: ClusterState, *, all_members: bool = False) -> tuple[St
 
 
 def hosts_to_update(desired: DesiredState, state: ClusterState) -> frozenset[str]:
-    """Return the hosts on which this run may change the endpoints of an API server."""
+    """Return the selected hosts on which an option or etcd_apiserver_endpoints allows new API server endpoints."""
     options = desired.get(EndpointOptions)
     return frozenset(
         member.name

@@ -38,7 +38,11 @@ class KubeadmConfig(NamedTuple):
 
 
 def plan_apiservers(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
-    """Plan to give each API server all members, one API server at a time."""
+    """Plan to give each API server all members, one API server at a time.
+
+    The plan is refused without a quorum. If an API server must change, it is also refused if any member is unhealthy or
+    the API server's manifest cannot be edited.
+    """
     if state.member_list is None:
         return Plan(refusals=(no_quorum_refusal(state, HEALTHY_FIRST),), final=True)
     hosts = endpoints.hosts_to_update(desired, state)

@@ -97,7 +97,9 @@ def is_used(state: ClusterState, host: str) -> bool:
 def apiservers_failing_without(state: ClusterState, hosts: Collection[str]) -> frozenset[str]:
     """Return the hosts whose API server stops working if the members on `hosts` stop.
 
-    A list with an unknown endpoint is skipped, because that may be a load balancer.
+    An API server fails if one of its endpoint lists has a stopping member and no other healthy member. One such list is
+    enough, even a list of --etcd-servers-overrides. A list with an unknown endpoint is skipped, because that may be a
+    load balancer.
     """
     stopping = set(hosts)
     failing = set()
@@ -115,7 +117,10 @@ def _only_member(endpoints: EndpointsByOwner) -> str:
 
 
 def single_member_apiservers(state: ClusterState) -> dict[str, str]:
-    """Return, by host, the member of each API server that has only one in --etcd-servers and may get more."""
+    """Return, by host, the member of each API server that has only one in --etcd-servers.
+
+    Hosts with etcd_apiserver_endpoints: keep are skipped, and so are clusters of one member.
+    """
     return {host: name for host, lists in _extendable_lists(state).items() if (name := _only_member(lists[0]))}
 
 
@@ -162,19 +167,22 @@ def downtime_sentence(state: ClusterState, sole_members: Mapping[str, str]) -> s
         state: the cluster's state.
         sole_members: the only member of each API server, by the API server's host.
     """
-    is_own = all(host == name for host, name in sole_members.items())
+    is_local = all(host == name for host, name in sole_members.items())
     if len(sole_members) == 1:
         ((host, name),) = sole_members.items()
-        sentence = f"the API server on {host} stops when {'its own member' if is_own else name} does"
+        sentence = f"the API server on {host} stops when {'its own member' if is_local else name} does"
     else:
         sentence = (
-            f"the API servers on {', '.join(sole_members)} stop when their {'own' if is_own else 'only'} member does"
+            f"the API servers on {', '.join(sole_members)} stop when their {'own' if is_local else 'only'} member does"
         )
     return sentence + downtime_clause(state, sole_members)
 
 
 def downtime_clause(state: ClusterState, sole_members: Mapping[str, str]) -> str:
-    """Return a clause that says how long API servers stop with their only member; empty if no kubelet waits."""
+    """Return a clause that says how long API servers stop with their only member.
+
+    It is empty unless such a member is a static Pod on its API server's host, because only then does a kubelet wait.
+    """
     kubelet_waits = any(
         host == name and state.member(name).deploy_mode.is_run_by_kubelet for host, name in sole_members.items()
     )

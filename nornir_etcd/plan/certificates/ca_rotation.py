@@ -59,7 +59,7 @@ class RotationOptions(NamedTuple):
     force: bool = False
 
 
-def rotation_refusals(desired: DesiredState, state: ClusterState, content: StoreContent) -> Iterator[Refusal]:
+def rotation_refusals(desired: DesiredState, state: ClusterState, store: StoreContent) -> Iterator[Refusal]:
     """Yield why the CA of a cluster cannot be rotated now, one line each."""
     settings = state.members[0].settings
     if not state.cluster.managed:
@@ -69,7 +69,7 @@ def rotation_refusals(desired: DesiredState, state: ClusterState, content: Store
     if settings.etcd_ca == "cluster":
         why = "etcd shares its CA with Kubernetes (etcd_ca is 'cluster'), and that CA is not replaced"
         yield Refusal("rotation.shared_ca", state.name, why, remedy="set etcd_ca to dedicated to give etcd its own CA")
-    if content.ca.certificate is None or state.phase != "live":
+    if store.ca.certificate is None or state.phase != "live":
         yield no_quorum_refusal(state, HEALTHY_FIRST)
         return
     for member in state.members:
@@ -106,20 +106,20 @@ def incomplete_phase_refusals(state: ClusterState) -> list[Refusal]:
     ]
 
 
-def next_phase(desired: DesiredState, state: ClusterState, content: StoreContent, clients: ApiServers) -> Plan:
+def next_phase(desired: DesiredState, state: ClusterState, store: StoreContent, clients: ApiServers) -> Plan:
     """Return the step that begins the next phase, or a note if there is none or clients are not ready for it.
 
     Args:
         desired: the expected state, and what the operator has confirmed.
         state: a state in which the current phase is complete.
-        content: content of the controller's folder.
+        store: the CAs and certificates in the controller's folder.
         clients: the API servers on the hosts; they must have everything for the current phase.
     """
     if refusals := incomplete_phase_refusals(state):
         return Plan(refusals=tuple(refusals))
-    if wait_reason := _wait_reason(desired, content, clients):
+    if wait_reason := _wait_reason(desired, store, clients):
         return Plan(notes=(*clients.unready, wait_reason))
-    signer = _signing_ca(content).subject
+    signer = _signing_ca(store).subject
     action, reason, next_steps_note = {
         "settled": (
             Action.ADD_CA,
@@ -133,25 +133,25 @@ def next_phase(desired: DesiredState, state: ClusterState, content: StoreContent
         ),
         "new-leaves": (
             Action.RETIRE_CA,
-            f"phase 3 of 3: only '{signer}' is trusted; the files of the former CA ({content.trust.trusted[0]}) stay",
+            f"phase 3 of 3: only '{signer}' is trusted; the files of the former CA ({store.trust.trusted[0]}) stay",
             "next, every host gets only the new CA and the members restart in turn",
         ),
-    }[content.trust.phase]
+    }[store.trust.phase]
     return Plan(waves=((Step("", action, reason),),), notes=(next_steps_note,), again=True)
 
 
-def _wait_reason(desired: DesiredState, content: StoreContent, clients: ApiServers) -> str:
+def _wait_reason(desired: DesiredState, store: StoreContent, clients: ApiServers) -> str:
     """Return why the next phase cannot begin yet; empty if it can.
 
     If API servers run on the hosts and all of them can be updated, they are taken to be etcd's only clients. Otherwise,
     the operator must confirm that the clients are ready.
     """
-    phase = content.trust.phase
+    phase = store.trust.phase
     rotation = desired.get(RotationOptions)
-    signer = _signing_ca(content)
+    signer = _signing_ca(store)
     if phase == "settled":
         age = (desired.now - signer.not_before).total_seconds() / 3600
-        if content.trust.signer == CLUSTER or rotation.force or age >= MIN_CA_AGE_HOURS:
+        if store.trust.signer == CLUSTER or rotation.force or age >= MIN_CA_AGE_HOURS:
             return ""
         remedy = f"to replace a CA that is younger than {MIN_CA_AGE_HOURS} hours, pass {argument('force', '=True')}"
         return f"nothing to rotate: the only CA, '{signer.subject}', was made {age:.1f} hours ago; {remedy}"
@@ -159,7 +159,7 @@ def _wait_reason(desired: DesiredState, content: StoreContent, clients: ApiServe
         return ""
     again = "then run the same command again with"
     if phase == "trust-both" and not rotation.clients_trust_new:
-        pause = f"paused: make every client of etcd trust {content.directory / 'trusted.pem'}"
+        pause = f"paused: make every client of etcd trust {store.directory / 'trusted.pem'}"
         return f"{pause}, {again} {argument('clients_trust_new', '=True')}, to serve new certificates"
     if phase == "new-leaves" and not rotation.clients_use_new:
         pause = f"paused: give every client of etcd a certificate signed by '{signer.subject}'"
@@ -167,6 +167,6 @@ def _wait_reason(desired: DesiredState, content: StoreContent, clients: ApiServe
     return ""
 
 
-def _signing_ca(content: StoreContent) -> CertificateInfo:
-    assert content.ca.certificate is not None  # noqa: S101 - `rotation_refusals` has checked that
-    return describe(content.ca.certificate)
+def _signing_ca(store: StoreContent) -> CertificateInfo:
+    assert store.ca.certificate is not None  # noqa: S101 - `rotation_refusals` has checked that
+    return describe(store.ca.certificate)

@@ -179,7 +179,7 @@ def existing_certificates(state: ClusterState, store: StoreContent) -> list[Exis
 
     Args:
         state: state of the cluster and its hosts.
-        store: content of the controller's folder.
+        store: the CAs and certificates in the controller's folder.
     """
     copies: defaultdict[str, list[CertificateCopy]] = defaultdict(list)
     unused = leftover_certificates(state)

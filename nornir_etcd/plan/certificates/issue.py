@@ -79,7 +79,7 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
     Args:
         desired: the expected state, the hosts that may change, and the certificates to renew early.
         state: state of the cluster and its hosts.
-        store: content of the controller's folder.
+        store: the CAs and certificates in the controller's folder.
         bootstrap: hosts whose data directory is prepared together with their files.
         moving: hosts whose member is about to get a new address in the live list.
         required: whether the plan has no other purpose. Otherwise, it continues without certificates of another tool

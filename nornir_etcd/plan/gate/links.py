@@ -71,12 +71,14 @@ def _broken_link(first: _Voter, second: _Voter, question: Question) -> Objection
         return blocked
     directions = ((first, second), (second, first))
     # A follower's linearizable read has gone through the leader.
-    is_proven = any(source.id == question.leader_id and is_healthy(target.endpoint) for source, target in directions)
+    is_known_to_work = any(
+        source.id == question.leader_id and is_healthy(target.endpoint) for source, target in directions
+    )
     reports = [target.id in source.connected for source, target in directions if source.connected is not None]
-    if len(reports) == len(directions) and not any(reports) and not is_proven:
+    if len(reports) == len(directions) and not any(reports) and not is_known_to_work:
         # Both voters must report the break: after one failed request, a member may call a working peer inactive.
         return Objection(f"{first.name} and {second.name} are not connected", SEE_THE_LOGS)
-    if is_proven or first.member is None or second.member is None:  # Hosts outside the inventory are not probed.
+    if is_known_to_work or first.member is None or second.member is None:  # Hosts outside the inventory are not probed.
         return None
     is_open = reaches(first.member, second.member) or reaches(second.member, first.member)
     # The metrics are enough for a step, because its result is verified. Nothing verifies the stop of a machine.

@@ -100,8 +100,8 @@ def corruption(question: Question) -> Objection | None:
 
 def unfinished_join(question: Question) -> Objection | None:
     """Return an objection if another member is joining: it may become a voter or need its peers at any moment."""
-    own_id = question.entry.id if question.entry else 0
-    peers = [info for info in question.state.listed if info.id != own_id]
+    member_id = question.entry.id if question.entry else 0
+    peers = [info for info in question.state.listed if info.id != member_id]
     joining = [info for info in peers if not info.started or is_joining(info)]
     if not joining:
         return None

@@ -51,7 +51,7 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
     Args:
         desired: the expected state.
         state: the state from an observation that includes unlisted members.
-        store: content of the controller's folder.
+        store: the CAs and certificates in the controller's folder.
     """
     if state.member_list is None:
         return _plan_at_new_addresses(desired, state, store)

@@ -203,7 +203,11 @@ def last_deletion(deletions: Iterable[DeletedObject]) -> datetime | None:
 
 
 def needs_older_source(target: ObjectId, accident: dict[ObjectId, DeletedObject], reach: datetime | None) -> bool:
-    """Whether an older backup must be searched for a target, if the sources so far reach back to the time `reach`."""
+    """Whether an older backup must be searched for a target, if the sources so far reach back to the time `reach`.
+
+    It must if no deletion with a time was found, if a state is provisional, or if the sources do not yet cover
+    `LOOK_BACK` before the last deletion. The lifetime of the deleted target counts as covered.
+    """
     last = last_deletion(accident.values())
     if (
         last is None

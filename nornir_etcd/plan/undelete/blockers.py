@@ -14,10 +14,9 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.commands import quote_word
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, metadata
 from nornir_etcd.plan.undelete.commands import undelete_command
-from nornir_etcd.plan.undelete.item import VOLUMES, WEBHOOKS
+from nornir_etcd.plan.undelete.item import API_SERVICES, VOLUMES, WEBHOOKS
 from nornir_etcd.plan.undelete.webhook_rules import matches_request
 
-API_SERVICES = "apiservices.apiregistration.k8s.io"
 OVERDUE_SECONDS = 300
 """A deletion that takes longer than this counts as stuck. The namespace controller retries at least once a minute."""
 _MAX_NAMES = 3
@@ -74,7 +73,10 @@ class TerminatingNamespace:
         return name.namespace == self.name and not (has_pods and name in self.objects)
 
     def is_overdue(self, body: Body) -> bool:
-        """Whether an object should be gone by now. A Pod's deletionTimestamp already includes its grace period."""
+        """Whether an object's deletionTimestamp, or else its namespace's, is more than `OVERDUE_SECONDS` ago.
+
+        A Pod's deletionTimestamp already includes its grace period.
+        """
         due = metadata(body).get("deletionTimestamp") or metadata(self.body)["deletionTimestamp"]
         return (self.now - datetime.fromisoformat(due.replace("Z", "+00:00"))).total_seconds() > OVERDUE_SECONDS
 

@@ -30,7 +30,11 @@ class ChosenObjects:
 
 
 def plan_undelete(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
-    """Return the plan: one step creates all objects, or writes them to files."""
+    """Return the plan: one step creates all objects that can be restored, or writes them to files.
+
+    The plan is refused if objects are refused or unreadable and no other is left to restore. Unless it writes files, it
+    is also refused while a namespace of the objects is still being deleted.
+    """
     choice = desired.get(ChosenObjects)
     folder = desired.get(UndeleteRequest).folder
     planned = [item for item in choice.items if item.state == "planned"]

@@ -86,7 +86,7 @@ def _secrets(body: Body) -> set[str]:
         if body.get("kind") == "Secret" and path[:1] in {("data",), ("stringData",)}:
             texts.update(_spellings(text))
         elif not _is_public(path, body) and not re.fullmatch(_ORDINARY, text):
-            texts.update(deploy_mode for deploy_mode in _spellings(text) if deploy_mode not in names)
+            texts.update(spelling for spelling in _spellings(text) if spelling not in names)
     return texts - {""}
 
 
@@ -113,12 +113,10 @@ def _spellings(text: str) -> Iterator[str]:
         content = b64decode(text, validate=True)
         plain.add(f"[{' '.join(map(str, content))}]" if content else "")  # Go prints bytes like this.
         plain.update([content.decode(), *_fragments(content.decode())])
-    for deploy_mode in plain:
-        escaped = json.dumps(deploy_mode, ensure_ascii=False)[1:-1]
+    for spelling in plain:
+        escaped = json.dumps(spelling, ensure_ascii=False)[1:-1]
         by_go = re.sub("[<>&]", lambda match: f"\\u{ord(match[0]):04x}", escaped)
-        yield from (
-            " ".join(written.split()) for written in (deploy_mode, escaped, by_go, json.dumps(deploy_mode)[1:-1])
-        )
+        yield from (" ".join(written.split()) for written in (spelling, escaped, by_go, json.dumps(spelling)[1:-1]))
 
 
 def _fragments(text: str) -> list[str]:

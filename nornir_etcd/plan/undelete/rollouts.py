@@ -27,7 +27,12 @@ _DEFERRED_FIELDS = ("replicas", "template", "updateStrategy")
 
 
 def pending_rollout(body: Body) -> Body:
-    """Return the spec, status and revision numbers in the `PENDING_ROLLOUT` annotation; empty if there are none."""
+    """Return the work that `undelete` still has to do on a workload after creating it; empty if there is none.
+
+    A StatefulSet that was deleted during a rollout is created with a temporary spec. Its real spec, its status and the
+    numbers of its ControllerRevisions wait in the `PENDING_ROLLOUT` annotation until `continue_rollout` sets them. For
+    other workloads, only status.collisionCount can be pending. A malformed annotation counts as none.
+    """
     try:
         pending = json.loads(field_at(body, "metadata", "annotations", PENDING_ROLLOUT) or "{}")
     except ValueError:

@@ -83,7 +83,10 @@ def _release_command(volume: ObjectId) -> str:
 
 
 def _binding_obstacle(claim: ObjectId, name: ObjectId, volume: Body) -> tuple[str, str] | None:
-    """Return why a claim cannot have its previous volume, and the remedy."""
+    """Return why a claim cannot have its previous volume, and the remedy; None if it can.
+
+    It cannot if the volume is gone, belongs to another claim, or is being deleted.
+    """
     subject = f"its volume {name.name}"
     if not volume:
         return f"{subject} is gone", _FROM_BACKUP

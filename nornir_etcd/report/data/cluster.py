@@ -11,6 +11,7 @@ from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
+from nornir_etcd.report.exit_codes import CRITICAL_FINDINGS, FAILED_OR_REFUSED, NOT_CHECKED
 from nornir_etcd.report.part import Part, Time
 from nornir_etcd.report.refusal import RefusalReport
 from nornir_etcd.report.usage.model import UsageReport
@@ -138,10 +139,10 @@ class ClusterData(Part):
     def exit_code(self) -> int:
         """The exit code of a report with only this cluster."""
         if self.stopped:
-            return 3
+            return FAILED_OR_REFUSED
         if self.count(Severity.CRITICAL):
-            return 1
-        return 4 if self.count(Severity.UNKNOWN) else 0
+            return CRITICAL_FINDINGS
+        return NOT_CHECKED if self.count(Severity.UNKNOWN) else 0
 
     @property
     def owned(self) -> list[tuple[str, CertificateReport]]:

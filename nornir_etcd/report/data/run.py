@@ -9,6 +9,7 @@ from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import MemberReport
 from nornir_etcd.report.data.step import StepReport
+from nornir_etcd.report.exit_codes import CRITICAL_FINDINGS, FAILED_OR_REFUSED, NOT_CHECKED
 from nornir_etcd.report.part import Part, Time
 
 SCHEMA_VERSION: Literal["1"] = "1"
@@ -68,4 +69,4 @@ class ReportData(Part):
         over unknown ones, because operators must act in this order.
         """
         codes = {cluster.exit_code for cluster in self.clusters}
-        return next((code for code in (3, 1, 4) if code in codes), 0)
+        return next((code for code in (FAILED_OR_REFUSED, CRITICAL_FINDINGS, NOT_CHECKED) if code in codes), 0)

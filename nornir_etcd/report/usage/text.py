@@ -49,12 +49,12 @@ def usage_sentence(usage: UsageReport) -> str:
     present = ", ".join(named) or "no keys"
     parts = [present]
     if total.former_size * 100 > total.total_size:
-        former = f"former revisions take {'about ' if usage.live else ''}{size(total.former_size)}"
+        previous = f"former revisions take {'about ' if usage.live else ''}{size(total.former_size)}"
         most_revised = max(usage.resources, key=lambda resource: resource.former_size)
         if most_revised.busiest and most_revised.former_size * 2 > total.former_size:
             is_one_key = most_revised.busiest.former_size * 2 > total.former_size
-            former += f", mostly of {most_revised.busiest.key if is_one_key else most_revised.name}"
-        parts = [present, former] if total.former_size <= total.size else [former, present]
+            previous += f", mostly of {most_revised.busiest.key if is_one_key else most_revised.name}"
+        parts = [present, previous] if total.former_size <= total.size else [previous, present]
     if (unseen := (usage.db_size_in_use or 0) - total.total_size) > max(LARGE_BYTES, total.total_size):
         parts.append(f"about {size(unseen)} more is in use, by deleted keys or partly filled pages")
     if (usage.lease_count or 0) >= MANY_LEASES:

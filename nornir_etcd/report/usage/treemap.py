@@ -36,14 +36,14 @@ class Tile(NamedTuple):
         look: the tile's CSS classes.
         title: the full description, for a tooltip.
         lines: the lines of text that fit into the tile.
-        former: the fraction of the tile that previous revisions take, from 0 to 1.
+        previous_fraction: the fraction of the tile that previous revisions take, from 0 to 1.
     """
 
     box: Box
     look: str
     title: str
     lines: list[str]
-    former: float
+    previous_fraction: float
 
 
 def squarify(sizes: Sequence[int], box: Box) -> list[Box]:
@@ -102,7 +102,7 @@ def treemap(usage: UsageReport) -> Iterator[Tile]:
         figures = f"{_size_text(resource, usage)} · {percent(resource.total_size, usage.total.total_size)}"
         headings = (f"{resource.name} · {figures}", f"{resource.name} · {_size_text(resource, usage)}")
         heading = next((text for text in headings if _fit_lines([text], box) == [text]), resource.name)
-        yield tile._replace(lines=_fit_lines([heading], box), former=0)
+        yield tile._replace(lines=_fit_lines([heading], box), previous_fraction=0)
         inside = Box(
             box.x + GAP_PIXELS,
             box.y + HEADING_PIXELS,

@@ -69,12 +69,14 @@ def _live_usage(situation: Situation) -> UsageReport:
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
     timeout = member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR
     status = member_status(client, timeout=timeout)
-    tell = progress_callback(situation.announce, member.name, status.db_size_in_use, situation.run.interrupted)
+    report_progress = progress_callback(
+        situation.announce, member.name, status.db_size_in_use, situation.run.interrupted
+    )
     # The members' memory is measured first, because reading the keys increases it.
     members = _member_usages(situation)
     leases = read_or_unknown(lambda: count_leases(client, timeout=member.settings.etcd_timeout))
     lease_count, is_estimated = (None, False) if isinstance(leases, Unknown) else leases
-    scan = KeyScan(client, timeout=timeout, tell=tell)
+    scan = KeyScan(client, timeout=timeout, report_progress=report_progress)
     compact_revision = scan.compact_revision
     usage = UsageTally(scan, scan.prefixes).report(
         source=f"member {member.name}",

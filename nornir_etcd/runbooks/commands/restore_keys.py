@@ -46,14 +46,14 @@ def _read_encryption_counts(situation: Situation, restoration: Restoration) -> t
             return count_encryption(snapshot, begin(snapshot.size))
     store = backup_store(settings)
     with suppress(BackupError):
-        proof = read_test_restore_result(store, manifest.backup)
-        if proof is not None and proof.encryption is not None:
-            return proof.encryption
+        restore_result = read_test_restore_result(store, manifest.backup)
+        if restore_result is not None and restore_result.encryption is not None:
+            return restore_result.encryption
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     identities = partial(identities_in, identity, manifest.recipients)
-    tell = begin(manifest.archive.size if manifest.archive else 0)
+    report_progress = begin(manifest.archive.size if manifest.archive else 0)
     with (
         store.reading(manifest.backup.archive(encrypted=bool(manifest.recipients))) as archive,
-        unpack_snapshot(archive, restoration.name, identities, tell) as snapshot,
+        unpack_snapshot(archive, restoration.name, identities, report_progress) as snapshot,
     ):
         return count_encryption(snapshot, begin(snapshot.size))

@@ -122,7 +122,9 @@ def release_hold(
     who = _holder(owner).who
     name = ",".join(host_names(host, "host"))
     with _observe_machine(nr, name, ssh=ssh, overrides=overrides) as machine:
-        outcomes = [_release(_HoldLock(tenant), who) for tenant in machine.tenants if not _is_absent(tenant, machine)]
+        outcomes = [
+            _release(_HoldLock(colocated), who) for colocated in machine.tenants if not _is_absent(colocated, machine)
+        ]
     code, text = max(outcomes, key=lambda outcome: (outcome[0], outcome[1] != NO_HOLD))
     return StopAnswer(code, escape_controls(f"{_display_name(machine, name)}: {text}"))
 
@@ -149,10 +151,10 @@ def _display_name(machine: ObservedMachine, name: str) -> str:
 class _HoldLock:
     """The lock key in one of the etcd clusters that have a member on the machine."""
 
-    def __init__(self, tenant: ColocatedCluster) -> None:
-        self.state = tenant.state
-        self.member = _member_name(tenant.members[0], tenant.hosts[0])
-        self._connections = member_connections(tenant.nr, self.state.cluster, self.state.healthy)
+    def __init__(self, colocated: ColocatedCluster) -> None:
+        self.state = colocated.state
+        self.member = _member_name(colocated.members[0], colocated.hosts[0])
+        self._connections = member_connections(colocated.nr, self.state.cluster, self.state.healthy)
         self._timeout = lock_timeout(self.state.cluster)
 
     def read(self) -> tuple[Holder | str | None, int]:
@@ -175,7 +177,7 @@ class _HoldLock:
 
 def _locks(machine: ObservedMachine) -> list[_HoldLock]:
     """Return the locks of the clusters that have a quorum, in a fixed order, so that one of two rivals gets all."""
-    locks = [_HoldLock(tenant) for tenant in machine.tenants if tenant.state.member_list is not None]
+    locks = [_HoldLock(colocated) for colocated in machine.tenants if colocated.state.member_list is not None]
     return sorted(locks, key=lambda lock: lock.state.cluster_id)
 
 
@@ -215,9 +217,9 @@ def _take_hold(machine: ObservedMachine, holder: Holder, *, accept_unknown: bool
     return judgement._replace(reason=f"{judgement.reason}; held by {shown}")
 
 
-def _is_absent(tenant: ColocatedCluster, machine: ObservedMachine) -> bool:
+def _is_absent(colocated: ColocatedCluster, machine: ObservedMachine) -> bool:
     """Whether a cluster is completely down while another cluster on the machine runs. Such a cluster has no hold."""
-    is_down = all(member.is_surely_down for member in tenant.state.members)
+    is_down = all(member.is_surely_down for member in colocated.state.members)
     return is_down and any(other.state.member_list is not None for other in machine.tenants)
 
 

@@ -91,7 +91,10 @@ def _add_report(session: RunbookSession, command: Command, report: ClusterReport
 
 
 def run_whole(session: RunbookSession, function: Callable[..., Report], arguments: Mapping[str, Any]) -> ClusterReport:
-    """Run a command from start to end, add its report to the session, and return that report."""
+    """Run a command from start to end, add its report to the session, and return that report.
+
+    A dry run that has already listed a change skips a command that only checks, which would not see that change.
+    """
     session.end_if_failed(reading_continues=True)
     command, cluster, run = _bind_command(session, function, arguments)
     if command.changes_hosts and not command.implies.get("dry_run"):
@@ -131,11 +134,15 @@ class PlannedCommand:
 
     @property
     def steps(self) -> list[StepReport]:
-        """The steps of the first plan."""
+        """The steps of the plan that was made before locking. The command plans again under the locks."""
         return [step_report(step) for step in self._prepared.plan.steps]
 
     def turns(self) -> Generator[MemberTurn, None, None]:
-        """Carry out the plan, and yield the turn of each member that it disturbs."""
+        """Carry out the plan, and yield each member's turn before the steps that disturb that member.
+
+        Those steps run when the caller calls `apply_turn`, or else when it asks for the next turn. If the caller leaves
+        the loop before that, they do not run.
+        """
         session = self._session
         session.before_change(self._change.command.name)
         if self._waves is not None:

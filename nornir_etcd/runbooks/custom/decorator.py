@@ -99,20 +99,26 @@ def runbook(
 
 def _make_runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> Runbook:
     common = _parameters(options_of or (_reading_signature if reads_only else _changing_signature))
-    own = _own_parameters(steps, taken=common.keys() | _parameters(_changing_signature).keys())
+    user_parameters = _user_parameters(steps, taken=common.keys() | _parameters(_changing_signature).keys())
     reads_only = reads_only or "dry_run" not in common
     if not reads_only:  # The gate checks every user's task, even a task between the steps of a command.
         common.setdefault("accept_unknown", _parameters(_changing_signature)["accept_unknown"])
-    parameters = Signature([*common.values(), *own.values()], return_annotation="Report")
+    parameters = Signature([*common.values(), *user_parameters.values()], return_annotation="Report")
 
     def run(nr: "Nornir", **arguments: Any) -> "Report":
         from nornir_etcd.runbooks.custom.sequence import run_runbook  # noqa: PLC0415 - loads Nornir
 
         parameters.bind(nr, **arguments)  # This raises TypeError for wrong arguments, like any call.
-        shared = {name: value for name, value in arguments.items() if name not in own}
-        own_values = {name: value for name, value in arguments.items() if name in own}
+        shared = {name: value for name, value in arguments.items() if name not in user_parameters}
+        user_arguments = {name: value for name, value in arguments.items() if name in user_parameters}
         return run_runbook(
-            result, steps.__name__, nr, own=own_values, shared=shared, reads_only=reads_only, options_of=options_of
+            result,
+            steps.__name__,
+            nr,
+            user_arguments=user_arguments,
+            shared=shared,
+            reads_only=reads_only,
+            options_of=options_of,
         )
 
     # Pickle needs these attributes to find the runbook by its name in another process.
@@ -121,9 +127,9 @@ def _make_runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None)
     run.__signature__ = parameters  # type: ignore[attr-defined]  # help() and the command line read it
     run.__annotations__ = {name: parameter.annotation for name, parameter in parameters.parameters.items()}
     run.steps = steps  # type: ignore[attr-defined]  # for `run_steps`
-    run.own_arguments = tuple(own)  # type: ignore[attr-defined]  # for the command line
+    run.user_parameters = tuple(user_parameters)  # type: ignore[attr-defined]  # for the command line
     run.is_job = options_of is None  # type: ignore[attr-defined]  # for the command line
-    result: Runbook = with_arguments(run, own.keys())
+    result: Runbook = with_arguments(run, user_parameters.keys())
     return result
 
 
@@ -136,7 +142,7 @@ def _parameters(function: Callable[..., object]) -> dict[str, Parameter]:
     }
 
 
-def _own_parameters(steps: Steps, taken: set[str]) -> dict[str, Parameter]:
+def _user_parameters(steps: Steps, taken: set[str]) -> dict[str, Parameter]:
     """Return the parameters of a user's function after the first, each as an option."""
     name = getattr(steps, "__name__", "")
     if not name or isgeneratorfunction(steps) or iscoroutinefunction(steps) or isasyncgenfunction(steps):
@@ -144,15 +150,17 @@ def _own_parameters(steps: Steps, taken: set[str]) -> dict[str, Parameter]:
     parameters = list(_signature(steps).parameters.values())
     if not parameters or parameters[0].kind not in {Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD}:
         raise InventoryError(f"@runbook {name}: expected a first parameter for the Run, as in `def {name}(run)`")
-    own = {}
+    user_parameters = {}
     for parameter in parameters[1:]:
         if parameter.kind not in {Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY}:
             raise InventoryError(f"@runbook {name}: expected parameters with names, found {parameter}")
         if parameter.name in taken:
             remedy = "rename it; `run.dry_run` and `run.hosts` show what was passed"
             raise InventoryError(f"@runbook {name}: every runbook has the argument {parameter.name}; {remedy}")
-        own[parameter.name] = parameter.replace(kind=Parameter.KEYWORD_ONLY, annotation=_as_option(steps, parameter))
-    return own
+        user_parameters[parameter.name] = parameter.replace(
+            kind=Parameter.KEYWORD_ONLY, annotation=_as_option(steps, parameter)
+        )
+    return user_parameters
 
 
 def _signature(steps: Steps) -> Signature:

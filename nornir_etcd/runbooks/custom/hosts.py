@@ -24,7 +24,11 @@ from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 from nornir_etcd.runbooks.custom.turns import MemberTurn, gate_refusal, observe_machine, outages_elsewhere
 
 _GUARDS = Planner(lambda *_: Plan(), refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER))
-"""A planner without steps. It only applies the guards that all commands share."""
+"""A planner without steps, which only decides whether a user's tasks may change the cluster's hosts.
+
+Its guards refuse a host whose etcd is not the inventory's member, a cluster without an inventory, differing member
+lists, and an interrupted restore or recovery. Each built-in command has its own list of guards.
+"""
 
 
 def read_members(session: RunbookSession) -> Situation:
@@ -73,7 +77,12 @@ def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> G
 
 
 def _observe_and_guard(session: RunbookSession) -> Situation:
-    """Observe the cluster and return the situation. End the runbook if one of the common guards refuses."""
+    """Observe the cluster and return the situation, or end the runbook if `_GUARDS` refuses the cluster.
+
+    That happens if a selected host cannot be read, a host's etcd is not the inventory's member, the cluster has no
+    inventory, its members report different member lists, or a restore or recovery was interrupted. The quorum is not
+    checked here: the gate does that before each turn.
+    """
     situation = read_members(session)
     if refusals := plan(_GUARDS, situation.desired, situation.observation, situation.content).refusals:
         raise session.refuse(*refusals)

@@ -39,13 +39,13 @@ class RunbookCall(NamedTuple):
 
     Attributes:
         runbook: the function that `@runbook` has returned.
-        own: the arguments of the user's function.
+        user_arguments: the arguments of the user's function.
         shared: the arguments that commands within the runbook inherit.
         reads_only: whether the runbook has promised to change nothing.
     """
 
     runbook: Callable[..., object]
-    own: Mapping[str, Any]
+    user_arguments: Mapping[str, Any]
     shared: Mapping[str, Any]
     reads_only: bool
 
@@ -55,7 +55,7 @@ def run_runbook(
     runbook_name: str,
     nr: Nornir,
     *,
-    own: Mapping[str, Any],
+    user_arguments: Mapping[str, Any],
     shared: Mapping[str, Any],
     reads_only: bool,
     options_of: Callable[..., Report] | None,
@@ -66,12 +66,12 @@ def run_runbook(
         runbook: the function that `@runbook` has returned.
         runbook_name: the name for reports, events and locks.
         nr: Nornir with the inventory.
-        own: the arguments that the user's function declares.
+        user_arguments: the arguments that the user's function declares.
         shared: all other arguments, such as `hosts`.
         reads_only: whether the runbook has promised to change nothing.
         options_of: the command whose arguments the runbook takes, if any.
     """
-    call = RunbookCall(runbook, own, inherited_arguments(shared), reads_only)
+    call = RunbookCall(runbook, user_arguments, inherited_arguments(shared), reads_only)
     command_arguments = {name: value for name, value in shared.items() if name != "accept_unknown"}
     command = Command(
         runbook_name,
@@ -107,7 +107,7 @@ def _call_function(call: RunbookCall, session: RunbookSession) -> str:
     """Call the user's function. Return its error as one line, or an empty string if it has raised none."""
     steps = call.runbook.steps  # type: ignore[attr-defined]  # as `@runbook` has set it
     try:
-        steps(Run(session), **call.own)
+        steps(Run(session), **call.user_arguments)
     except RunbookEnded:
         return ""
     except (Exception, SystemExit) as error:  # A user's code may raise anything.

@@ -87,7 +87,7 @@ class RunbookSession:
 
     @property
     def may_continue(self) -> bool:
-        """Whether another step may start."""
+        """Whether another step may start: nothing has failed or was refused, and nobody has stopped the run."""
         return not (self.has_failed or self.is_stopped or self.run.interrupted())
 
     def end_if_failed(self, *, reading_continues: bool = False) -> None:
@@ -101,7 +101,10 @@ class RunbookSession:
             raise RunbookEnded
 
     def before_change(self, what: str) -> None:
-        """Raise an error unless the runbook may now begin `what`, an operation that takes the cluster's locks."""
+        """Raise an error unless the runbook may now begin `what`, an operation that takes the cluster's locks.
+
+        It may not after a failure or a stop, if it is declared `reads_only`, or during a member's turn.
+        """
         self.end_if_failed()
         if self.reads_only:
             raise InventoryError(f"{what} may change hosts, and the runbook only reads; remove reads_only=True")

@@ -56,7 +56,10 @@ def observe_machine(session: RunbookSession, host: str) -> Iterator[ObservedMach
 
 
 def gate_refusal(session: RunbookSession, machine: ObservedMachine, *, has_begun: bool = False) -> Refusal | None:
-    """Return the refusal if a user's task must not disturb the machine now, or else None."""
+    """Return the refusal if a user's task must not disturb the machine now, or else None.
+
+    The gate must allow the whole machine to stop, and `outage_refusal` must accept the outages on other hosts.
+    """
     refusal = machine_refusal(
         machine.question(),
         accept_downtime=session.run.options.accept_downtime,
@@ -68,7 +71,7 @@ def gate_refusal(session: RunbookSession, machine: ObservedMachine, *, has_begun
 
 def outages_elsewhere(machine: ObservedMachine) -> list[Outage]:
     """Return the outages on other hosts of services that still work on this machine."""
-    return list(outages([(tenant.state, tenant.hosts) for tenant in machine.tenants]))
+    return list(outages([(colocated.state, colocated.hosts) for colocated in machine.tenants]))
 
 
 def _outage_refusal(session: RunbookSession, down: list[Outage]) -> Refusal | None:
@@ -104,7 +107,7 @@ class MemberTurn:
         self.session.turn_of = self.host
 
     def run(self, call: TaskCall) -> MultiResult:
-        """Run a task that may disturb the member."""
+        """Run a task that may disturb the member. Pass the gate first, unless its permission is still in `allowed`."""
         self.session.end_if_failed()
         if self.allowed is None:
             self.pass_gate()
@@ -140,8 +143,8 @@ class MemberTurn:
         if refusal:
             raise self.session.refuse(refusal)
         self._require_locks()
-        for tenant in machine.tenants:
-            self._hand_over(tenant)
+        for colocated in machine.tenants:
+            self._hand_over(colocated)
         session.first_state = session.first_state or machine.tenants[0].state
         self.allowed = self.allowed or machine
         session.end_if_failed()
@@ -163,8 +166,8 @@ class MemberTurn:
 
         def problem() -> str:
             with observe_machine(session, self.host) as machine:
-                earlier = [tenant.state for tenant in before.tenants]
-                return why_not_serving(earlier, [(tenant.state, tenant.hosts) for tenant in machine.tenants])
+                earlier = [colocated.state for colocated in before.tenants]
+                return why_not_serving(earlier, [(colocated.state, colocated.hosts) for colocated in machine.tenants])
 
         missing = poll_until_ok(problem, seconds, _POLL_SECONDS)
         error = missing and f"{self.host}: not back in service after {seconds} s: {missing}"
@@ -192,31 +195,31 @@ class MemberTurn:
             raise self.session.refuse(refusal)
 
     def _lock_and_observe(self) -> ObservedMachine:
-        """Lock the other clusters on the machine, and return an observation that was made under these locks."""
+        """Lock the machine's other clusters that have a quorum, and return an observation made under these locks."""
         machine = self._resources.enter_context(observe_machine(self.session, self.host))
-        other_clusters = [tenant for tenant in machine.tenants[1:] if tenant.state.phase == "live"]
+        other_clusters = [colocated for colocated in machine.tenants[1:] if colocated.state.phase == "live"]
         if self.neighbours or not other_clusters:
             return machine
         try:
-            for tenant in other_clusters:
+            for colocated in other_clusters:
                 locks = cluster_locks(
-                    tenant.nr, tenant.state.cluster, runbook=self.session.run.name, etcd=True, hosts=()
+                    colocated.nr, colocated.state.cluster, runbook=self.session.run.name, etcd=True, hosts=()
                 )
                 self.neighbours.append(self._resources.enter_context(locks))
         except LocksRefused as error:
             raise self.session.refuse(*Refusal.all_of("lock.failed", error)) from error
         return machine.observed_again()
 
-    def _hand_over(self, tenant: ColocatedCluster) -> None:
-        """Move the leadership of a cluster away from the machine."""
-        wave = hand_over_steps(tenant.state, tenant.hosts)
+    def _hand_over(self, colocated: ColocatedCluster) -> None:
+        """Move the leadership of a cluster away from the machine, if its leader runs there and nothing has failed."""
+        wave = hand_over_steps(colocated.state, colocated.hosts)
         if not wave or self.session.has_failed:
             return
-        if refusal := wave_refusal(wave, tenant.state):
+        if refusal := wave_refusal(wave, colocated.state):
             raise self.session.refuse(refusal)
         context = apply_context_for(self.situation, self._lost_lock_reason)
-        context = context._replace(nr=tenant.nr, desired=context.desired._replace(cluster=tenant.state.cluster))
-        run_host_steps(context, wave, tenant.state.observation, self.session.applied)
+        context = context._replace(nr=colocated.nr, desired=context.desired._replace(cluster=colocated.state.cluster))
+        run_host_steps(context, wave, colocated.state.observation, self.session.applied)
 
     def _lost_lock_reason(self) -> str:
         all_locks = [self.session.locks, *self.neighbours]

@@ -305,7 +305,9 @@ def test_a_database_comes_whole_through_the_tunnel_and_a_cut_session_ends_it(
     sshd: Server, config: Config, cluster: EtcdCluster
 ) -> None:
     def take(cut: Callable[[], object]) -> int:
-        with stream_database(plugin.connection, timeout=60, patience=TIMEOUT, tell=lambda *_: None) as database:
+        with stream_database(
+            plugin.connection, timeout=60, patience=TIMEOUT, report_progress=lambda *_: None
+        ) as database:
             cut()
             checksum = Checksum()
             for chunk in database.chunks:

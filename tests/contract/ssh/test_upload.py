@@ -73,7 +73,7 @@ def source() -> Bytes:
 
 def bring(host: Host, config: Config, source: Bytes, told: list[int] | None = None, *, room: int = 0) -> str:
     tell = told.append if told is not None else lambda _: None
-    return upload(host, config, source, room=room, purpose="load etcd", tell=tell)
+    return upload(host, config, source, room=room, purpose="load etcd", report_progress=tell)
 
 
 def test_it_arrives_whole_is_used_and_leaves_nothing(
@@ -97,7 +97,7 @@ def test_the_upload_of_a_killed_run_is_resumed(host: Host, config: Config, folde
             raise Killed
 
     with pytest.raises(Killed):
-        upload(host, config, source, room=0, purpose="load", tell=die)
+        upload(host, config, source, room=0, purpose="load", report_progress=die)
     # What was under way arrives in part.
     (part,) = folder.iterdir()
     with part.open("ab") as stream:
@@ -120,7 +120,7 @@ def test_a_session_that_breaks_is_reopened(
             broken.append(done)
             sshd.cut()
 
-    path = upload(host, config, source, room=0, purpose="load", tell=cut)
+    path = upload(host, config, source, room=0, purpose="load", report_progress=cut)
     assert len(broken) == 2
     assert sshd.handshakes == 3
     use_upload(host, config, source.sha256, f"[ -s '{path}' ]", deadline=20, purpose="load")
@@ -137,7 +137,7 @@ def test_a_session_that_breaks_again_and_again_ends_it(
     broken = 'append() { kill -KILL $(cat "$folder/sessions"); }'
     monkeypatch.setattr(transfer, "load_scripts", lambda *path, **values: f"{load_scripts(*path, **values)}\n{broken}")
     with pytest.raises(ConnectionLost):
-        upload(host, config, Bytes(b"never brought"), room=0, purpose="load", tell=point_out)
+        upload(host, config, Bytes(b"never brought"), room=0, purpose="load", report_progress=point_out)
     assert sshd.handshakes == transfer.MAX_BROKEN_SESSIONS
     assert folder.exists()
 

@@ -18,12 +18,11 @@ from nornir_etcd.model.objects import ObjectId
 from nornir_etcd.plan.undelete.commands import undelete_command
 from nornir_etcd.report.advised_commands import with_config
 from nornir_etcd.report.document import from_json, to_json
-from nornir_etcd.report.exit_codes import exit_code
 from nornir_etcd.report.html import to_cell, to_html
 from nornir_etcd.report.junit import to_junit
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import Outcome, Report
-from nornir_etcd.report.summary import summary_line
+from nornir_etcd.report.summary import exit_code, summary_line
 from nornir_etcd.report.undelete.console import question_text
 from nornir_etcd.report.undelete.outline import attention_groups, other_groups
 from tests.mentions import Mentions

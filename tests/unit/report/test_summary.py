@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from nornir_etcd.report.document import to_json
-from nornir_etcd.report.exit_codes import exit_code, status_line
+from nornir_etcd.report.exit_codes import status_line
 from nornir_etcd.report.model import ClusterReport, Outcome, Report, Severity, StepStatus, Waiver
-from nornir_etcd.report.summary import summary_line
+from nornir_etcd.report.summary import exit_code, summary_line
 from tests.unit.report import samples
 
 OK = Severity.OK

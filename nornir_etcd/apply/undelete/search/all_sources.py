@@ -222,9 +222,9 @@ class _Finder:
 
     def _differences(self, deleted: DeletedObject) -> tuple[str, ...]:
         """Return the fields in which a deleted object differs from its replacement; none if either is unreadable."""
-        former = deleted.stored
-        (present,) = self._reader.objects(self._cluster, [(former.id, self._cluster.revision)])
-        return differences(former.id, former.body, present.body) if former.body and present.body else ()
+        previous = deleted.stored
+        (present,) = self._reader.objects(self._cluster, [(previous.id, self._cluster.revision)])
+        return differences(previous.id, previous.body, present.body) if previous.body and present.body else ()
 
     def _target_objects(self, selection: ResolvedTarget) -> dict[ObjectId, DeletedObject]:
         """Return the deleted objects of a target. A target such as `secrets` does not include the namespace itself."""

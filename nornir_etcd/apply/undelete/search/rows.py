@@ -63,7 +63,12 @@ def object_rows(items: Iterable[UndeleteItem], findings: SearchResult) -> list[O
 
 
 def search_notes(items: Iterable[UndeleteItem], findings: SearchResult) -> list[str]:
-    """Return what the operator should know about the sources before confirming."""
+    """Return the search's notes on its sources, and up to three warnings to read before confirming.
+
+    The first says that planned objects come from a backup from before their deletion, so later changes are lost. The
+    second names the role bindings among them, which may grant access that was revoked since. The third says that only
+    `MAX_NEARBY_DELETIONS` of the other deletions of that time are listed.
+    """
     notes = list(findings.notes)
     planned = (findings.objects.get(item.id) for item in items if item.state == "planned")
     if stale := [deleted.stored for deleted in planned if deleted and deleted.is_stale]:

@@ -8,8 +8,8 @@ from nornir_etcd.apply.undelete.api import ACCEPT_METADATA, ApiResponse, Kuberne
 from nornir_etcd.apply.undelete.search.present import read_existing
 from nornir_etcd.apply.undelete.search.reader import map_in_threads
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, Resource, metadata
-from nornir_etcd.plan.undelete.blockers import API_SERVICES, TerminatingNamespace
-from nornir_etcd.plan.undelete.item import CLAIMS, VOLUMES, WEBHOOKS
+from nornir_etcd.plan.undelete.blockers import TerminatingNamespace
+from nornir_etcd.plan.undelete.item import API_SERVICES, CLAIMS, VOLUMES, WEBHOOKS
 
 _FULL_BODY_RESOURCES = ("pods", CLAIMS, API_SERVICES, *WEBHOOKS)
 
