@@ -105,7 +105,9 @@ def config_script(path: str, salt: str) -> str:
 
 
 def parse_output(output: bytes) -> tuple[EncryptionConfig, int]:
-    """Return the configuration that `config_script` has printed, and when its file was changed, by the host's clock.
+    """Parse the output of `config_script` into an EncryptionConfiguration and the time at which its file changed.
+
+    The configuration has fingerprints instead of keys. The time is in Unix seconds, by the host's clock.
 
     Raises:
         ValueError: the file is not an EncryptionConfiguration.

@@ -23,7 +23,7 @@ def mesh(cluster: Cluster, observation: ClusterObservation) -> list[Link]:
 
 
 def links_from(member: Member, cluster: Cluster, observation: ClusterObservation) -> Iterator[Link]:
-    """Yield the connections from one member to all others, as reported by its host."""
+    """Yield whether a member's host reaches each other member's peer port. A failed TLS handshake counts as refused."""
     host = observation.hosts[member.name]
     details = host.error or host.host_details
     for peer in cluster.members:

@@ -12,6 +12,7 @@ from nornir import InitNornir
 
 from nornir_etcd import deploy
 from nornir_etcd.engine.inventory import clusters_in
+from nornir_etcd.model.definition import fingerprint
 from nornir_etcd.tasks import etcd_status, place_files, write_manifest
 from nornir_etcd.workspace import templates
 from tests.lab.workspace import MANIFEST, ONE_LEADER, Workspace
@@ -190,7 +191,7 @@ def test_members_get_the_text_that_the_plan_showed_though_the_template_is_edited
 
     def manifests() -> set[bool]:
         texts = [workspace.lab.run(node.name, f"cat {MANIFEST}").stdout for node in workspace.lab.nodes]
-        return {"cpu: 100m" in text and "a CA that is to be made" not in text for text in texts}
+        return {"cpu: 100m" in text and fingerprint(None) not in text for text in texts}
 
     for changes in ({}, {"etcd_snapshot_count": "20000"}):  # a new cluster with a new CA, and one that runs
         shutil.rmtree("templates", ignore_errors=True)

@@ -56,9 +56,10 @@ def _can_be_renamed(member: MemberState) -> bool:
 
 
 def _is_backed_off(member: MemberState) -> bool:
-    """Whether the kubelet has recently restarted the host's API server twice, so that ending it again gains nothing.
+    """Whether the kubelet has recently restarted the host's API server twice.
 
-    The kubelet doubles its back-off before each further start. The measured pauses were 18, 36 and 51 s.
+    Stopping the API server normally shortens etcd's restart. But the kubelet doubles its back-off before each further
+    start (measured: 18, 36 and 51 s), which then cancels that saving.
     """
     apiserver = member.host.apiserver
     if (

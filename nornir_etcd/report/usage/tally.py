@@ -55,7 +55,7 @@ class _Sum:
     def group(self, name: str, limit: int) -> "_Sum":
         """Return the subgroup with this name, and create it if needed.
 
-        To limit memory, small subgroups are merged first. Keys arrive sorted, so a finished subgroup gets no more keys.
+        To limit memory, small subgroups are merged first. Keys arrive sorted, so a finished subgroup stays complete.
         """
         if name not in self.groups:
             if len(self.groups) > 2 * limit:

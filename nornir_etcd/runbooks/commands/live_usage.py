@@ -112,7 +112,10 @@ def _member_usages(situation: Situation) -> list[MemberUsage]:
 def progress_callback(
     announce: Announcer, host: str, total: int, interrupted: Callable[[], bool], step: str = "count-keys"
 ) -> Callable[[int], None]:
-    """Return a callback that reports the bytes read, at most once a second, and raises StepFailed after Ctrl-C."""
+    """Return the progress callback for reading the keys of a database.
+
+    The callback takes the bytes read so far, reports them at most once a second, and raises StepFailed after Ctrl-C.
+    """
     announced_at = time.monotonic()
 
     def report_progress(done: int) -> None:

@@ -49,7 +49,7 @@ class RevisionClock:
         return self._times[revision]
 
     def revision_at(self, time: datetime) -> int:
-        """Return the last revision that was written up to a time; 0 if the source begins later."""
+        """Estimate from Lease renewals the last revision written by `time`; 0 if the oldest kept revision is later."""
         revisions = range(self._source.oldest, self._source.revision + 1)
         count = bisect_right(revisions, time, key=lambda revision: self.time_of(revision) or time)
         return revisions[count - 1] if count else 0
