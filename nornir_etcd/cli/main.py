@@ -180,8 +180,4 @@ def main() -> None:
     rarely_collect_garbage()
     if COMPLETION_VARIABLE in os.environ:
         raise SystemExit(completion.complete_words(app, sys.argv[1:]))
-    # Keep only the command that is called. Typer would build the options of all commands, which takes 30 ms.
-    if called := [info for info in app.registered_commands if [info.name] == sys.argv[1:2]]:
-        app.registered_commands = called
-        app.registered_groups = []
     run_app(app)
