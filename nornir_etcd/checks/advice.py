@@ -48,8 +48,9 @@ def _remedy_for_inventory(finding: Finding, desired: DesiredState, state: Cluste
 
 
 def _remedy_for_endpoints(finding: Finding, desired: DesiredState, state: ClusterState) -> str:
+    # `etcdctl user` must run as root, so it does not get the certificate that etcd has just refused.
     remedy = re.sub(
-        r"(?<=run `)etcdctl [^`]+",
+        r"(?<=run `)etcdctl (?!user )[^`]+",
         lambda match: _with_connection_options(match[0], finding, desired, state),
         finding.remedy,
     )
