@@ -6,26 +6,24 @@ import sys
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 from itertools import groupby
-from typing import NamedTuple
 
-from rich.console import Console, ConsoleOptions, Group, RenderableType, RenderResult
+from rich.console import Console, Group, RenderableType
 from rich.text import Text
 
 from nornir_etcd.report import figures
 from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.cells import cell_text
+from nornir_etcd.report.console_plan import plan_blocks
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
-from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.fleet import MAX_FULL_REPORTS, clusters_to_detail, without_ok_findings, worst_first
 from nornir_etcd.report.layout import STYLES, Indented, TableView
-from nornir_etcd.report.problems import Problem, headline, main_line, member_names, problems, work_besides_problem
-from nornir_etcd.report.step_diffs import step_diffs
+from nornir_etcd.report.problems import Problem, headline, main_line, problems, work_besides_problem
 from nornir_etcd.report.summary import run_name, summary, wrong
-from nornir_etcd.report.task_output import outputs, plain_lines, shortened
+from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.undelete.attention import shows_members
 from nornir_etcd.report.undelete.console import object_blocks
 from nornir_etcd.report.usage.model import UsageReport
@@ -40,7 +38,6 @@ from nornir_etcd.report.usage.text import (
 from nornir_etcd.report.wrapping import PHRASE, Narrow, Wrapped, wrap_sentences
 from nornir_etcd.util.escape import escape_controls
 
-DIFF_STYLE = {"+": "green", "-": "red", "@": "cyan"}
 SPARE_MEMBER_COLUMNS = (
     "linearizable read",
     "database in use",
@@ -164,11 +161,7 @@ def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) ->
         blocks += _usage_blocks(
             cluster.usage, [cause, *cluster.notes], tables=verbose or report.runbook == "usage", full=verbose
         )
-    if cluster.plan:
-        full = verbose or report.dry_run
-        blocks += [[_plan_table(cluster, full=full)], *_failure_blocks(cluster.plan, cause)]
-        blocks += _diff_blocks(cluster, verbose=verbose) if full else ()
-        blocks += _output_blocks(cluster, verbose=verbose)
+    blocks += plan_blocks(cluster, cause, dry_run=report.dry_run, verbose=verbose)
     blocks.append([Text(f"· {note}", style="dim") for note in cluster.notes if cluster.objects is None])
     minor = [problem for problem in remaining if not problem.counts and problem.severity is not Severity.OK]
     if verbose:
@@ -257,70 +250,6 @@ def table_text(table: Rows) -> str:
     text = io.StringIO()
     Console(file=text, width=LOG_WIDTH, color_system=None, force_jupyter=False).print(table_view(table))
     return "\n".join(line.rstrip() for line in text.getvalue().splitlines())
-
-
-def _plan_table(cluster: ClusterData, *, full: bool) -> RenderableType:
-    """Return the plan as a table. Equal steps that run on several hosts in parallel share a row."""
-    rows: list[list[str | Text]] = []
-    for _, group in groupby(enumerate(cluster.plan), lambda numbered: _row_key(*numbered)):
-        steps = [step for _, step in group]
-        step = steps[0]
-        seconds = max(step.seconds for step in steps)
-        duration = f" {seconds:.1f} s" if seconds >= 0.1 else ""  # noqa: PLR2004 - what one decimal shows
-        status = Text.assemble((step.state, STYLES[step.state]), (duration, "dim"))
-        hosts = member_names([step.host or "controller" for step in steps], cluster)
-        first, *further = step.reason.split("; ")
-        # In a user's shell command, semicolons do not separate reasons.
-        is_list = len(further) > 1 and step.action != TASK
-        why = f"{first}; and {len(further)} more (-v)" if is_list and not full else step.reason
-        rows.append([status, step.action, hosts, f"{why}{step.margin and f'; {step.margin}'}"])
-    return TableView(["plan", "step", "host", "why"], rows)
-
-
-def _row_key(number: int, step: StepReport) -> object:
-    """Return the key by which neighbouring steps share a row. Disruptive steps and users' tasks never share one."""
-    return number if step.action == TASK else (step.status, step.action, step.reason, step.disruptive and step.id)
-
-
-def _output_blocks(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
-    """Yield the output of users' tasks, with a bar before each line, so that it cannot be mistaken for the report."""
-    for output in outputs(cluster):
-        text = output.text if verbose else shortened(output.text)
-        hint = "" if text == output.text else " (-v shows all)"
-        heading = Text.assemble((f"{output.hosts}: {output.title}", "bold"), (hint, "dim"))
-        yield [heading, Indented(_QuotedText(text))]
-
-
-class _QuotedText(NamedTuple):
-    """Text that is rendered with a vertical bar before each line, including wrapped lines."""
-
-    text: str
-
-    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
-        bar = Text("│ ", style="dim")
-        rows = Text(self.text).wrap(console, max(1, options.max_width - len(bar)), overflow="fold")
-        yield Text("\n", no_wrap=True).join(Text.assemble(bar, row) for row in rows)
-
-
-def _failure_blocks(plan: Sequence[StepReport], cause: str) -> Iterator[list[RenderableType]]:
-    """Yield the error of each failed step, unless it is shown already, and the log of its container."""
-    for step in plan:
-        if step.error not in ("", cause):
-            yield [Text(f"✗ {step.error}", style="bold red")]
-        if step.log:
-            heading = Text(f"{step.host}: last lines of the container's log", style="bold")
-            yield [heading, Indented(Text("\n".join(step.log), overflow="fold"))]
-
-
-def _diff_blocks(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
-    """Yield a block for each diff. Unless `verbose`, similar diffs are shown once and a new file is only named."""
-    for diff in step_diffs(cluster, each_host=verbose):
-        if diff.new_file and not verbose:
-            heading = (f"{diff.hosts}: {diff.title}", "bold")
-            yield [Text.assemble(heading, f" creates {diff.new_file}", ("; -v shows it", "dim"))]
-            continue
-        lines = [Text(line, style=DIFF_STYLE.get(line[:1], ""), overflow="fold") for line in diff.text.splitlines()]
-        yield [Text(diff.heading, style="bold"), Indented(Group(*lines))]
 
 
 def mesh_table(cluster: ClusterData) -> tuple[list[str], list[list[str]]]:
