@@ -8,7 +8,7 @@ critical and has a remedy. If the member's host is down, the finding is unknown,
 host.
 
 Begin with `kinds`, which shows how a check is declared and run. The checks are in the subpackages, one module for each
-topic. `causes`, `waivers`, `onset` and `advice` add to their findings, and `selection` filters them.
+topic. `causes`, `absence`, `waivers`, `onset` and `advice` add to their findings, and `selection` filters them.
 """
 
 from __future__ import annotations

@@ -5,20 +5,24 @@ from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 
 from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
+from nornir_etcd.checks.absence import with_absence
 from nornir_etcd.checks.causes import RANKS, with_causes
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset
 from nornir_etcd.checks.security import without_security
+from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.backup_ages import backup_lines, backup_report, start_reading_backups
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.releases import running_releases
 from nornir_etcd.plan.desired import Renewal
+from nornir_etcd.plan.members.absence import refusals_for_absence
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.members import connection_notes, controller_certificates, member_reports
 from nornir_etcd.report.mesh import mesh
@@ -34,6 +38,11 @@ def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport
     if progress.is_unsupported:
         command = command._replace(checks=(), notes=())
     progress = replace(progress, situation=_read_backups_if_empty(progress.situation))
+    absence = read_absence(progress.situation.state, progress.situation.backups)
+    if absence:
+        command = command._replace(notes=())  # These describe the members and their clients.
+        refusals = refusals_for_absence(progress.plan.refusals, absence, progress.situation.cluster.name)
+        progress = replace(progress, plan=progress.plan._replace(refusals=refusals))
     is_only_planned = progress.situation.run.dry_run and command.plans is not None
     findings = [] if is_only_planned else _final_findings(command, progress.situation)
     situation = progress.situation
@@ -41,7 +50,7 @@ def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport
     cluster = situation.cluster
     observation = situation.observation
     situation.run.refused.update({name: host.refusal for name, host in observation.hosts.items() if host.refusal})
-    selected = _selected_findings(situation, [*progress.preflight, *findings], now)
+    selected = _selected_findings(situation, [*progress.preflight, *findings], absence, now)
     shows = situation.run.selection.shows
     report = ClusterReport(
         name=cluster.name,
@@ -105,7 +114,9 @@ def _final_findings(command: Command, situation: Situation) -> list[Finding]:
     return findings
 
 
-def _selected_findings(situation: Situation, findings: list[Finding], now: datetime) -> list[Finding]:
+def _selected_findings(
+    situation: Situation, findings: list[Finding], absence: Fault | None, now: datetime
+) -> list[Finding]:
     """Return the findings to report, with their causes and waivers. A split cluster is always reported."""
     selection = situation.run.selection
     cluster = situation.cluster
@@ -125,6 +136,8 @@ def _selected_findings(situation: Situation, findings: list[Finding], now: datet
         findings = with_causes(findings, situation.evidence, (*KINDS, *plugins.check.kinds), shipped_checks)
     if situation.backups is not None:
         findings = backups.with_restore_advice(findings, situation.evidence)
+    if absence:
+        findings = with_absence(findings, absence, situation.state)
     expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
     findings = [*waivers.waive(findings, cluster, now.date()), *expired]
     # A finding that was not selected is still shown if it is the cause of another finding.
@@ -160,7 +173,7 @@ def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
     yield from progress.plan.notes
     for lines in command.notes:
         yield from lines(situation.state)
-    if backup := backup_report(situation.backups):
+    if command.plans is None and (backup := backup_report(situation.backups)):
         yield from backup_lines(backup, datetime.now(tz=timezone.utc))
     yield from connection_notes(situation.observation)
     if command.checks and (skipped_codes := run.selection.left_out):

@@ -21,7 +21,15 @@ from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.fleet import MAX_FULL_REPORTS, clusters_to_detail, without_ok_findings, worst_first
 from nornir_etcd.report.layout import STYLES, Indented, TableView
-from nornir_etcd.report.problems import Problem, headline, main_line, problems, work_besides_problem
+from nornir_etcd.report.problems import (
+    Problem,
+    headline,
+    main_line,
+    problems,
+    without_cluster_name,
+    work_besides_problem,
+)
+from nornir_etcd.report.relevance import Relevance, members_matter, relevance, shows_only_refusal
 from nornir_etcd.report.summary import run_name, summary, wrong
 from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.undelete.attention import shows_members
@@ -101,7 +109,7 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
     warnings = [Text(f"warning: {warning}", style="yellow") for warning in escaped.warnings]
     clusters = [_cluster_view(escaped, cluster, verbose=verbose) for cluster in escaped.clusters]
     omitted_lines = list(_omitted_cluster_lines(report, shown))
-    total = _summary_text(report.model_copy(update={"runbook": escaped.runbook}))
+    total = _summary_text(report.model_copy(update={"runbook": escaped.runbook}), verbose=verbose)
     parts = [
         *warnings,
         *([Text()] if warnings else []),
@@ -144,17 +152,18 @@ def _escape_strings(value: object, field: str = "") -> object:
 
 
 def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) -> RenderableType:
-    with_certificates = verbose or report.runbook == "certs status"
     word, line = headline(cluster)
     cause = main_line(cluster)[1]
     now = report.finished_at
-    remaining = problems(cluster, include_ok=verbose)
+    relevant = relevance(cluster, report.runbook)
+    urgent = _urgent_problems(report, cluster, relevant, verbose=verbose)
     blocks: list[list[RenderableType]] = []
-    in_heading = bool(remaining) and remaining[0].text == cause
+    in_heading = bool(urgent) and urgent[0].text == cause
     if in_heading:
-        blocks.append(_problem_details(remaining.pop(0), now, verbose=verbose))
-    blocks.append([Text(f"✗ {reason}", style="red") for reason in wrong(cluster) if reason != cause])
-    blocks += [_problem_block(problem, now, verbose=verbose) for problem in remaining if problem.counts]
+        blocks.append(_problem_details(urgent.pop(0), now, verbose=verbose))
+    reasons = (without_cluster_name(reason, cluster) for reason in wrong(cluster) if reason != cause)
+    blocks.append([Text(f"✗ {reason}", style="red") for reason in reasons])
+    blocks += [_problem_block(problem, now, verbose=verbose) for problem in urgent]
     blocks.append([Text(work)] if (work := work_besides_problem(cluster)) else [])
     blocks += _objects_and_members(report, cluster, verbose=verbose)
     if cluster.usage:
@@ -162,25 +171,49 @@ def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) ->
             cluster.usage, [cause, *cluster.notes], tables=verbose or report.runbook == "usage", full=verbose
         )
     blocks += plan_blocks(cluster, cause, dry_run=report.dry_run, verbose=verbose)
-    blocks.append([Text(f"· {note}", style="dim") for note in cluster.notes if cluster.objects is None])
-    minor = [problem for problem in remaining if not problem.counts and problem.severity is not Severity.OK]
+    notes = (without_cluster_name(note, cluster) for note in cluster.notes if cluster.objects is None)
+    blocks.append([Text(f"· {note}", style="dim") for note in notes])
     if verbose:
-        blocks += [_problem_block(problem, now, verbose=True) for problem in minor]
-    else:  # Advice is not shown while the heading names a problem.
-        blocks.append([_advice_line(problem) for problem in minor if problem.waiver or not in_heading])
-    if ok := [[", ".join(problem.codes), problem.text] for problem in remaining if problem.severity is Severity.OK]:
-        blocks.append([TableView(["ok", "message"], ok)])
-    if verbose and (watchers := member_section([member.usage for member in cluster.members if member.usage])).rows:
-        blocks.append([TableView(watchers.headings, watchers.rows, right=FIGURES)])
-    if verbose and cluster.mesh:
-        blocks.append([TableView(*mesh_table(cluster))])
-    if with_certificates and cluster.owned:
-        blocks.append([TableView(*certificate_table(cluster, now), SPARE_CERTIFICATE_COLUMNS)])
-    if cluster.authority and (with_certificates or cluster.authority.phase != "settled"):
-        blocks.append([Text(authority_line(cluster.authority))])
+        blocks += _verbose_blocks(cluster, now)
+    elif relevant.omitted:
+        blocks[-1].append(Text(f"· {relevant.omitted}", style="dim"))
+    blocks += _certificate_blocks(report, cluster, verbose=verbose)
+    if not verbose:
+        blocks.append([_advice_line(problem) for problem in relevant.advice])
     heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {line}")
     parts = [part for block in blocks if block for part in (*block, Text())]
     return Group(heading, Indented(Group(*parts if in_heading else (Text(), *parts))))
+
+
+def _urgent_problems(report: ReportData, cluster: ClusterData, relevant: Relevance, *, verbose: bool) -> list[Problem]:
+    """Return the problems to show. Their consequences are not counted for a refusal, or if there is no cluster."""
+    if verbose:
+        return [problem for problem in problems(cluster) if problem.counts]
+    is_refused = shows_only_refusal(cluster, report.runbook)
+    return [
+        problem._replace(follows=()) if is_refused or problem.is_absence else problem for problem in relevant.problems
+    ]
+
+
+def _verbose_blocks(cluster: ClusterData, now: datetime) -> Iterator[list[RenderableType]]:
+    """Yield advice and waived problems in full, the findings that are ok, the watchers, and the peer connections."""
+    minor = [problem for problem in problems(cluster, include_ok=True) if not problem.counts]
+    yield from (_problem_block(problem, now, verbose=True) for problem in minor if problem.severity is not Severity.OK)
+    if ok := [[", ".join(problem.codes), problem.text] for problem in minor if problem.severity is Severity.OK]:
+        yield [TableView(["ok", "message"], ok)]
+    if (watchers := member_section([member.usage for member in cluster.members if member.usage])).rows:
+        yield [TableView(watchers.headings, watchers.rows, right=FIGURES)]
+    if cluster.mesh:
+        yield [TableView(*mesh_table(cluster))]
+
+
+def _certificate_blocks(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
+    """Yield the certificates if the reader has asked for them. A CA rotation in progress is always shown."""
+    is_asked = verbose or report.runbook == "certs status"
+    if is_asked and cluster.owned:
+        yield [TableView(*certificate_table(cluster, report.finished_at), SPARE_CERTIFICATE_COLUMNS)]
+    if cluster.authority and (is_asked or cluster.authority.phase != "settled"):
+        yield [Text(authority_line(cluster.authority))]
 
 
 def _objects_and_members(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
@@ -189,8 +222,16 @@ def _objects_and_members(report: ReportData, cluster: ClusterData, *, verbose: b
             yield from object_blocks(cluster, "all")
         else:
             yield from object_blocks(cluster, "plan" if report.dry_run else "short")
-    if cluster.members and (verbose or shows_members(cluster)):
-        yield [TableView(*member_table(cluster.members), SPARE_MEMBER_COLUMNS)]
+    if cluster.members and (verbose or (shows_members(cluster) and members_matter(cluster))):
+        yield [_member_view(cluster)]
+
+
+def _member_view(cluster: ClusterData) -> TableView:
+    """Return the table of members, without the columns in which no member has a value."""
+    headings, rows = member_table(cluster.members)
+    columns = [column for column in zip(headings, *rows, strict=True) if set(column[1:]) != {"-"}]
+    shown_headings, *shown_rows = zip(*columns, strict=True)
+    return TableView(shown_headings, shown_rows, SPARE_MEMBER_COLUMNS)
 
 
 def _usage_blocks(
@@ -282,8 +323,9 @@ def certificate_table(cluster: ClusterData, now: datetime) -> tuple[list[str], l
     return headings, rows
 
 
-def _summary_text(report: ReportData) -> Text:
-    (first, _), *parts = summary(report)
+def _summary_text(report: ReportData, *, verbose: bool) -> Text:
+    is_refused = all(shows_only_refusal(cluster, report.runbook) for cluster in report.clusters)
+    (first, _), *parts = summary(report, with_findings=verbose or not is_refused)
     text = Text(first)
     text.stylize("bold", 0, len(run_name(report)))
     for part, severity in parts:

@@ -40,6 +40,8 @@ from nornir_etcd.report.usage.text import usage_sentence
 
 QUORUM_CODE = "cluster.quorum"
 """The code of the finding that says how many more members may fail. Its message joins the text of its cause."""
+EMPTY_HOSTS = "empty_hosts"
+"""The evidence of that finding if there is no etcd on any host that could be read."""
 SPLIT_CODE = "cluster.split"
 """The code of the finding that two clusters run. It comes first: other findings may be about the wrong cluster."""
 URGENCY = ("failed", "refused", "critical", "unknown", "warning", "changed", "planned", "skipped", "unchanged", "ok")
@@ -75,6 +77,11 @@ class Problem(NamedTuple):
     def counts(self) -> bool:
         """Whether the operator should act: the problem is not waived, and its severity is neither advice nor ok."""
         return self.waiver is None and self.severity not in (Severity.ADVICE, Severity.OK)
+
+    @property
+    def is_absence(self) -> bool:
+        """Whether the problem is that the cluster's hosts have no etcd."""
+        return self.codes == (QUORUM_CODE,) and EMPTY_HOSTS in self.findings[0].evidence
 
     @property
     def since(self) -> datetime | None:
@@ -131,6 +138,7 @@ def problems(cluster: ClusterData, *, include_ok: bool = False) -> list[Problem]
             not problem.counts or SPLIT_CODE not in problem.codes,
             not _caused_refusal(problem, cluster),
             urgency(problem.findings[0]),
+            problem.is_absence,  # A host that does not answer must be repaired before the cluster can be deployed.
             -len(problem.follows),
         ),
     )
@@ -155,10 +163,16 @@ def headline(cluster: ClusterData) -> tuple[str, str]:
     If the run has stopped, the incidents come first, because they are the likely cause.
     """
     word, text = main_line(cluster)
+    text = without_cluster_name(text, cluster)
     if not cluster.setbacks:
         return word, text
     meanwhile = f"during the run, {' and '.join(cluster.setbacks)}"
     return word, "; ".join(filter(None, (meanwhile, text) if cluster.stopped else (text, meanwhile)))
+
+
+def without_cluster_name(line: str, cluster: ClusterData) -> str:
+    """Return a message without the cluster's name at its start, for use below or after that name."""
+    return line.removeprefix(f"{cluster.name}: ")
 
 
 def main_line(cluster: ClusterData) -> tuple[str, str]:

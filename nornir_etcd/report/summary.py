@@ -127,7 +127,7 @@ def run_name(report: ReportData) -> str:
     return f"{report.runbook}{' (dry run)' if report.dry_run else ''}"
 
 
-def summary(report: ReportData) -> list[tuple[str, Severity | None]]:
+def summary(report: ReportData, *, with_findings: bool = True) -> list[tuple[str, Severity | None]]:
     """Return the parts of the summary line, each with its severity. The first one begins with `run_name`."""
     count = sum(len(cluster.changed_hosts) + _removed_member_count(cluster) for cluster in report.clusters)
     saved = sum((step.action, step.status) == (Action.SAVE_BACKUP, StepStatus.DONE) for step in report.plan)
@@ -150,7 +150,7 @@ def summary(report: ReportData) -> list[tuple[str, Severity | None]]:
         (run_name(report) + ("" if is_offline else f": {result}"), None),
         *((f"{count} {label}", LABELS[label]) for label, count in attention_counts(report.clusters).items()),
         *_task_counts(report),
-        *finding_counts(report),
+        *(finding_counts(report) if with_findings else ()),
         (f"{(report.finished_at - report.started_at).total_seconds():.1f} s", None),
     ]
 

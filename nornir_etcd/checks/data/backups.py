@@ -7,6 +7,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, ClusterState, Finding, Findings, declared
 from nornir_etcd.model.lineage import break_remedy, break_text, current_data_of
 from nornir_etcd.plan.data.progress import interrupted_hosts
+from nornir_etcd.plan.members.absence import restore_remedy
 from nornir_etcd.report.figures import HOUR, duration
 from nornir_etcd.report.model import Severity
 from nornir_etcd.settings.defaults import Settings
@@ -99,18 +100,9 @@ def has_no_data(state: ClusterState) -> bool:
 
 def with_restore_advice(findings: Iterable[Finding], facts: ClusterFacts) -> list[Finding]:
     """Return the findings, with remedies that advise a restore if no host has data and backups may exist."""
-    newest = facts.backups
-    if newest is None or not has_no_data(facts.state) or not (isinstance(newest, Unknown) or newest.begun):
+    remedy = restore_remedy(facts.state, facts.backups)
+    if not remedy or not has_no_data(facts.state):
         return list(findings)
-    restore = "run `nornir-etcd restore`"
-    # A restore starts the members with the files of the tool that built the cluster.
-    if not facts.state.cluster.managed:
-        take_over = "set etcd_preset to cfssl and remove that tool's paths from the inventory"
-        restore = f"build the cluster again with the tool that built it, or {take_over}; then {restore}"
-    remedy = f"{restore}: the cluster has backups"
-    if isinstance(newest, Unknown):
-        remedy = f"if the cluster had data, repair the store of its backups ({newest.reason}) and {restore}"
-        remedy += "; only if it is new, run `nornir-etcd deploy --accept-empty`"
     return [
         finding.model_copy(update={"remedy": remedy})
         if finding.code in NO_DATA_CODES and finding.severity is Severity.CRITICAL

@@ -8,6 +8,7 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 from nornir.core.task import Task
 
+from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import nornir_of
@@ -135,6 +136,8 @@ def member_to_read(state: ClusterState, scope: frozenset[str]) -> MemberState:
     # The observation is not deep, so it shows missing permissions only if etcd has denied a key or the status.
     if refusal := state.user_refusal or denial_hiding_quorum(state):
         raise EtcdRefused(refusal.fault.reason, host=state.name, remedy=refusal.fault.remedy)
+    if absence := read_absence(state):
+        raise EtcdUnreachable(absence.problem, host=state.name, remedy=absence.remedy)
     if name := snapshot_sender(state, scope) or next((member.name for member in selected if member.status), ""):
         return state.member(name)
     reasons = (member.endpoint.status.reason for member in selected if isinstance(member.endpoint.status, Unknown))

@@ -16,6 +16,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.apply.locks.cluster import hold_fault, lock_timeout, member_connections
 from nornir_etcd.apply.locks.etcd import KEY, read_lock, revoke_lease, write_lock
 from nornir_etcd.apply.locks.holder import Holder, holder_for_this_run
+from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in, host_names, whole_inventory
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument
@@ -94,6 +95,8 @@ def safe_to_stop(
     with _observe_machine(nr, name, ssh=ssh, overrides=overrides) as machine:
         accepts = accept_unknown or not machine.ssh
         judgement = evaluate_stop(machine.question(), accept_unknown=accepts)
+        if not judgement.safe and len(machine.tenants) == 1 and (absence := read_absence(machine.tenants[0].state)):
+            judgement = judgement._replace(reason=str(absence))
         try:
             if judgement.safe and holder.until is not None:
                 judgement = _take_hold(machine, holder, accept_unknown=accepts)

@@ -1,0 +1,108 @@
+"""Decides what it means that a cluster's hosts have no etcd: the cluster does not exist yet, or it is lost.
+
+The hosts look the same in both cases, but the remedies are opposites: `deploy` starts an empty cluster, and `restore`
+brings the data back. Only the controller knows the difference. A cluster has existed if it has backups, or if the
+inventory describes one that another tool built. It may have existed if the controller has issued certificates that the
+hosts lack, although a first `deploy` that failed early leaves the same trace.
+"""
+
+from collections.abc import Container, Sequence
+
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.lineage import NewestBackups
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.deployment.origin import origin_refusals
+from nornir_etcd.plan.mounts import unmounted_data
+from nornir_etcd.unknown import Maybe, Unknown
+
+NO_CLUSTER_CODES = ("quorum.none", "etcd.unreachable", "recover.no_data")
+"""The codes with which commands refuse because they find no cluster to work on."""
+_DEPLOY = "run `nornir-etcd deploy`"
+_RESTORE = "run `nornir-etcd restore`"
+_FIND_BACKUPS = f"set etcd_backup_store to its backups, and {_RESTORE}"
+
+
+def empty_members(state: ClusterState) -> list[MemberState]:
+    """Return the members whose hosts could be read, if there is no sign of etcd on any host; otherwise none."""
+    if any(host.status or True in (host.endpoint.client_port, host.endpoint.peer_port) for host in state.hosts):
+        return []
+    if not all(_is_empty(host) for host in state.hosts if host.host.error is None) or origin_refusals(state):
+        return []
+    return [member for member in state.members if member.host.error is None]
+
+
+def _is_empty(member: MemberState) -> bool:
+    """Return whether a host certainly has no member, no data that was set aside, and no unmounted data disk."""
+    data = member.data
+    if isinstance(data, Unknown) or data.state not in {"absent", "empty", "guard"}:
+        return False
+    if data.restored or data.replaced or data.former:
+        return False
+    return member.lacks_definition and member.host.container is None and unmounted_data(member) is None
+
+
+def absence(state: ClusterState, backups: Maybe[NewestBackups] | None, issued: Container[str]) -> Fault | None:
+    """Return the one problem of a cluster whose hosts have no etcd, with its remedy; None for any other cluster.
+
+    Args:
+        state: the cluster's state.
+        backups: the newest backups in its store.
+        issued: the hosts for which the controller has a certificate.
+    """
+    empty = empty_members(state)
+    if not empty:
+        return None
+    restore = restore_remedy(state, backups)
+    lacks_issued = any(member.name in issued and member.host.lacks(member.paths.certificate) for member in empty)
+    if len(empty) < len(state.members):
+        return _partial_absence(
+            state, empty, may_have_existed=bool(restore) or lacks_issued or not state.cluster.managed
+        )
+    if restore:
+        return Fault("no host has etcd or its data", restore)
+    if not state.cluster.managed:
+        remedy = f"check the addresses and paths in the inventory; if the cluster is lost, {_FIND_BACKUPS}"
+        return Fault("no host has the etcd that the inventory describes", remedy)
+    if lacks_issued:
+        return Fault(
+            "no host has etcd or its data", f"if the cluster had data, {_FIND_BACKUPS}; if it is new, {_DEPLOY}"
+        )
+    return Fault("the cluster is not deployed yet", _DEPLOY)
+
+
+def _partial_absence(state: ClusterState, empty: Sequence[MemberState], *, may_have_existed: bool) -> Fault | None:
+    """Return the problem if some hosts cannot be read, and all others have no etcd."""
+    names = ", ".join(member.name for member in empty)
+    unread = [member.name for member in state.members if member.host.error is not None]
+    if not may_have_existed:
+        return Fault(f"nothing is deployed on {names}", f"when all hosts answer, {_DEPLOY}")
+    if len(unread) >= state.cluster.quorum:  # These hosts may still run the cluster.
+        return None
+    remedy = (
+        f"{', '.join(unread)} may have the only data: when all hosts answer, run `nornir-etcd verify`; "
+        f"only if that data is gone for good, replace the hosts that do not answer, and {_RESTORE}"
+    )
+    return Fault(f"there is neither etcd nor data on {names}", remedy)
+
+
+def restore_remedy(state: ClusterState, backups: Maybe[NewestBackups] | None) -> str:
+    """Return how a cluster without data gets it back from its backups; empty if it certainly has none."""
+    restore = _RESTORE
+    # A restore starts the members with the files of the tool that built the cluster.
+    if not state.cluster.managed:
+        take_over = "set etcd_preset to cfssl and remove that tool's paths from the inventory"
+        restore = f"build the cluster again with the tool that built it, or {take_over}; then {restore}"
+    if isinstance(backups, Unknown):
+        repair = f"if the cluster had data, repair the store of its backups ({backups.reason}) and {restore}"
+        return f"{repair}; only if it is new, run `nornir-etcd deploy --accept-empty`"
+    return f"{restore}: the cluster has backups" if backups is not None and backups.begun else ""
+
+
+def refusals_for_absence(refusals: Sequence[Refusal], fault: Fault, cluster: str) -> tuple[Refusal, ...]:
+    """Return one refusal with `fault` if a command has found no cluster. Its other refusals do not matter then."""
+    for refusal in refusals:
+        if refusal.code in NO_CLUSTER_CODES:
+            return (fault.refusal(refusal.code, cluster),)
+    return tuple(refusals)
