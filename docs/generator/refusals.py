@@ -160,6 +160,7 @@ CODES: Final = {
         "defragment.unsafe": "The member cannot be defragmented safely now.",
         "defragment.release": "The database is full, and its release has no safe way to shrink it.",
         "database.full": "The database is too large for its quota even after maintenance.",
+        "database.unknown_quota": "The alarm NOSPACE is raised, and a member's quota could not be read.",
     },
     "Backup, undelete, restore and recover": {
         "backup.store": "The store cannot take the backup.",

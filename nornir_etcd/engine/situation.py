@@ -13,13 +13,14 @@ from nornir_etcd.apply.deployment.render import render_definitions
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.inventory import named_ca
+from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.etcd_client.route import connection_extras
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.encryption import EncryptionState
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.in_place import newest_tag, settings_as_found
+from nornir_etcd.model.in_place import newest_tag, settings_as_found, settings_for_release
 from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
@@ -27,7 +28,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.pki.store_content import StoreContent
-from nornir_etcd.plan.deployment.releases import with_present_releases
+from nornir_etcd.plan.deployment.releases import newest_release, with_present_releases
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.authority import authority_report
@@ -169,22 +170,20 @@ def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Clus
     the member's address.
 
     The second, in clusters that another tool built, is the release and the image if the inventory does not set them. A
-    new host takes both from an existing host.
+    new host takes both from an existing host. If no host shows a release, it is the newest that a member reports.
     """
     states = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
     newest = newest_tag(states)
+    reported = None if version_or_none(newest) else newest_release(cluster_state(cluster, observation))
     members = []
     any_definition = next((state.active_definition for state in states if state.active_definition), "")
     for member, state in zip(cluster.members, states, strict=True):
         addresses = () if isinstance(state.host.sources, Unknown) else state.host.sources
         sources = tuple(address for address in addresses if address != member.address)
-        members.append(
-            replace(
-                member,
-                sources=sources,
-                settings=settings_as_found(member, state.active_definition or any_definition, newest),
-            )
-        )
+        settings = settings_as_found(member, state.active_definition or any_definition, newest)
+        if reported is not None:
+            settings = settings_for_release(member, reported)
+        members.append(replace(member, sources=sources, settings=settings))
     return replace(cluster, members=tuple(members))
 
 

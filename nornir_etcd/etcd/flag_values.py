@@ -11,6 +11,7 @@ from typing import Final
 
 from nornir_etcd.etcd.flags import BOOLEAN, DURATION, WHOLE_NUMBER, FlagFault, ValueSyntax, value_syntax
 from nornir_etcd.etcd.http_ports import HTTP_URLS, METRICS_URLS
+from nornir_etcd.etcd.numbers import MAX_INT64
 from nornir_etcd.etcd.urls import WILDCARDS, host_in, port_in, urls_in
 from nornir_etcd.etcd.versions import Version, has_feature
 from nornir_etcd.util.quantities import HOUR, MILLISECOND, MINUTE, SECOND, parse_seconds
@@ -18,10 +19,9 @@ from nornir_etcd.util.quantities import HOUR, MILLISECOND, MINUTE, SECOND, parse
 MODE: Final = "auto-compaction-mode"
 RETENTION: Final = "auto-compaction-retention"
 
-_MAX_INT64: Final = 2**63 - 1
 _MAX_VALUES: Final = {
-    **dict.fromkeys(("backend-batch-limit", "compaction-batch-limit", "max-learners"), _MAX_INT64),
-    "distributed-tracing-sampling-rate": _MAX_INT64,
+    **dict.fromkeys(("backend-batch-limit", "compaction-batch-limit", "max-learners"), MAX_INT64),
+    "distributed-tracing-sampling-rate": MAX_INT64,
     "max-concurrent-streams": 2**32 - 1,
 }
 """The maximum value of each integer flag whose type in Go is not uint64."""
@@ -89,7 +89,7 @@ def expected_if_invalid(flag: str, value: str) -> str:
         return f"a whole number up to {maximum}"
     if (syntax is DURATION or flag == RETENTION) and value.endswith(("s", "m", "h")):
         seconds = parse_seconds(value)
-        if seconds is None or seconds * 10**9 > _MAX_INT64:
+        if seconds is None or seconds * 10**9 > MAX_INT64:
             return "a duration of at most 292 years"
     if name == "compact-hash-check-time" and not parse_seconds(value, SECOND):
         return "a duration above 0"

@@ -172,7 +172,7 @@ class BackupManifest(_StoredRecord):
     compact_revision: int
     keys: int
     hash_kv: int
-    quota: int  # --quota-backend-bytes in bytes
+    quota: int  # this member's quota in bytes; negative if it had none, 0 if unknown
     members: tuple[BackedUpMember, ...]
     flags: dict[str, str] = Field(default_factory=dict)  # the etcd flags of the member that sent the database
     alarms: tuple[str, ...] = ()  # types of the alarms that were raised, such as NOSPACE

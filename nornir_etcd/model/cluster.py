@@ -87,6 +87,10 @@ class Member:
         """The member's name in etcd's member list. In contrast, `name` is the name of its host in the inventory."""
         return self.settings.etcd_name or self.name
 
+    def is_prescribed(self, variable: str) -> bool:
+        """Whether the member must have a variable's value. If another tool built it, our defaults do not apply."""
+        return self.settings.etcd_preset == "cfssl" or variable in self.set_variables
+
     def tls(self, port: Port) -> Tls:
         """Return the kind of TLS that the inventory expects on the member's client or peer port."""
         return self.settings.etcd_client_tls if port == "client" else self.settings.etcd_peer_tls

@@ -12,7 +12,7 @@ from nornir_etcd.deployment.files import config_file, config_keys
 from nornir_etcd.deployment.modes import mode_of_definition, require_changeable
 from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, tls_min_conflicts, translate_flags, value_syntax
 from nornir_etcd.etcd.urls import replace_url_hosts, urls_in
-from nornir_etcd.etcd.versions import parse_version, version_or_none
+from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.definition import command_flags, image_of
 from nornir_etcd.model.fault import Fault
@@ -195,11 +195,35 @@ def settings_as_found(member: Member, text: str | None, newest: str = "") -> Set
         name = settings.etcd_image.rpartition(":")[0]
     else:
         version = tag_for_release(version, tag) or version
-    if name in UPSTREAM_IMAGES:
-        version = f"v{re.sub('^v|-[0-9]+$', '', version)}"
+    version = _published_tag(name, version)
     if version == tag and not is_named:
         return settings.model_copy(update={"etcd_version": tag, "etcd_image": present})
     return settings.model_copy(update={"etcd_version": version, "etcd_image": f"{name}:{version}"})
+
+
+def settings_for_release(member: Member, release: Version, image: str = "") -> Settings:
+    """Return a member's settings with a release that etcd has reported, unless the inventory prescribes the release.
+
+    Args:
+        member: the member as defined in the inventory.
+        release: the release, from a member's status or from a backup.
+        image: the image that ran it, if that is known. Only the style of its tag is used.
+    """
+    settings = member.settings
+    if member.is_prescribed("etcd_version"):
+        return settings
+    name = settings.etcd_image.partition("@")[0].rpartition(":")[0]
+    # A service that another tool installed has no image, only a release.
+    style = image_tag(image) if "/" in image else settings.etcd_version
+    tag = _published_tag(name, tag_for_release(str(release), style) or str(release))
+    if tag == settings.etcd_version:
+        return settings
+    return settings.model_copy(update={"etcd_version": tag, "etcd_image": f"{name}:{tag}"})
+
+
+def _published_tag(name: str, tag: str) -> str:
+    """Return a tag as the etcd project spells it if the image is one of theirs; otherwise unchanged."""
+    return f"v{re.sub('^v|-[0-9]+$', '', tag)}" if name in UPSTREAM_IMAGES else tag
 
 
 def newest_tag(members: Iterable[MemberState]) -> str:

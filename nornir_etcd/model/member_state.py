@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TypeVar
@@ -10,6 +11,7 @@ from nornir_etcd.deployment.files.pod import Mount
 from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
 from nornir_etcd.etcd.flags import is_on
+from nornir_etcd.etcd.numbers import MAX_INT64, quota_in
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.definition import FirstStart, first_start_of, hidden_flags_reason, starts_alike
@@ -122,6 +124,32 @@ class MemberState(Member):
         if isinstance(process.flags, Unknown):
             return process.flags
         return with_host_paths(process.flags, self.mounts)
+
+    @property
+    def running_flags(self) -> Maybe[Mapping[str, str]]:
+        """The flags with which etcd was started: those of its process, or else of a definition that has not changed."""
+        if self.host.process is not None:
+            return self.host.process.flags
+        if self.hidden_by:
+            return self.host.error or Unknown(self.hidden_by)
+        if self.is_older_than_definition:
+            return Unknown(f"{self.paths.definition} has changed since etcd started")
+        return self.written_flags
+
+    @property
+    def quota(self) -> Maybe[int]:
+        """The bytes at which the member rejects writes; negative if it has no quota.
+
+        Only etcd 3.6 and later report the quota in their status, and only a deep observation has the metrics. The
+        inventory is no source, because its value may be a default, or not rolled out yet.
+        """
+        if self.status is not None and self.status.db_size_quota:
+            return self.status.db_size_quota
+        metrics = self.endpoint.metrics
+        reported = metrics if isinstance(metrics, Unknown) else metrics.quota
+        quota = quota_in(self.running_flags) if isinstance(reported, Unknown) else reported
+        # A metric is a float, which rounds the highest quota up to a number that etcd does not accept.
+        return reported if isinstance(quota, Unknown) else min(quota, MAX_INT64)
 
     @cached_property
     def mounts(self) -> tuple[Mount, ...]:

@@ -72,7 +72,8 @@ def _member_report(member: MemberState, state: ClusterState, *, changed: bool, n
         names = ("version", "db_size", "db_size_in_use", "raft_term", "raft_index", "raft_applied_index")
         fields |= {name: getattr(status, name) for name in names}
         fields |= {"member_id": hexadecimal(status.member_id), "role": _role(status)}
-        fields |= {"db_quota": status.db_size_quota or member.settings.etcd_quota_backend_bytes}
+        quota = _known_or_none(member.quota)
+        fields |= {"db_quota": quota if quota and quota > 0 else None}
     if container:
         fields |= {"container": container.id[:13], "container_state": container.state, "restarts": container.attempt}
     if hash_kv:
@@ -179,6 +180,9 @@ def _image(member: MemberState) -> str:
     expected = member.settings.etcd_image
     if container is None:
         return ""
+    if member.paths.foreign and member.deploy_mode.uses_host_binaries:
+        # Another tool's binary counts as the expected image, but does not come from it: see `with_binary_as_image`.
+        return container.image or container.image_id
     images = _known_or_none(member.host.images) or {}
     if images.get(expected) == container.image_id:
         return expected

@@ -84,7 +84,7 @@ def await_served(task: Task, member: Member, expected: Mapping[int, bytes]) -> N
     if problem := poll_until_ok(
         lambda: _find_wrong_certificates(task, member, certificates), seconds, SERVED_POLL_SECONDS
     ):
-        serials = dict.fromkeys(f"serial {certificate.serial}" for certificate in certificates.values())
+        serials = dict.fromkeys(certificate.serial for certificate in certificates.values())
         raise StepFailed(
             "the new certificate is not served",
             host=member.name,

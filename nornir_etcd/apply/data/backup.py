@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from datetime import datetime, timezone
 from pathlib import PurePosixPath
 from typing import NamedTuple
@@ -23,6 +23,7 @@ from nornir_etcd.backups.catalogue import (
     read_backup_manifest,
 )
 from nornir_etcd.backups.store import Store, backup_store
+from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import BackupError, EtcdError
 from nornir_etcd.model.backup_manifest import (
@@ -33,19 +34,20 @@ from nornir_etcd.model.backup_manifest import (
     LineageBreak,
     LineageRecord,
 )
-from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.lineage import BackupHistory, break_remedy, break_text
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.paths import KEY_MODE
+from nornir_etcd.observe.metrics import observe_metrics
 from nornir_etcd.pki.store_content import CA_KEYS
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.model import BackupReport
 from nornir_etcd.settings import Settings
 from nornir_etcd.ssh.tunnel import existing_tunnel
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 RESERVE_BYTES = 64 * 1024 * 1024
 """Space to keep free besides the backup: the database may still grow, and other programs use the disk too."""
@@ -160,18 +162,18 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"+ {store.place}/{cluster.name}: a backup\n")
     files, notes = _read_private_files(task, cluster, task.nornir.inventory.hosts if hosts is None else hosts)
-    state = None if observation is None else MemberState.of(member, observation.hosts[member.name])
     history = _read_history(store, cluster)
     try:
         client = etcd_client(task.host, task.nornir.config, member)
         breaks = (
             () if isinstance(history, Unknown) else find_lineage_breaks(client, history, cluster, member, observation)
         )
+        state = _sender_state(task, cluster, observation)
         created_at = _await_unused_time(store, cluster.name)
         timeout = settings.etcd_snapshot_timeout
         request_timeout = settings.etcd_timeout
         with stream_database(client, timeout=timeout, patience=request_timeout, report_progress=tell) as database:
-            manifest = _backup_manifest(created_at, cluster, member, state, database)
+            manifest = _backup_manifest(created_at, cluster, state, database)
             # If the history is unreadable, no lineage is recorded. It is then evaluated when the store is read.
             if accept_new_line or not isinstance(history, Unknown):
                 still_open = () if accept_new_line else breaks
@@ -193,6 +195,19 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         notes.insert(0, _break_note(cluster, breaks, is_accepted=accept_new_line))
     saved = SavedBackup(manifest, store.place, (*notes, *problems), removed, cluster.has_mutual_tls)
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
+
+
+def _sender_state(task: Task, cluster: Cluster, observation: ClusterObservation | None) -> MemberState:
+    """Return the state of the host's member. Its metrics are read if its host does not show its quota."""
+    name = task.host.name
+    host = HostObservation(name, error=NOT_READ) if observation is None else observation.hosts[name]
+    state = MemberState.of(cluster.member(name), host)
+    if not isinstance(state.quota, Unknown):
+        return state
+    scrape = observe_metrics(task, cluster, {})
+    if isinstance(scrape, Unknown):
+        return state
+    return replace(state, endpoint=EndpointObservation(metrics=read_metrics(scrape)))
 
 
 def _read_history(store: Store, cluster: Cluster) -> Maybe[BackupHistory]:
@@ -281,29 +296,26 @@ def _read_private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host])
 
 
 def _backup_manifest(
-    created_at: datetime, cluster: Cluster, member: Member, state: MemberState | None, database: DatabaseStream
+    created_at: datetime, cluster: Cluster, state: MemberState, database: DatabaseStream
 ) -> BackupManifest:
     """Return the manifest of a new backup, from what is known before the database is downloaded."""
     hashed = database.hashed
     status = database.status
-    flags = {} if state is None or isinstance(state.flags, Unknown) else state.flags
-    quota = flags.get("quota-backend-bytes", "")  # Without the flag, etcd uses its default.
+    flags = {} if isinstance(state.flags, Unknown) else state.flags
     return BackupManifest(
         cluster=cluster.name,
         cluster_id=hexadecimal(status.cluster_id),
         created_at=created_at,
-        member=member.name,
+        member=state.name,
         etcd_version=status.version,
-        image=image_of((state and state.definition) or ""),
+        image=image_of(state.definition or ""),
         revision=hashed.revision,
         last_revision=status.revision,
         compact_revision=hashed.compact_revision,
         keys=database.keys,
         hash_kv=hashed.hash,
         alarms=database.alarms,
-        quota=status.db_size_quota
-        or int(quota if quota.isdecimal() else 0)
-        or member.settings.etcd_quota_backend_bytes,
+        quota=status.db_size_quota or (0 if isinstance(state.quota, Unknown) else state.quota),
         members=tuple(BackedUpMember(**asdict(info) | {"id": hexadecimal(info.id)}) for info in database.members),
         flags=flags,
     )

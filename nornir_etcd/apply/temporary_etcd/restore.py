@@ -29,11 +29,13 @@ from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
+from nornir_etcd.etcd.numbers import NO_QUOTA
 from nornir_etcd.etcd.versions import Version, parse_version
 from nornir_etcd.etcd_client import membership_rpc, rpc
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, InventoryError, NornirEtcdError
 from nornir_etcd.model.backup_manifest import DATABASE, FULL_QUOTA_REMEDY, BackupManifest, RestoreTestResult
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.in_place import settings_for_release
 from nornir_etcd.plan.stop_start.base import tools_of
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.usage.encryption import secrets_text
@@ -74,14 +76,16 @@ def run_test_restore(
     timeout = settings.etcd_snapshot_timeout
     name = settings.etcd_rehearsal_host
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
-    job = RestoreJob(parse_version(manifest.etcd_version), _database_size(manifest), manifest.quota, timeout)
+    quota = manifest.quota or NO_QUOTA  # A guessed quota could fail a good backup.
+    job = RestoreJob(parse_version(manifest.etcd_version), _database_size(manifest), quota, timeout)
     binaries = None if name else _find_installed_binaries(job.release)
     if binaries:
-        restore: Restore = partial(restore_on_controller, programs=binaries, quota=manifest.quota, timeout=timeout)
+        restore: Restore = partial(restore_on_controller, programs=binaries, quota=quota, timeout=timeout)
     elif not name:
         members = {member.name for member in cluster.members}
         restore = partial(restore_beside_member, nr.filter(filter_func=lambda host: host.name in members), cluster, job)
     elif name in nr.inventory.hosts:
+        settings = settings_for_release(cluster.members[0], job.release, manifest.image)
         restore = partial(restore_on_host, nr.inventory.hosts[name], nr.config, settings, job)
     else:
         raise InventoryError(f"etcd_rehearsal_host: expected a host of the inventory, found {name!r}")

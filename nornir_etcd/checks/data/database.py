@@ -38,7 +38,7 @@ SLOW_DISK = (
 
 def _with_quota(facts: ClusterFacts, member: str) -> bool:
     """Only members whose quota is known or whose HTTP port can be reached, unless you select the check."""
-    quota = space.quota_of(facts.state.member(member), facts.state)
+    quota = facts.state.member(member).quota
     return has_metrics(facts, member) or not isinstance(quota, Unknown)
 
 
@@ -54,7 +54,7 @@ def _check_size(check: Check, member: MemberState) -> Finding:
     `nornir-etcd usage`, or raise `etcd_quota_backend_bytes` and run `nornir-etcd deploy`.
     """
     status = check.status(member)
-    quota = check.require(space.quota_of(member, check.state))
+    quota = check.require(member.quota)
     if quota <= 0:
         return check.measuring("size").ok(f"the database has {size(status.db_size)} and no quota", bytes=status.db_size)
     percent = 100 * status.db_size / quota
@@ -64,7 +64,7 @@ def _check_size(check: Check, member: MemberState) -> Finding:
     remedy = compaction_remedy(check.facts) or (
         "see what fills it with `nornir-etcd usage`, or raise etcd_quota_backend_bytes and run `nornir-etcd deploy`"
     )
-    if space.is_fragmented(member, status, check.state) and not space.unsafe_release_reason(status):
+    if space.is_fragmented(member, status) and not space.unsafe_release_reason(status):
         remedy = defragment_remedy(member, status, check.facts)
     if percent >= CRITICAL_PERCENT:
         return check.measuring("share of the quota").critical(f"{message}: at 100 % etcd rejects writes", remedy)
@@ -89,10 +89,10 @@ def _check_fragmentation(check: Check, member: MemberState) -> Finding:
     check = check.showing(bytes=status.db_size, in_use=status.db_size_in_use)
     message = f"{size(free)} of the database's {size(status.db_size)} are free space inside the file"
     limit = f"{size(settings.etcd_fragmentation_warning_bytes)} or {settings.etcd_fragmentation_warning_percent} %"
-    if status.db_size > space.warning_limit(member, check.state):
+    if status.db_size > space.warning_limit(member):
         limit = f"{space.MIN_FREE_PERCENT} %, because the database is near its quota"
     remedy = defragment_remedy(member, status, check.facts)
-    return check.at_most(limit, message, remedy, exceeded=space.is_fragmented(member, status, check.state))
+    return check.at_most(limit, message, remedy, exceeded=space.is_fragmented(member, status))
 
 
 @check.member("member.errors", ENDPOINT, "critical")

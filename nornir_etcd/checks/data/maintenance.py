@@ -30,7 +30,8 @@ def alarm_remedy(kind: str, state: ClusterState, *, is_maintained: bool = False)
 
 
 def _nospace_remedy(state: ClusterState) -> str:
-    if not space.full_members(state):  # Since the alarm, the quota was raised or space was freed.
+    may_be_full = space.full_members(state) or space.members_with_unknown_quota(state)
+    if not may_be_full:  # Since the alarm, the quota was raised or space was freed.
         return f"run `{MAINTAIN}`" if state.cluster.declared else _etcdctl_remedy(DISARM)
     statuses = [member.status for member in state.members if member.status]
     if unsafe := next(filter(None, map(space.unsafe_release_reason, statuses)), ""):
@@ -63,7 +64,7 @@ def _may_be_full_of_current_keys(state: ClusterState) -> bool:
     """
     compacted = compacted_revision(state)
     return any(
-        member.status.revision <= compacted and member.status.db_size_in_use >= space.full_limit(member, state)
+        member.status.revision <= compacted and member.status.db_size_in_use >= space.full_limit(member)
         for member in state.members
         if member.status
     )

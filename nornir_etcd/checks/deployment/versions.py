@@ -24,13 +24,14 @@ def _check_expected_version(check: Check, member: MemberState) -> Finding:
     `etcd_version` to the release that runs.
     """
     expected = member.settings.etcd_version
-    check = check.showing(expected=expected)
+    # An adopted cluster without etcd_version is expected to run what its hosts have.
+    accepts_any = not member.is_prescribed("etcd_version") and member.host.error is not None
+    if not accepts_any:
+        check = check.showing(expected=expected)
     running = check.status(member).version
     if not running:
         return check.plural("report").unknown("reports no version")
     check = check.showing(found=running).plural("run")
-    # An adopted cluster without etcd_version is expected to run what its hosts have.
-    accepts_any = member.paths.foreign and "etcd_version" not in member.set_variables and member.host.error is not None
     if accepts_any or version_or_none(running) == parse_version(expected):
         return check.ok(f"runs {running}")
     fault = f"runs another version: expected {expected}, found {running}"

@@ -7,6 +7,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.hosts import fitness, kubelet, network
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, by_kubelet
 from nornir_etcd.etcd.wal import WAL_SEGMENT_BYTES
+from nornir_etcd.plan.data.space import expected_quota
 from nornir_etcd.report.figures import size
 
 check = Checks()
@@ -68,8 +69,8 @@ def _check_space(check: Check, member: MemberState) -> Finding:
         return check.measuring(f"space in {', '.join(short)}").warning(
             f"too little space: {', '.join(short.values())}", remedy
         )
-    quota = member.status.db_size_quota if member.status else 0
-    return fitness.evaluate_growth(check, member, quota or settings.etcd_quota_backend_bytes)
+    quota = member.quota if member.has_data else expected_quota(member, check.state)
+    return fitness.evaluate_growth(check, member, quota)
 
 
 @check.member("host.leftovers", HOST, "warning", rule="kubeadm keeps a copy of the database (kubernetes#125357)")

@@ -17,9 +17,10 @@ from nornir_etcd.checks.kinds import (
 from nornir_etcd.model.observation import MAX_CLOCK_OFFSET_SECONDS, ClockOffset
 from nornir_etcd.pki.authority import BACKDATE
 from nornir_etcd.plan.data.leftovers import room_remedy
+from nornir_etcd.plan.data.space import expected_quota
 from nornir_etcd.plan.deployment import images
 from nornir_etcd.report.figures import DAY
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import Maybe, Unknown
 
 MIB = 1024 * 1024
 MIN_FREE_INODES = 100
@@ -266,7 +267,7 @@ def _check_space(check: Check, member: MemberState) -> Finding:
         return check.critical(f"too little space: {', '.join(short.values())}", space_remedy(member, short, remedy))
     if paths.data not in expected:
         return check.ok("there is enough space")
-    return evaluate_growth(check, member, settings.etcd_quota_backend_bytes)
+    return evaluate_growth(check, member, expected_quota(member, check.state))
 
 
 def short_of_space(check: Check, member: MemberState, expected: Mapping[str, int]) -> tuple[Check, dict[str, str]]:
@@ -298,8 +299,10 @@ def space_remedy(member: MemberState, short: Collection[str], otherwise: str) ->
     return room_remedy(member, otherwise)
 
 
-def evaluate_growth(check: Check, member: MemberState, quota: int) -> Finding:
+def evaluate_growth(check: Check, member: MemberState, quota: Maybe[int]) -> Finding:
     """Evaluate whether the database has space to grow to its quota, in bytes."""
+    if isinstance(quota, Unknown):
+        return check.ok("there is enough space for now; the quota to which the database may grow is not known")
     path = member.paths.data
     free = check.require(member.host_details.volumes)[path].free
     growth = max(0, quota - (member.status.db_size if member.status else 0))

@@ -41,9 +41,7 @@ class _Compactor(NamedTuple):
 def is_near_quota(state: ClusterState) -> bool:
     """Whether a database would be near its quota even after a defragmentation."""
     members = state.members
-    return any(
-        member.status and member.status.db_size_in_use > space.warning_limit(member, state) for member in members
-    )
+    return any(member.status and member.status.db_size_in_use > space.warning_limit(member) for member in members)
 
 
 def compacted_revision(state: ClusterState) -> int:

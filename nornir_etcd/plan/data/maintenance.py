@@ -95,7 +95,7 @@ def _plan_due(desired: DesiredState, state: ClusterState, statuses: Statuses) ->
     reasons = {
         member.name: "releases what the compaction has freed" if revision else _free_space_text(status)
         for member in state.members
-        if (status := statuses.get(member.name)) and (revision or space.is_fragmented(member, status, state))
+        if (status := statuses.get(member.name)) and (revision or space.is_fragmented(member, status))
     }
     obstacles = {name: str(why) for name in reasons if (why := _obstacle(state.member(name), state, desired))}
     obstacles |= {name: "it is not selected" for name in reasons if name not in desired.scope}
@@ -116,6 +116,8 @@ def _plan_full(desired: DesiredState, state: ClusterState, statuses: Statuses) -
         return Plan(
             refusals=(Refusal("selection.partial", state.name, fault, remedy="select all its hosts"),), final=True
         )
+    if unknown := _unknown_quota_refusal(state):
+        return Plan(refusals=(unknown,))
     below = f"every database is below {space.FULL_PERCENT} % of its quota"
     if not (full := space.full_members(state)):
         disarm = Step(_request_host(state), Action.DISARM_NOSPACE, f"{below}: writes can work again")
@@ -129,6 +131,15 @@ def _plan_full(desired: DesiredState, state: ClusterState, statuses: Statuses) -
     steps += _defragmentation_steps(state, {member.name: "the database is full" for member in members}, revision)
     steps.append(Step(_request_host(state), Action.DISARM_NOSPACE, f"allows writes again, once {below}"))
     return _complete_plan(steps, [], desired, state)
+
+
+def _unknown_quota_refusal(state: ClusterState) -> Refusal | None:
+    """Return a refusal if a member's quota is unknown, because nothing then shows whether its database has room."""
+    for member in space.members_with_unknown_quota(state):
+        problem = "the alarm NOSPACE stays, because neither the member's metrics nor its host show its quota"
+        remedy = f"make its /metrics readable; {SEE_VERIFY}"
+        return Refusal("database.unknown_quota", member.name, problem, remedy=remedy)
+    return None
 
 
 def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired: DesiredState) -> Iterator[Refusal]:
@@ -295,6 +306,8 @@ def step_refusal(step: Step, state: ClusterState, desired: DesiredState) -> Refu
             "not defragmented: it runs another release than when the plan was made",
             remedy="run the same command again",
         )
+    if step.action is Action.DISARM_NOSPACE and (unknown := _unknown_quota_refusal(state)):
+        return unknown
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
         size = mib(member.status.db_size if member.status else 0)
         remedy = f"delete keys, or {space.raise_quota_remedy(state)}; then run this command again"
@@ -302,7 +315,7 @@ def step_refusal(step: Step, state: ClusterState, desired: DesiredState) -> Refu
             "database.full",
             member.name,
             "the alarm NOSPACE stays, since the database is still too large",
-            expected=f"less than {mib(space.full_limit(member, state))}",
+            expected=f"less than {mib(space.full_limit(member))}",
             found=size,
             remedy=remedy,
         )

@@ -4,6 +4,7 @@ import math
 
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd.flags import REQUEST_BYTES
+from nornir_etcd.etcd.numbers import quota_in
 from nornir_etcd.etcd.versions import DEFRAGMENT, SUPPORTED, has_feature, parse_version, version_or_none
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.fault import Fault
@@ -24,29 +25,37 @@ RESERVE_BYTES = 128 * 2**20
 """Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
 
 
-def quota_of(member: MemberState, state: ClusterState) -> Maybe[int]:
-    """Return the bytes at which a member rejects writes; 0 or less if it has no quota. Needs a deep observation."""
-    metrics = member.endpoint.metrics
-    reported = metrics if isinstance(metrics, Unknown) else metrics.quota
-    quota = (member.status and member.status.db_size_quota) or reported
-    return member.settings.etcd_quota_backend_bytes if isinstance(quota, Unknown) and state.cluster.declared else quota
+def expected_quota(member: MemberState, state: ClusterState) -> Maybe[int]:
+    """Return the quota in bytes that a member has after a command has started it; negative for none.
+
+    An adopted member keeps its own quota unless the inventory sets one. A new host copies that of another member.
+    """
+    if member.is_prescribed("etcd_quota_backend_bytes"):
+        return member.settings.etcd_quota_backend_bytes
+    quotas = [host.quota if host.hidden_by else quota_in(host.written_flags) for host in (member, *state.hosts)]
+    return next((quota for quota in quotas if not isinstance(quota, Unknown)), quotas[0])
 
 
-def _limit(member: MemberState, state: ClusterState, percent: int) -> float:
-    """Return a percentage of a member's quota in bytes; infinite if it has none."""
-    quota = quota_of(member, state)
+def _limit(member: MemberState, percent: int) -> float:
+    """Return a percentage of a member's quota in bytes; infinite if it has none, or the quota is unknown."""
+    quota = member.quota
     return quota * percent / 100 if isinstance(quota, int) and quota > 0 else float("inf")
 
 
-def full_limit(member: MemberState, state: ClusterState) -> float:
+def full_limit(member: MemberState) -> float:
     """Return the size in bytes at which a database is full. Under a small quota, it leaves room for one request."""
-    quota = _limit(member, state, 100)
-    return min(_limit(member, state, FULL_PERCENT), max(quota - REQUEST_BYTES, quota / 2))
+    quota = _limit(member, 100)
+    return min(_limit(member, FULL_PERCENT), max(quota - REQUEST_BYTES, quota / 2))
 
 
 def full_members(state: ClusterState) -> list[MemberState]:
     """Return the members whose database is full."""
-    return [member for member in state.members if member.status and member.status.db_size >= full_limit(member, state)]
+    return [member for member in state.members if member.status and member.status.db_size >= full_limit(member)]
+
+
+def members_with_unknown_quota(state: ClusterState) -> list[MemberState]:
+    """Return the members that answer, but whose quota is unknown. Their databases may be full."""
+    return [member for member in state.members if member.status and isinstance(member.quota, Unknown)]
 
 
 def raise_quota_remedy(state: ClusterState) -> str:
@@ -56,17 +65,17 @@ def raise_quota_remedy(state: ClusterState) -> str:
     return f"set etcd_quota_backend_bytes to {quota} in the inventory, and run `nornir-etcd deploy`"
 
 
-def warning_limit(member: MemberState, state: ClusterState) -> float:
+def warning_limit(member: MemberState) -> float:
     """Return the bytes above which a database is near its quota."""
-    return _limit(member, state, member.settings.etcd_quota_warning_percent)
+    return _limit(member, member.settings.etcd_quota_warning_percent)
 
 
-def is_fragmented(member: MemberState, status: MemberStatus, state: ClusterState) -> bool:
+def is_fragmented(member: MemberState, status: MemberStatus) -> bool:
     """Whether a member is worth defragmenting: much of its file is free, or some is and the file is near the quota."""
     settings = member.settings
     free = status.db_size - status.db_size_in_use
     percent = 100 * free / max(1, status.db_size)
-    if status.db_size > warning_limit(member, state) and percent > MIN_FREE_PERCENT:
+    if status.db_size > warning_limit(member) and percent > MIN_FREE_PERCENT:
         return True
     return free > settings.etcd_fragmentation_warning_bytes and percent > settings.etcd_fragmentation_warning_percent
 

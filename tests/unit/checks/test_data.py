@@ -100,10 +100,10 @@ def test_different_data_is_critical_between_releases_too() -> None:
         (1.2, CRITICAL, 120),
     ],
 )
-@pytest.mark.parametrize("source", ["status", "metrics", "inventory"])
+@pytest.mark.parametrize("source", ["status", "metrics", "flags"])
 def test_a_database_near_its_quota_is_reported(size: float, severity: Severity, percent: int, source: str) -> None:
-    world = deployed(etcd_quota_backend_bytes=GB if source == "inventory" else 8 * GB)
-    told = GB if source == "metrics" else Unknown("x") if source == "inventory" else 8 * GB
+    world = deployed(etcd_quota_backend_bytes=GB if source == "flags" else 8 * GB)
+    told = GB if source == "metrics" else Unknown("x") if source == "flags" else 8 * GB
     metrics(world, "master-1", quota=told)
     used = round(size * GB)
     status(world, "master-1", db_size=used, db_size_in_use=used, db_size_quota=GB if source == "status" else 0)

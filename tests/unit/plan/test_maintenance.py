@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.apply.data.diversion import client_addresses
 from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo
-from nornir_etcd.model.observation import Volume
+from nornir_etcd.model.observation import Process, Volume
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup_reason import OwnBackups
@@ -239,3 +239,14 @@ def test_spread_leaders_are_not_moved(clusters: list[list[int]]) -> None:
 
 def test_a_leader_that_may_not_move_counts_for_the_others() -> None:
     assert balance_leaders({"a1": [], "b1": ["b1", "b2"]}, {"a1": 1, "b1": 1, "b2": 2}) == ["a1", "b2"]
+
+
+def test_the_alarm_stays_while_a_quota_is_unknown() -> None:
+    world = cluster(1000, 300, alarm=True)
+    (disarm,) = planned(world).steps
+    endpoint(world, "master-3", metrics=Unknown("no answer"))
+    assert planned(world).steps == (disarm,), "its flags show the quota"
+    host(world, "master-3", process=Process(7, Unknown("its configuration file is gone"), ()))
+    refused = Refused("database.unknown_quota", "master-3", "/metrics")
+    assert planned(world).refusals == (refused,)
+    assert step_refusal(disarm, cluster_state(world.cluster, world.seen), desired(world)) == refused

@@ -6,11 +6,11 @@ import pytest
 
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.answers import Alarm, HashKv, Metrics, Quantile
-from nornir_etcd.model.observation import ClockOffset, HostDetails, HostObservation
+from nornir_etcd.model.observation import ClockOffset, HostDetails, HostObservation, Process
 from nornir_etcd.report.members import controller_certificates, member_reports
 from nornir_etcd.report.model import MemberReport
 from nornir_etcd.unknown import Unknown
-from tests.unit.builders import NOW, World, authority, deployed
+from tests.unit.builders import NOW, World, authority, deployed, make_cluster
 from tests.unit.checks.seen import DEAD, endpoint, host, status
 
 IMAGE = "registry.ikubeops.local/ikubeops/etcd:3.5.16-0"
@@ -148,3 +148,20 @@ def test_of_what_was_not_read_the_row_is_blank() -> None:
     bare.seen = bare.observe()
     bare.seen.hosts["master-1"] = HostObservation("master-1")
     assert (row(bare).clock_offset_seconds, row(bare).image, row(bare).container) == (None, "", "")
+
+
+def test_without_metrics_the_quota_comes_from_the_flags_with_which_etcd_was_started() -> None:
+    world = deployed(etcd_quota_backend_bytes=2**33)
+    world[2].late = -5.0
+    for name in world.names:
+        endpoint(world, name, metrics=DEAD)
+    host(world, "master-3", process=Process(7, {}, ()))
+    assert [row(world, name).db_quota for name in sorted(world.names)] == [2**33, None, 2**31]
+
+
+def test_a_binary_that_another_tool_installed_is_not_reported_as_the_inventorys_image() -> None:
+    world = deployed()
+    container = Container("c" * 32, "CONTAINER_RUNNING", "p", 0, "sha256:1", 1, "etcd:3.5.16")
+    world.cluster = make_cluster(etcd_preset="found", etcd_deploy_mode="systemd")
+    host(world, "master-1", containers=(container,), images={world.cluster.members[0].settings.etcd_image: "sha256:1"})
+    assert row(world).image == "etcd:3.5.16"

@@ -10,7 +10,7 @@ import pytest
 
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.flags import flag_faults, translate_flags
-from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.etcd.versions import Version, parse_version
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.in_place import (
@@ -19,6 +19,7 @@ from nornir_etcd.model.in_place import (
     newest_tag,
     package_upgrade_warnings,
     settings_as_found,
+    settings_for_release,
 )
 from nornir_etcd.model.kubeadm_config import with_image_tag
 from nornir_etcd.model.member_state import MemberState
@@ -251,3 +252,20 @@ def test_files_of_packages_are_named_once_for_all_hosts_with_a_remedy() -> None:
     program, service = sorted(package_upgrade_warnings({"m1": files, "m2": files}), reverse=True)
     assert program == Mentions("m1, m2:", "etcd-server", "/usr/bin/etcd", "hold")
     assert service == Mentions("m1, m2:", "etcd-server", "/lib/systemd/system/etcd.service", "/etc/systemd/system")
+
+
+@pytest.mark.parametrize(
+    ("variables", "image", "expected"),
+    [
+        ({}, "", "example.com/etcd:3.6.4-0"),
+        ({}, "other.example.com/etcd:3.6.4-2", "example.com/etcd:3.6.4-2"),
+        ({"etcd_image": "quay.io/coreos/etcd:{{ etcd_version }}"}, "etcd:3.6.4", "quay.io/coreos/etcd:v3.6.4"),
+        ({"etcd_version": "3.5.30-0"}, "", "example.com/etcd:3.5.30-0"),
+        ({"etcd_preset": "cfssl"}, "", "example.com/etcd:3.5.16-0"),
+    ],
+)
+def test_a_reported_release_replaces_only_the_default_of_an_adopted_cluster(
+    variables: dict[str, str], image: str, expected: str
+) -> None:
+    adopted = member("", **{"etcd_image": "example.com/etcd:{{ etcd_version }}", **variables})
+    assert settings_for_release(adopted, Version(3, 6, 4), image).etcd_image == expected
