@@ -9,10 +9,11 @@ import pytest
 import nornir_etcd
 from nornir_etcd.engine import reading
 from nornir_etcd.model.in_place import FLAGS
+from nornir_etcd.plan.data.space import expected_quota
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.settings import Settings
 from nornir_etcd.unknown import NOT_READ, Unknown
-from tests.unit.builders import NOW, World, deployed
+from tests.unit.builders import NOW, World, deployed, make_cluster
 from tests.unit.checks.seen import endpoint, findings
 from tests.unit.engine.hosts import _hosts, whole  # noqa: F401 - a fixture
 
@@ -77,3 +78,12 @@ def test_an_adopted_cluster_without_ssh_is_not_expected_to_run_the_default_relea
         report = getattr(nornir_etcd, command)(whole(etcd_preset="kubeadm"), dry_run=True)
         assert default not in report.model_dump_json(), command
         assert "no SSH session" in report.clusters[0].refusals[0], command
+
+
+def test_an_adopted_member_will_start_with_its_own_quota_unless_the_inventory_sets_one() -> None:
+    world = deployed(**RUNNING)
+    world[3].manifest = None  # A new host copies another member's definition.
+    path = world.cluster.members[0].settings.etcd_manifest_path
+    for variables, quota in (({}, 2**33), ({"etcd_quota_backend_bytes": 2**32}, 2**32)):
+        world.cluster = make_cluster(etcd_preset="kubeadm", etcd_manifest_path=path, **variables)
+        assert [expected_quota(member, world.state) for member in world.state.members] == [quota] * 3
