@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, declared, has_metrics
 from nornir_etcd.etcd.answers import Median
+from nornir_etcd.etcd.numbers import number_in
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import ApiServerState
@@ -182,8 +183,13 @@ def _check_round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
 
 
 def _evaluate_round_trips(check: Check, trips: Mapping[str, Median], member: MemberState) -> Finding:
-    heartbeat = member.settings.etcd_heartbeat_interval
-    election = member.settings.etcd_election_timeout
+    heartbeat = number_in(member.running_flags, "heartbeat-interval")
+    election = number_in(member.running_flags, "election-timeout")
+    unit = "ms"
+    if isinstance(heartbeat, Unknown) or isinstance(election, Unknown):
+        heartbeat = member.settings.etcd_heartbeat_interval
+        election = member.settings.etcd_election_timeout
+        unit = "ms (assumed: its flags are not known)"
     limit = min(heartbeat, election / 10)
     slow_peers = [
         peer for peer, trip in trips.items() if trip.samples >= MIN_RELIABLE_PROBES and trip.seconds * 1000 > limit
@@ -204,10 +210,10 @@ def _evaluate_round_trips(check: Check, trips: Mapping[str, Median], member: Mem
         doubt = f"{message}, but so few probes may still show the wait for a starting member"
         return check.advice(doubt, f"{doubt}; run `nornir-etcd verify` again in four minutes")
     if worst >= election:
-        return check.critical(f"{message}, which reaches the election timeout of {election} ms", remedy)
+        return check.critical(f"{message}, which reaches the election timeout of {election} {unit}", remedy)
     if worst > heartbeat:
-        return check.warning(f"{message}, longer than the heartbeat interval of {heartbeat} ms", remedy)
-    return check.warning(f"{message}, more than a tenth of the election timeout of {election} ms", remedy)
+        return check.warning(f"{message}, longer than the heartbeat interval of {heartbeat} {unit}", remedy)
+    return check.warning(f"{message}, more than a tenth of the election timeout of {election} {unit}", remedy)
 
 
 def _peer_names(check: Check, member: MemberState) -> dict[str, str]:

@@ -7,12 +7,15 @@ interrupted restore has come (`progress.py`).
 
 import hashlib
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from datetime import timedelta
 
 from nornir_etcd.etcd.flags import REQUEST_BYTES
+from nornir_etcd.etcd.numbers import quota_in
 from nornir_etcd.etcd.urls import has_url
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.model.backup_manifest import CONTROLLER, BackupManifest
+from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.lineage import break_text
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import peer_urls
@@ -25,6 +28,7 @@ from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
+from nornir_etcd.plan.data.space import expected_quota
 from nornir_etcd.plan.deployment import ansible_role, images, releases
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.quorum import runtime_refusal
@@ -107,7 +111,7 @@ def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restorat
     """Return the steps that replace the data and restart the cluster. The steps in `before` prepare the hosts."""
     members = state.members
     notes = tuple(_notes(desired, state, restoration))
-    if refusals := tuple(_refusals(state, restoration)):
+    if refusals := tuple(_refusals(desired, state, restoration)):
         return Plan(refusals=refusals, notes=notes)
     in_place = _hosts_with_restored_data(state, restoration.token)
     exchange = () if len(in_place) == len(members) else _swap_data_waves(state, restoration, before, in_place)
@@ -217,7 +221,18 @@ def _is_open_to_clients(state: ClusterState) -> bool:
     return any(member.host.apiserver is not None or not progress.replaced_tokens(member) for member in state.members)
 
 
-def _refusals(state: ClusterState, restoration: Restoration) -> Iterator[Refusal]:
+def _quotas(desired: DesiredState, state: ClusterState) -> Iterator[int]:
+    """Yield the known quotas in bytes with which the members will start. An adopted member may keep its own."""
+    for member in state.members:
+        quota = expected_quota(member, state)
+        if isinstance(quota, Unknown):
+            with suppress(ValueError):
+                quota = quota_in(host_flags(desired.definitions.get(member.name, "")))
+        if not isinstance(quota, Unknown) and quota > 0:
+            yield quota
+
+
+def _refusals(desired: DesiredState, state: ClusterState, restoration: Restoration) -> Iterator[Refusal]:
     """Yield why the cluster cannot be restored, one line each."""
     settings = state.members[0].settings
     manifest = restoration.manifest
@@ -230,13 +245,14 @@ def _refusals(state: ClusterState, restoration: Restoration) -> Iterator[Refusal
             f"{restoration.name} was written by etcd {minor}, but etcd_version is {settings.etcd_version}",
             remedy=f"set it to a release of {minor}, and run `nornir-etcd upgrade` after the restore",
         )
-    if restoration.size + REQUEST_BYTES >= settings.etcd_quota_backend_bytes:
-        fault = f"{restoration.size} bytes fill etcd_quota_backend_bytes ({settings.etcd_quota_backend_bytes})"
+    quota = min(_quotas(desired, state), default=None)
+    if quota is not None and restoration.size + REQUEST_BYTES >= quota:
+        fault = f"{restoration.size} bytes fill the members' quota ({quota})"
         yield Refusal(
             "restore.quota",
             state.name,
             f"{restoration.name}: {fault}, and etcd would refuse all writes",
-            remedy="raise it, and defragment after the restore",
+            remedy="raise etcd_quota_backend_bytes, and defragment after the restore",
         )
     expected = {member.peer_url for member in state.members}
     for info in state.listed:

@@ -162,6 +162,7 @@ def test_a_round_trip_is_held_against_heartbeat_and_election_timeout(
     heartbeat: int, election: int, milliseconds: int, severity: Severity
 ) -> None:
     world = deployed(etcd_heartbeat_interval=heartbeat, etcd_election_timeout=election)
+    world.want()  # The members' own flags count, whatever the inventory says.
     short = Median(0.0001, 500)
     long = Median(milliseconds / 1000, 500)
     metrics(world, "master-1", peer_round_trip={peer(world, 2): short, peer(world, 3): long})
