@@ -211,7 +211,8 @@ def _certificate_blocks(report: ReportData, cluster: ClusterData, *, verbose: bo
     """Yield the certificates if the reader has asked for them. A CA rotation in progress is always shown."""
     is_asked = verbose or report.runbook == "certs status"
     if is_asked and cluster.owned:
-        yield [TableView(*certificate_table(cluster, report.finished_at), SPARE_CERTIFICATE_COLUMNS)]
+        table = certificate_table(cluster, report.finished_at, each_port=verbose)
+        yield [TableView(*table, SPARE_CERTIFICATE_COLUMNS)]
     if cluster.authority and (is_asked or cluster.authority.phase != "settled"):
         yield [Text(authority_line(cluster.authority))]
 
@@ -302,8 +303,15 @@ def mesh_table(cluster: ClusterData) -> tuple[list[str], list[list[str]]]:
     return ["peer port of", *names], rows
 
 
-def certificate_table(cluster: ClusterData, now: datetime) -> tuple[list[str], list[list[str]]]:
-    """Return the headings and rows of the table of certificates."""
+def certificate_table(
+    cluster: ClusterData, now: datetime, *, each_port: bool = True
+) -> tuple[list[str], list[list[str]]]:
+    """Return the headings and rows of the table of certificates.
+
+    Without `each_port`, a port only gets a row if the certificate that it serves is in none of its member's files.
+    """
+    ports = ("client", "peer")
+    in_files = {(owner, certificate.serial) for owner, certificate in cluster.owned if certificate.place not in ports}
     rows = [
         [
             owner,
@@ -318,6 +326,7 @@ def certificate_table(cluster: ClusterData, now: datetime) -> tuple[list[str], l
             ", ".join(map(str, certificate.served)) or "-",
         ]
         for owner, certificate in cluster.owned
+        if each_port or certificate.place not in ports or (owner, certificate.serial) not in in_files
     ]
     headings = ["owner", "port or file", "subject", "names", "usages", "issuer", "serial", "until", "left", "served on"]
     return headings, rows

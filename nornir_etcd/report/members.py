@@ -108,7 +108,8 @@ def _is_deployed(member: MemberState, state: ClusterState) -> bool | None:
     data = _known_or_none(member.host.data)
     is_empty = member.lacks_definition and data is not None and data.state in {"absent", "empty", "guard"}
     is_silent = member.host.container is None and member.endpoint.client_port is not True
-    is_new = state.phase == "live" or all(other.lacks_definition and not other.has_data for other in state.members)
+    read = (other for other in state.members if other.host.error is None)
+    is_new = state.phase == "live" or all(other.lacks_definition and not other.has_data for other in read)
     return False if is_empty and is_silent and is_new else None
 
 

@@ -12,7 +12,8 @@ from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.step import TEST_RESTORE_ACTION, StepStatus
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.problems import QUORUM_CODE, SPLIT_CODE, Problem, problems
-from nornir_etcd.report.summary import quotes_finding, unreached
+from nornir_etcd.report.summary import healthy, quotes_finding, unreached
+from nornir_etcd.unknown import NOT_ASKED
 
 _OUTAGES = ("member.unhealthy", "container.down", "peer.mesh", QUORUM_CODE)
 EXPLAINING_CODES = {
@@ -58,8 +59,9 @@ def relevance(cluster: ClusterData, runbook: str = "") -> Relevance:
     advice = [] if urgent or cluster.stopped else [problem for problem in grouped if not problem.waiver]
     if cluster.outcome is Outcome.CHECKED or _is_first_deploy(cluster):
         return Relevance(urgent, [*advice, *(problem for problem in grouped if problem.waiver)], "")
-    omitted = f"{plural(len(advice), 'piece', 'pieces')} of advice: see `nornir-etcd verify`" if advice else ""
-    return Relevance(urgent, [], omitted)
+    if not advice or not healthy(cluster):  # Before the first `deploy`, `verify` would not show it.
+        return Relevance(urgent, [], "")
+    return Relevance(urgent, [], f"{plural(len(advice), 'piece', 'pieces')} of advice: see `nornir-etcd verify`")
 
 
 def shows_only_refusal(cluster: ClusterData, runbook: str) -> bool:
@@ -75,7 +77,7 @@ def members_matter(cluster: ClusterData) -> bool:
     """Return whether the table of members is worth its lines: the run checks or changes them, or one is not well."""
     if any(step.action not in (Action.SAVE_BACKUP, TEST_RESTORE_ACTION) for step in cluster.plan):
         return True
-    if all(member.deployed is False for member in cluster.members):
+    if all(member.deployed is False or (member.ssh, member.healthy) == (NOT_ASKED, None) for member in cluster.members):
         return False
     is_unwell = any(not member.healthy or unreached(member) for member in cluster.members)
     return cluster.outcome is Outcome.CHECKED or is_unwell

@@ -43,8 +43,8 @@ def test_no_line_is_wider_than_the_terminal(sample: samples.Maker, width: int) -
 
 
 @EVERY
-def test_every_member_of_the_inventory_is_shown(sample: samples.Maker) -> None:
-    text = drawn(sample(), 200)
+def test_every_member_of_the_inventory_is_shown_with_details(sample: samples.Maker) -> None:
+    text = drawn(sample(), 200, verbose=True)
     assert all(member.name in text for cluster in sample().clusters for member in cluster.members)
 
 

@@ -25,5 +25,5 @@ def test_the_problem_that_refuses_a_run_comes_before_what_the_run_would_have_don
 
 
 def test_a_reason_that_is_no_finding_comes_before_all_findings() -> None:
-    reason = "example: one more failure would stop the cluster; pass --accept-no-margin to confirm"
-    assert headline(refused(reason)) == ("refused", reason)
+    reason = "one more failure would stop the cluster; pass --accept-no-margin to confirm"
+    assert headline(refused(f"example: {reason}")) == ("refused", reason)
