@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -18,11 +20,28 @@ def load_notebook(path: Path = NOTEBOOK) -> Any:
     return nbformat.read(path, as_version=4)  # type: ignore[no-untyped-call] # nbformat's own
 
 
-def execute_notebook(notebook: Any) -> list[str]:
-    """Run a notebook, and return what it displayed while a cell ran."""
+def execute_notebook(notebook: Any, answer: Callable[[str], str] | None = None) -> list[str]:
+    """Run a notebook, and return what it displayed while a cell ran.
+
+    `answer` gets each question of `input`. Without it, the kernel has no input, as under `jupyter execute`.
+    """
     drawn: list[str] = []
 
+    async def answer_questions(kernel: Any) -> None:
+        while answer:
+            request = await kernel.get_stdin_msg()
+            kernel.input(answer(request["content"]["prompt"]))
+
     class Client(nbclient.NotebookClient):
+        async def async_execute_cell(self, *arguments: Any, **options: Any) -> Any:
+            assert self.kc
+            self.kc.allow_stdin = answer is not None
+            answering = asyncio.create_task(answer_questions(self.kc))
+            try:
+                return await super().async_execute_cell(*arguments, **options)
+            finally:
+                answering.cancel()
+
         def process_message(self, msg: Any, cell: Any, cell_index: int) -> Any:
             if msg["msg_type"] == "update_display_data":
                 drawn.append(msg["content"]["data"]["text/html"])
@@ -31,3 +50,10 @@ def execute_notebook(notebook: Any) -> list[str]:
     with kernel_config() as config:
         Client(notebook, timeout=240, kernel_name="python3", config=config).execute()
     return drawn
+
+
+def outputs(cell: Any) -> str:
+    """Return what a cell displays in the end."""
+    data = [output["data"] for output in cell.outputs if "data" in output]
+    printed = [output["text"] for output in cell.outputs if "text" in output]
+    return "\n".join([*printed, *(one.get("text/html", one["text/plain"]) for one in data)])

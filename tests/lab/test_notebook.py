@@ -6,14 +6,14 @@ import html
 import re
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import nbformat
 import pytest
 
 from nornir_etcd.etcd.log_entries import MAX_PROBE_GAP_SECONDS
 from tests.lab.browser import Browser
-from tests.lab.notebooks import execute_notebook, load_notebook
+from tests.lab.notebooks import execute_notebook, load_notebook, outputs
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
 from tests.unit.tools import need
 
@@ -116,10 +116,3 @@ def test_in_an_incident_it_shows_the_causes_since_when_what_to_do_and_the_log(wo
     assert begun - timedelta(seconds=MAX_PROBE_GAP_SECONDS) <= times[0] <= datetime.now(timezone.utc)
     assert re.match(rf"log of node-\d, a peer of {dead}: ", log)
     assert port in log
-
-
-def outputs(cell: Any) -> str:
-    """Return what a cell displays in the end."""
-    data = [output["data"] for output in cell.outputs if "data" in output]
-    printed = [output["text"] for output in cell.outputs if "text" in output]
-    return "\n".join([*printed, *(one.get("text/html", one["text/plain"]) for one in data)])

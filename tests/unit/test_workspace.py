@@ -30,6 +30,7 @@ LAID_OUT = [
     "inventory/defaults.yaml",
     "inventory/groups.yaml",
     "inventory/hosts.yaml",
+    "notebooks/lifecycle.ipynb",
     "notebooks/ops.ipynb",
     "runbooks/certs.py",
     "runbooks/deploy.py",
