@@ -38,7 +38,7 @@
   // Folded parts are opened for printing, except the conditions before and after finished steps.
   let opened = [];
   addEventListener("beforeprint", () => {
-    opened = [...document.querySelectorAll("details:not([open], .why), details.why:not([open]):has(pre)")];
+    opened = [...document.querySelectorAll("details:not([open], .why), details.why:not([open]):has(pre, code)")];
     for (const one of opened) one.open = true;
   });
   addEventListener("afterprint", () => {
