@@ -6,26 +6,32 @@ import sys
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 from itertools import groupby
-from typing import NamedTuple
 
-from rich.console import Console, ConsoleOptions, Group, RenderableType, RenderResult
+from rich.console import Console, Group, RenderableType
 from rich.text import Text
 
 from nornir_etcd.report import figures
 from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.cells import cell_text
+from nornir_etcd.report.console_plan import plan_blocks
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
-from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.fleet import MAX_FULL_REPORTS, clusters_to_detail, without_ok_findings, worst_first
 from nornir_etcd.report.layout import STYLES, Indented, TableView
-from nornir_etcd.report.problems import Problem, headline, main_line, member_names, problems, work_besides_problem
-from nornir_etcd.report.step_diffs import step_diffs
+from nornir_etcd.report.problems import (
+    Problem,
+    headline,
+    main_line,
+    problems,
+    without_cluster_name,
+    work_besides_problem,
+)
+from nornir_etcd.report.relevance import Relevance, members_matter, relevance, shows_only_refusal
 from nornir_etcd.report.summary import run_name, summary, wrong
-from nornir_etcd.report.task_output import outputs, plain_lines, shortened
+from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.undelete.attention import shows_members
 from nornir_etcd.report.undelete.console import object_blocks
 from nornir_etcd.report.usage.model import UsageReport
@@ -40,7 +46,6 @@ from nornir_etcd.report.usage.text import (
 from nornir_etcd.report.wrapping import PHRASE, Narrow, Wrapped, wrap_sentences
 from nornir_etcd.util.escape import escape_controls
 
-DIFF_STYLE = {"+": "green", "-": "red", "@": "cyan"}
 SPARE_MEMBER_COLUMNS = (
     "linearizable read",
     "database in use",
@@ -104,7 +109,7 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
     warnings = [Text(f"warning: {warning}", style="yellow") for warning in escaped.warnings]
     clusters = [_cluster_view(escaped, cluster, verbose=verbose) for cluster in escaped.clusters]
     omitted_lines = list(_omitted_cluster_lines(report, shown))
-    total = _summary_text(report.model_copy(update={"runbook": escaped.runbook}))
+    total = _summary_text(report.model_copy(update={"runbook": escaped.runbook}), verbose=verbose)
     parts = [
         *warnings,
         *([Text()] if warnings else []),
@@ -147,47 +152,68 @@ def _escape_strings(value: object, field: str = "") -> object:
 
 
 def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) -> RenderableType:
-    with_certificates = verbose or report.runbook == "certs status"
     word, line = headline(cluster)
     cause = main_line(cluster)[1]
     now = report.finished_at
-    remaining = problems(cluster, include_ok=verbose)
+    relevant = relevance(cluster, report.runbook)
+    urgent = _urgent_problems(report, cluster, relevant, verbose=verbose)
     blocks: list[list[RenderableType]] = []
-    in_heading = bool(remaining) and remaining[0].text == cause
+    in_heading = bool(urgent) and urgent[0].text == cause
     if in_heading:
-        blocks.append(_problem_details(remaining.pop(0), now, verbose=verbose))
-    blocks.append([Text(f"✗ {reason}", style="red") for reason in wrong(cluster) if reason != cause])
-    blocks += [_problem_block(problem, now, verbose=verbose) for problem in remaining if problem.counts]
+        blocks.append(_problem_details(urgent.pop(0), now, verbose=verbose))
+    reasons = (without_cluster_name(reason, cluster) for reason in wrong(cluster) if reason != cause)
+    blocks.append([Text(f"✗ {reason}", style="red") for reason in reasons])
+    blocks += [_problem_block(problem, now, verbose=verbose) for problem in urgent]
     blocks.append([Text(work)] if (work := work_besides_problem(cluster)) else [])
     blocks += _objects_and_members(report, cluster, verbose=verbose)
     if cluster.usage:
         blocks += _usage_blocks(
             cluster.usage, [cause, *cluster.notes], tables=verbose or report.runbook == "usage", full=verbose
         )
-    if cluster.plan:
-        full = verbose or report.dry_run
-        blocks += [[_plan_table(cluster, full=full)], *_failure_blocks(cluster.plan, cause)]
-        blocks += _diff_blocks(cluster, verbose=verbose) if full else ()
-        blocks += _output_blocks(cluster, verbose=verbose)
-    blocks.append([Text(f"· {note}", style="dim") for note in cluster.notes if cluster.objects is None])
-    minor = [problem for problem in remaining if not problem.counts and problem.severity is not Severity.OK]
+    blocks += plan_blocks(cluster, cause, dry_run=report.dry_run, verbose=verbose)
+    notes = (without_cluster_name(note, cluster) for note in cluster.notes if cluster.objects is None)
+    blocks.append([Text(f"· {note}", style="dim") for note in notes])
     if verbose:
-        blocks += [_problem_block(problem, now, verbose=True) for problem in minor]
-    else:  # Advice is not shown while the heading names a problem.
-        blocks.append([_advice_line(problem) for problem in minor if problem.waiver or not in_heading])
-    if ok := [[", ".join(problem.codes), problem.text] for problem in remaining if problem.severity is Severity.OK]:
-        blocks.append([TableView(["ok", "message"], ok)])
-    if verbose and (watchers := member_section([member.usage for member in cluster.members if member.usage])).rows:
-        blocks.append([TableView(watchers.headings, watchers.rows, right=FIGURES)])
-    if verbose and cluster.mesh:
-        blocks.append([TableView(*mesh_table(cluster))])
-    if with_certificates and cluster.owned:
-        blocks.append([TableView(*certificate_table(cluster, now), SPARE_CERTIFICATE_COLUMNS)])
-    if cluster.authority and (with_certificates or cluster.authority.phase != "settled"):
-        blocks.append([Text(authority_line(cluster.authority))])
+        blocks += _verbose_blocks(cluster, now)
+    elif relevant.omitted:
+        blocks[-1].append(Text(f"· {relevant.omitted}", style="dim"))
+    blocks += _certificate_blocks(report, cluster, verbose=verbose)
+    if not verbose:
+        blocks.append([_advice_line(problem) for problem in relevant.advice])
     heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {line}")
     parts = [part for block in blocks if block for part in (*block, Text())]
     return Group(heading, Indented(Group(*parts if in_heading else (Text(), *parts))))
+
+
+def _urgent_problems(report: ReportData, cluster: ClusterData, relevant: Relevance, *, verbose: bool) -> list[Problem]:
+    """Return the problems to show. Their consequences are not counted for a refusal, or if there is no cluster."""
+    if verbose:
+        return [problem for problem in problems(cluster) if problem.counts]
+    is_refused = shows_only_refusal(cluster, report.runbook)
+    return [
+        problem._replace(follows=()) if is_refused or problem.is_absence else problem for problem in relevant.problems
+    ]
+
+
+def _verbose_blocks(cluster: ClusterData, now: datetime) -> Iterator[list[RenderableType]]:
+    """Yield advice and waived problems in full, the findings that are ok, the watchers, and the peer connections."""
+    minor = [problem for problem in problems(cluster, include_ok=True) if not problem.counts]
+    yield from (_problem_block(problem, now, verbose=True) for problem in minor if problem.severity is not Severity.OK)
+    if ok := [[", ".join(problem.codes), problem.text] for problem in minor if problem.severity is Severity.OK]:
+        yield [TableView(["ok", "message"], ok)]
+    if (watchers := member_section([member.usage for member in cluster.members if member.usage])).rows:
+        yield [TableView(watchers.headings, watchers.rows, right=FIGURES)]
+    if cluster.mesh:
+        yield [TableView(*mesh_table(cluster))]
+
+
+def _certificate_blocks(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
+    """Yield the certificates if the reader has asked for them. A CA rotation in progress is always shown."""
+    is_asked = verbose or report.runbook == "certs status"
+    if is_asked and cluster.owned:
+        yield [TableView(*certificate_table(cluster, report.finished_at), SPARE_CERTIFICATE_COLUMNS)]
+    if cluster.authority and (is_asked or cluster.authority.phase != "settled"):
+        yield [Text(authority_line(cluster.authority))]
 
 
 def _objects_and_members(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
@@ -196,8 +222,16 @@ def _objects_and_members(report: ReportData, cluster: ClusterData, *, verbose: b
             yield from object_blocks(cluster, "all")
         else:
             yield from object_blocks(cluster, "plan" if report.dry_run else "short")
-    if cluster.members and (verbose or shows_members(cluster)):
-        yield [TableView(*member_table(cluster.members), SPARE_MEMBER_COLUMNS)]
+    if cluster.members and (verbose or (shows_members(cluster) and members_matter(cluster))):
+        yield [_member_view(cluster)]
+
+
+def _member_view(cluster: ClusterData) -> TableView:
+    """Return the table of members, without the columns in which no member has a value."""
+    headings, rows = member_table(cluster.members)
+    columns = [column for column in zip(headings, *rows, strict=True) if set(column[1:]) != {"-"}]
+    shown_headings, *shown_rows = zip(*columns, strict=True)
+    return TableView(shown_headings, shown_rows, SPARE_MEMBER_COLUMNS)
 
 
 def _usage_blocks(
@@ -259,70 +293,6 @@ def table_text(table: Rows) -> str:
     return "\n".join(line.rstrip() for line in text.getvalue().splitlines())
 
 
-def _plan_table(cluster: ClusterData, *, full: bool) -> RenderableType:
-    """Return the plan as a table. Equal steps that run on several hosts in parallel share a row."""
-    rows: list[list[str | Text]] = []
-    for _, group in groupby(enumerate(cluster.plan), lambda numbered: _row_key(*numbered)):
-        steps = [step for _, step in group]
-        step = steps[0]
-        seconds = max(step.seconds for step in steps)
-        duration = f" {seconds:.1f} s" if seconds >= 0.1 else ""  # noqa: PLR2004 - what one decimal shows
-        status = Text.assemble((step.state, STYLES[step.state]), (duration, "dim"))
-        hosts = member_names([step.host or "controller" for step in steps], cluster)
-        first, *further = step.reason.split("; ")
-        # In a user's shell command, semicolons do not separate reasons.
-        is_list = len(further) > 1 and step.action != TASK
-        why = f"{first}; and {len(further)} more (-v)" if is_list and not full else step.reason
-        rows.append([status, step.action, hosts, f"{why}{step.margin and f'; {step.margin}'}"])
-    return TableView(["plan", "step", "host", "why"], rows)
-
-
-def _row_key(number: int, step: StepReport) -> object:
-    """Return the key by which neighbouring steps share a row. Disruptive steps and users' tasks never share one."""
-    return number if step.action == TASK else (step.status, step.action, step.reason, step.disruptive and step.id)
-
-
-def _output_blocks(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
-    """Yield the output of users' tasks, with a bar before each line, so that it cannot be mistaken for the report."""
-    for output in outputs(cluster):
-        text = output.text if verbose else shortened(output.text)
-        hint = "" if text == output.text else " (-v shows all)"
-        heading = Text.assemble((f"{output.hosts}: {output.title}", "bold"), (hint, "dim"))
-        yield [heading, Indented(_QuotedText(text))]
-
-
-class _QuotedText(NamedTuple):
-    """Text that is rendered with a vertical bar before each line, including wrapped lines."""
-
-    text: str
-
-    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
-        bar = Text("│ ", style="dim")
-        rows = Text(self.text).wrap(console, max(1, options.max_width - len(bar)), overflow="fold")
-        yield Text("\n", no_wrap=True).join(Text.assemble(bar, row) for row in rows)
-
-
-def _failure_blocks(plan: Sequence[StepReport], cause: str) -> Iterator[list[RenderableType]]:
-    """Yield the error of each failed step, unless it is shown already, and the log of its container."""
-    for step in plan:
-        if step.error not in ("", cause):
-            yield [Text(f"✗ {step.error}", style="bold red")]
-        if step.log:
-            heading = Text(f"{step.host}: last lines of the container's log", style="bold")
-            yield [heading, Indented(Text("\n".join(step.log), overflow="fold"))]
-
-
-def _diff_blocks(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
-    """Yield a block for each diff. Unless `verbose`, similar diffs are shown once and a new file is only named."""
-    for diff in step_diffs(cluster, each_host=verbose):
-        if diff.new_file and not verbose:
-            heading = (f"{diff.hosts}: {diff.title}", "bold")
-            yield [Text.assemble(heading, f" creates {diff.new_file}", ("; -v shows it", "dim"))]
-            continue
-        lines = [Text(line, style=DIFF_STYLE.get(line[:1], ""), overflow="fold") for line in diff.text.splitlines()]
-        yield [Text(diff.heading, style="bold"), Indented(Group(*lines))]
-
-
 def mesh_table(cluster: ClusterData) -> tuple[list[str], list[list[str]]]:
     """Return the headings and rows of a matrix with the connections between members. Each row is a source."""
     matrix = cluster.ways.items()
@@ -353,8 +323,9 @@ def certificate_table(cluster: ClusterData, now: datetime) -> tuple[list[str], l
     return headings, rows
 
 
-def _summary_text(report: ReportData) -> Text:
-    (first, _), *parts = summary(report)
+def _summary_text(report: ReportData, *, verbose: bool) -> Text:
+    is_refused = all(shows_only_refusal(cluster, report.runbook) for cluster in report.clusters)
+    (first, _), *parts = summary(report, with_findings=verbose or not is_refused)
     text = Text(first)
     text.stylize("bold", 0, len(run_name(report)))
     for part, severity in parts:
