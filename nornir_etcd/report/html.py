@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
-from nornir_etcd.report import attributes, figures, problems, summary, task_output
+from nornir_etcd.report import attributes, emphasis, figures, problems, relevance, summary, task_output
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.cells import cell_text
 from nornir_etcd.report.commands import WRAP_COLUMNS, command_parts, continued_lines
@@ -18,7 +18,7 @@ from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.finding import Finding
 from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
-from nornir_etcd.report.data.step import StepReport, StepStatus
+from nornir_etcd.report.data.step import StepReport
 from nornir_etcd.report.fleet import worst_first
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.undelete import attention, outline
@@ -94,8 +94,8 @@ def page_environment() -> Environment:
     templates.globals |= {
         "worst_first": worst_first,
         "with_details": with_details,
-        "work_heading": work_heading,
-        "lists_certificates": lists_certificates,
+        "emphasis": emphasis,
+        "relevance": relevance,
         "step_diffs": step_diffs,
         "task_output": task_output,
         "treemap": treemap,
@@ -109,7 +109,7 @@ def page_environment() -> Environment:
     templates.globals |= {function.__name__: function for function in functions}
     templates.globals |= {"LOOKS": LOOKS, "SYMBOLS": SYMBOLS, "MANY": MANY, "LONG": LONG}
     templates.tests |= {"unreached": summary.unreached, "calm": is_calm, "only_usage": problems.is_only_usage}
-    templates.tests |= {"only_objects": attention.is_only_objects, "with_work": has_work}
+    templates.tests |= {"only_objects": attention.is_only_objects, "with_work": emphasis.has_work}
     return templates
 
 
@@ -149,28 +149,6 @@ def with_details(clusters: Sequence[ClusterData]) -> list[ClusterData]:
         for cluster in started
         if not (cluster.omitted_ok and is_calm(cluster) and not (cluster.usage or cluster.objects))
     ]
-
-
-def has_work(cluster: ClusterData) -> bool:
-    """Return whether a cluster has steps, or a reason why its run stopped. The page shows these before the findings."""
-    if cluster.stopped and summary.wrong(cluster):
-        return True
-    return any(step.status is not StepStatus.SKIPPED for step in cluster.plan)
-
-
-def work_heading(clusters: Sequence[ClusterData]) -> str:
-    """Return the heading above the steps and refusals of these clusters."""
-    # A dry run may have finished steps too: the tasks of a user that only read.
-    if any(cluster.outcome is Outcome.PLANNED for cluster in clusters):
-        return "What this run would do"
-    if any(step.status in (StepStatus.DONE, StepStatus.FAILED) for cluster in clusters for step in cluster.plan):
-        return "What this run did"
-    return "Why this run stopped"
-
-
-def lists_certificates(report: ReportData) -> bool:
-    """Return whether the certificates are what the user asked for. Other commands collapse them."""
-    return report.runbook == "certs status"
 
 
 class Bar(NamedTuple):

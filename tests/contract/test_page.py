@@ -139,6 +139,22 @@ def test_findings_are_sorted_by_a_click_and_by_a_key(show: Show) -> None:
 
 
 @pytest.mark.long
+def test_findings_that_do_not_explain_a_refusal_appear_by_a_click_by_a_search_and_on_paper(show: Show) -> None:
+    page = show(pages.refused_for_an_outage())
+    assert page.run(SEVERITIES) == ["critical"]
+    page.click("input[name=secondary]")
+    assert page.run(SEVERITIES) == ["critical", "warning", "advice"]
+    page.click("input[name=secondary]")
+    page.run(f"addEventListener('beforeprint', () => window.printed = {SEVERITIES})")
+    page.paper()
+    assert page.run("window.printed") == ["critical", "warning", "advice"]
+    assert page.run(SEVERITIES) == ["critical"]
+    page.click("input[name=text]")
+    page.type("expires")
+    assert page.run(SEVERITIES) == ["warning"]
+
+
+@pytest.mark.long
 def test_numbers_are_sorted_as_numbers(show: Show) -> None:
     page = show(pages.fleet())
     button = "table.overview thead th:nth-of-type(3) button"
@@ -251,6 +267,7 @@ def test_paper_shows_what_the_window_folds_and_no_controls(show: Show) -> None:
 @pytest.mark.long
 def test_thousands_of_findings_are_worked_with_at_once(show: Show) -> None:
     page = show(pages.many_findings())
+    page.click("input[name=secondary]")
     took = page.run(
         "(() => { const start = performance.now(); document.querySelector('input[value=ok]').click();"
         f" document.querySelector({HEADING.format(3)!r}).click(); document.body.offsetHeight;"

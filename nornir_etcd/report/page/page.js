@@ -37,11 +37,15 @@
 
   // Folded parts are opened for printing, except the conditions before and after finished steps.
   let opened = [];
+  let secondary = null;
   addEventListener("beforeprint", () => {
     opened = [...document.querySelectorAll("details:not([open], .why), details.why:not([open]):has(pre, code)")];
     for (const one of opened) one.open = true;
+    secondary = document.querySelector("input[name=secondary]:not(:checked)");
+    secondary?.click();
   });
   addEventListener("afterprint", () => {
     for (const one of opened) one.open = false;
+    secondary?.click();
   });
 }

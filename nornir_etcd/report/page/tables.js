@@ -40,9 +40,12 @@ for (const root of document.querySelectorAll("main.report:not([data-ready]), .no
       const chosen = new FormData(form);
       const severities = new Set(chosen.getAll("severity"));
       const text = chosen.get("text").trim().replace(/\s+/g, " ").toLowerCase();
+      // A reader who looks for something in particular also finds what is not about this run.
+      const withSecondary = Boolean(text || chosen.get("secondary") || chosen.get("code") || chosen.get("subject"));
       let shown = 0;
       for (const row of rows) {
         const fits =
+          (withSecondary || !("secondary" in row.dataset)) &&
           (!row.dataset.severity || severities.has(row.dataset.severity)) &&
           ["cluster", "code", "subject"].every((name) => !chosen.get(name) || row.dataset[name].split(" ").includes(chosen.get(name))) &&
           texts.get(row).includes(text);

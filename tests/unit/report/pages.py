@@ -18,6 +18,7 @@ from nornir_etcd.report.model import (
     StepStatus,
     Waiver,
 )
+from nornir_etcd.report.refusal import RefusalReport
 from tests.unit.report import samples
 
 DRIFT = """\
@@ -197,6 +198,25 @@ def many_findings(count: int = 4000) -> Report:
     return samples.report("verify", cluster)
 
 
+ADVICE = samples.finding("ca.shared", Severity.ADVICE, "example", "the CA is shared", "use a dedicated CA")
+OUTAGE = samples.finding("container.down", Severity.CRITICAL, "master-2", "is down", "start the member")
+EXPIRY = samples.finding("cert.expiry", Severity.WARNING, "master-1", "expires soon", "renew the certificate")
+
+
+def refused_for_an_outage() -> Report:
+    """Return a refused run with a finding that explains the refusal, and two that do not."""
+    refusal = RefusalReport(code="quorum.lost", host="master-1", problem="a restart would lose the quorum")
+    cluster = ClusterReport(
+        name="example",
+        outcome=Outcome.REFUSED,
+        members=[samples.member(name, address, healthy=name != "master-2") for name, address in samples.HOSTS.items()],
+        refusals=[f"{refusal.host}: {refusal.problem}"],
+        refused=[refusal],
+        findings=[OUTAGE, EXPIRY, ADVICE],
+    )
+    return samples.report("deploy", cluster)
+
+
 EVIL = "</script><script>alert(1)</script><img src=x onerror=alert(1)>\"' {{ 7*7 }} \x1b[2J \u202egnp.exe\x00 \ud800"
 
 
@@ -266,4 +286,4 @@ def hostile() -> Report:
     )
 
 
-PAGES = {made.__name__: made for made in (everything, fleet, many_findings, hostile)}
+PAGES = {made.__name__: made for made in (everything, fleet, many_findings, refused_for_an_outage, hostile)}

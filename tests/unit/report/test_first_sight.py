@@ -8,8 +8,9 @@ from html.parser import HTMLParser
 import pytest
 
 from nornir_etcd.report.html import to_cell, to_html
-from nornir_etcd.report.model import AuthorityReport, Report, Severity
+from nornir_etcd.report.model import AuthorityReport, Report, Severity, Waiver
 from tests.unit.report import pages, samples
+from tests.unit.report.pages import ADVICE, EXPIRY, OUTAGE
 
 pytestmark = pytest.mark.costly
 
@@ -60,6 +61,10 @@ def test_the_page_has_every_refusal_before_the_findings() -> None:
     assert all(refusal in text for refusal in refusals)
 
 
+def test_a_single_refusal_is_not_repeated_below_the_headline() -> None:
+    assert 'id="work"' not in to_html(pages.refused_for_an_outage())
+
+
 def test_a_warning_in_the_headline_does_not_hide_the_work() -> None:
     warning = samples.finding("member.slow", Severity.WARNING, "master-1", "is slow")
     assert "created 3 members" in before_findings(altered(samples.healthy_deploy(), "deploy", findings=[warning]))
@@ -93,3 +98,37 @@ def test_an_unfinished_rotation_of_the_ca_is_shown_by_every_command() -> None:
     report = altered(samples.deep_verify(), "verify", authority=authority)
     assert "next CA" in visible(to_html(report))
     assert "next CA" in visible(to_cell(report))
+
+
+@pytest.mark.parametrize(
+    ("report", "expected"),
+    [
+        (altered(samples.deep_verify(), "verify", findings=[ADVICE]), [ADVICE]),
+        (altered(samples.deep_verify(), "verify", findings=[ADVICE, EXPIRY]), [EXPIRY]),
+        (altered(samples.second_deploy(), "deploy", findings=[ADVICE]), []),
+        (pages.refused_for_an_outage(), [OUTAGE]),
+        (altered(pages.refused_for_an_outage(), "nightly"), [OUTAGE, EXPIRY]),
+    ],
+    ids=["verify", "verify with a problem", "second deploy", "refusal", "refused night"],
+)
+def test_terminal_cell_and_page_show_the_same_remedies(
+    report: Report, expected: list[object], capsys: pytest.CaptureFixture[str]
+) -> None:
+    report.print()
+    cell = to_cell(report)
+    page = to_html(report)
+    filtered_page = re.sub(r"(?s)<tr[^>]* data-secondary.*?</tr>", "", page)
+    for text in (capsys.readouterr().out, visible(cell), filtered_page):
+        assert [finding for finding in report.findings if finding.remedy in text] == expected
+    assert all(finding.remedy in cell and finding.remedy in page for finding in report.findings)
+
+
+def test_a_cell_counts_what_it_collapses() -> None:
+    report = pages.refused_for_an_outage()
+    for part in (report, report.clusters[0]):
+        assert "1 other problem, 1 piece of advice" in visible(to_cell(part))
+
+
+def test_the_cell_of_verify_shows_a_waiver() -> None:
+    waived = EXPIRY.model_copy(update={"waiver": Waiver(reason="replaced next week")})
+    assert "replaced next week" in visible(to_cell(altered(samples.deep_verify(), "verify", findings=[waived])))
