@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
-from nornir_etcd.report import attributes, figures, problems, summary, task_output
+from nornir_etcd.report import attributes, emphasis, figures, problems, relevance, summary, task_output
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.cells import cell_text
 from nornir_etcd.report.commands import WRAP_COLUMNS, command_parts, continued_lines
@@ -94,6 +94,8 @@ def page_environment() -> Environment:
     templates.globals |= {
         "worst_first": worst_first,
         "with_details": with_details,
+        "emphasis": emphasis,
+        "relevance": relevance,
         "step_diffs": step_diffs,
         "task_output": task_output,
         "treemap": treemap,
@@ -107,7 +109,7 @@ def page_environment() -> Environment:
     templates.globals |= {function.__name__: function for function in functions}
     templates.globals |= {"LOOKS": LOOKS, "SYMBOLS": SYMBOLS, "MANY": MANY, "LONG": LONG}
     templates.tests |= {"unreached": summary.unreached, "calm": is_calm, "only_usage": problems.is_only_usage}
-    templates.tests |= {"only_objects": attention.is_only_objects}
+    templates.tests |= {"only_objects": attention.is_only_objects, "with_work": emphasis.has_work}
     return templates
 
 
