@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 from datetime import datetime, timezone
+from pathlib import Path
 from typing import Any, Final
 
 from prometheus_client.parser import text_string_to_metric_families
 
 from docs.generator.markdown import blocks, code, codes, table
+from nornir_etcd.report.aborted_metrics import RUN_ABORTED, aborted_metrics
 from nornir_etcd.report.model import MemberReport, Report
 from nornir_etcd.report.prometheus import to_prometheus
 from nornir_etcd.report.usage.model import MemberUsage
@@ -23,6 +26,7 @@ INTRODUCTION: Final = """
 - Unknown values are omitted, and so are findings that only follow from another one. `--min-severity` hides nothing.
 - The file is replaced by a rename, so the exporter never reads an incomplete one.
 - If runs stop, the file and its metrics stay as they were. The alert `nornirEtcdNotVerified` reports this.
+- An [aborted run](../how-to/monitor.md#if-a-run-is-aborted) writes its failure, and keeps the times of the run before.
 
 ## Which command writes which series
 
@@ -95,14 +99,17 @@ def _usage() -> dict[str, Any]:
     }
 
 
-def _written(runbook: str, cluster: dict[str, Any]) -> str:
+def _report(runbook: str, cluster: dict[str, Any]) -> Report:
     run = {"tool": "a", "runbook": runbook, "dry_run": False, "started_at": _TIME, "finished_at": _TIME}
-    return to_prometheus(Report.model_validate(run | {"clusters": [cluster]}))
+    return Report.model_validate(run | {"clusters": [cluster]})
 
 
 def page() -> str:
     """Return the page."""
-    text = _written("verify", _cluster()) + _written("usage", _cluster() | {"usage": _usage()})
+    verified = _report("verify", _cluster())
+    text = to_prometheus(verified) + to_prometheus(_report("usage", _cluster() | {"usage": _usage()}))
+    aborted = aborted_metrics(verified, Path(os.devnull))
+    text += aborted[aborted.index(f"# HELP {RUN_ABORTED}") :]
     rows: dict[str, list[tuple[str, str, str]]] = {heading: [] for heading in SECTIONS}
     for family in text_string_to_metric_families(text):
         (heading,) = (heading for heading, beginnings in SECTIONS.items() if family.name.startswith(beginnings))

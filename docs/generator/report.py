@@ -45,7 +45,8 @@ FORMATS: Final = {
 }
 MEANINGS: Final = {
     "Report.clusters": "A report for each cluster",
-    "Report.exit_code": "The [exit code](exit-codes.md) of the command: that of the worst cluster",
+    "Report.exit_code": "The [exit code](exit-codes.md) of the command: that of the worst cluster. It is 3 for an "
+    "[aborted run](../how-to/monitor.md#if-a-run-is-aborted)",
     "Report.changed": "Whether a host was changed or a member removed. Backups and the controller's files do not count",
     "Report.causes": "The findings to act on, the most urgent first: no advice, nothing waived, no consequences",
     "Report.results": "Steps and findings as [Nornir's results](#nornirs-results)",

@@ -29,6 +29,7 @@ from nornir_etcd.cli.options import (
 from nornir_etcd.cli.parameters import option_names, option_values, typer_parameters, user_argument_names
 from nornir_etcd.cli.streams import ignore_broken_pipes
 from nornir_etcd.cli.words import preprocess_arguments
+from nornir_etcd.cli.wrong_usage import WRONG_USAGE, write_usage_error
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.report.exit_codes import INTERRUPTED, NOT_CHECKED, USAGE
 from nornir_etcd.spelling import use_option_names
@@ -62,6 +63,7 @@ def command(runbook: Callable[..., Report]) -> Callable[..., None]:
     run.__signature__ = Signature(options)  # type: ignore[attr-defined]  # as functools.wraps leaves it
     run.__annotations__ = {option.name: option.annotation for option in options}
     run.__doc__ = cleandoc(runbook.__doc__ or "").partition("\nArgs:")[0]
+    run.runbook = runbook  # type: ignore[attr-defined]  # for `write_usage_error`
     return run
 
 
@@ -97,6 +99,7 @@ def group(runbook: Callable[..., Report], subcommands: Mapping[str, Callable[...
     context = Parameter("context", Parameter.POSITIONAL_OR_KEYWORD, annotation=typer.Context)
     run.__signature__ = options.replace(parameters=[context, *options.parameters.values()])  # type: ignore[attr-defined]
     run.__annotations__ = {"context": typer.Context, **run_alone.__annotations__}
+    run.runbook = runbook  # type: ignore[attr-defined]  # for `write_usage_error`
     app = commands(run_alone.__doc__ or "", subcommands)
     app.callback(invoke_without_command=True, no_args_is_help=False)(run)
     return app
@@ -109,8 +112,8 @@ class _RunbookExit(SystemExit):
 def run_app(app: typer.Typer) -> None:
     """Run a Typer application with the arguments of this process.
 
-    With --exit-style=nagios, usage errors follow that style too. Typer exits on a usage error before it has parsed the
-    options, so this function looks for that option in the raw arguments.
+    A usage error is written to the output files, and follows --exit-style. Typer exits on such an error before it has
+    parsed the options, so they are looked up in the raw arguments.
     """
     ignore_broken_pipes()
     _correct_environment()
@@ -123,8 +126,11 @@ def run_app(app: typer.Typer) -> None:
     except _RunbookExit:
         raise
     except SystemExit as end:
-        if end.code == USAGE and ("--exit-style=nagios" in words or ("--exit-style", "nagios") in pairwise(words)):
-            raise SystemExit(prompts.print_failure("nagios", USAGE, "wrong usage: see --help")) from end
+        if end.code != USAGE:
+            raise
+        write_usage_error(app, words)
+        if "--exit-style=nagios" in words or ("--exit-style", "nagios") in pairwise(words):
+            raise SystemExit(prompts.print_failure("nagios", USAGE, WRONG_USAGE)) from end
         raise
 
 
@@ -164,6 +170,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     """Run a runbook, write and print its report, and return the exit code."""
     from nornir_etcd.cli import last_run
     from nornir_etcd.cli.handlers.startup import check_command_options, load_nornir
+    from nornir_etcd.cli.run_outputs import RunOutputs
 
     user_arguments = {name: values[name] for name in user_argument_names(runbook)}
     values = {name: value for name, value in values.items() if name not in user_arguments}
@@ -171,10 +178,10 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     needs_hosts = "dry_run" in values or not source_file(values)
     logging.lastResort = logging.NullHandler()  # Messages from Nornir and paramiko belong only in the log.
     style = session.exit_style
-    last_report_path = None
+    outputs = RunOutputs(runbook, session, values)
     try:
         if session.only_changes:
-            last_report_path = last_run.check_report_path(session.only_changes)
+            last_run.check_report_path(session.only_changes)
         check_command_options(session, values)
         with hold_lock_file(session.lock) if session.lock else nullcontext():
             nr = load_nornir(session, needs_hosts=needs_hosts)
@@ -185,17 +192,19 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
             # This import loads rich and the checks, while the logins are under way.
             from nornir_etcd.cli.handlers.runbook import run_and_report
 
-            code, interrupted = run_and_report(runbook, session, nr, values, user_arguments)
+            code, interrupted = run_and_report(runbook, session, nr, values, user_arguments, outputs=outputs)
         return prompts.print_failure(style, INTERRUPTED, f"interrupted; {RERUN_ADVICE}") if interrupted else code
     except LockHeld as error:
         return prompts.print_failure(style, NOT_CHECKED, str(error))
     except NornirEtcdError as error:
         lines = str(error).split("\n")
+        saved_error = "; ".join(lines)
     except Exception as error:  # A bug gets one line on stderr, and its traceback goes to the log.
         logger.exception("the run ended early")
         lines = [f"internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"]
-    is_repeated = last_report_path and not last_run.record_failure(last_report_path, runbook.__name__, lines)
-    if is_repeated and style != "nagios" and not prompts.is_interactive():
+        saved_error = f"internal error: {type(error).__name__}; see the log"  # Its text may quote a secret.
+    is_new = outputs.write_error(saved_error)
+    if not is_new and style != "nagios" and not prompts.is_interactive():
         return USAGE
     return prompts.print_failure(style, USAGE, *lines)
 

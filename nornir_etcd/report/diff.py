@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Literal, NamedTuple
 
+from nornir_etcd.report.aborted import NO_CLUSTER, abort_reason
 from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Outcome, Report
 from nornir_etcd.util.escape import escape_controls
 
@@ -51,6 +52,8 @@ class Difference(NamedTuple):
 
 def differences(before: Report, after: Report) -> list[Difference]:
     """Return the differences between two reports, the worst first."""
+    if (reason := abort_reason(after)) and not abort_reason(before):  # Nothing was checked, so no problem is gone.
+        return [Difference("worse", NO_CLUSTER, NO_CLUSTER, "outcome", "", Outcome.FAILED.value, reason)]
     old, new = ({cluster.name: cluster for cluster in report.clusters} for report in (before, after))
     unsorted = [
         difference for name in old | new for difference in _cluster_differences(name, old.get(name), new.get(name))

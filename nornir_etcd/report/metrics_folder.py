@@ -6,6 +6,8 @@ from pathlib import Path
 from prometheus_client.parser import text_string_to_metric_families
 
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.report.aborted import abort_reason
+from nornir_etcd.report.aborted_metrics import aborted_metrics
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.prometheus import RUN_INFO, RUN_TIME, RUNBOOK_LABEL, SeriesOwner, to_prometheus
 from nornir_etcd.util import textfile
@@ -13,6 +15,8 @@ from nornir_etcd.util import textfile
 
 def metrics_for_file(report: ReportData, path: Path | None) -> str:
     """Return the report in Prometheus' text format, with labels that keep it apart from the files beside `path`."""
+    if path and abort_reason(report):
+        return aborted_metrics(report, path)
     return to_prometheus(report, owners_beside(path) if path else ())
 
 

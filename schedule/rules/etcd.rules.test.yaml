@@ -851,6 +851,24 @@ tests:
               description: 'etcd cluster blue: the verification did not finish.'
               runbook: Run nornir-etcd verify. Its report shows why the cluster could not be checked.
 
+  - name: an aborted run, and a good one an hour later
+    interval: 1m
+    input_series:
+      - series: 'nornir_etcd_run_aborted{cluster="blue",runbook="nightly",file="etcd.prom"}'
+        values: '1x59 stale'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: nornirEtcdRunAborted
+        exp_alerts:
+          - exp_labels: {cluster: blue, runbook: nightly, file: etcd.prom, severity: warning}
+            exp_annotations:
+              summary: A run of nornir-etcd was aborted, for example by a wrong password or a broken inventory.
+              description: 'etcd cluster blue: nightly was aborted; it writes etcd.prom.'
+              runbook: The job's last report has the error, as in nornir-etcd report show last-nightly.json.
+      - eval_time: 65m
+        alertname: nornirEtcdRunAborted
+        exp_alerts: []
+
   - name: checks that could not run twice; once; critical findings
     interval: 1m
     input_series:

@@ -435,6 +435,16 @@ groups:
           description: "etcd cluster {{ $labels.cluster }}: the verification did not finish."
           runbook: Run nornir-etcd verify. Its report shows why the cluster could not be checked.
 
+      - alert: nornirEtcdRunAborted
+        # This fires at once, because the hourly job replaces the file of an aborted nightly job.
+        expr: nornir_etcd_run_aborted == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: A run of nornir-etcd was aborted, for example by a wrong password or a broken inventory.
+          description: "etcd cluster {{ $labels.cluster }}: {{ $labels.runbook }} was aborted; it writes {{ $labels.file }}."
+          runbook: The job's last report has the error, as in nornir-etcd report show last-nightly.json.
+
       - alert: nornirEtcdChecksUnknown
         expr: |
           max without (runbook) (

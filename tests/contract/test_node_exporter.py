@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.ports import free_port
-from tests.unit.report.metrics_folder import WRITERS, collected, file_of, written_by
+from tests.unit.report.metrics_folder import WRITERS, aborted, collected, file_of, written_by
 from tests.unit.tools import need
 
 if TYPE_CHECKING:
@@ -60,6 +60,18 @@ def test_it_serves_every_series_of_every_command_without_an_error(tmp_path: Path
     assert errors == ""
     assert "\nnode_textfile_scrape_error 0\n" in answer
     assert count(answer) == count(collected(tmp_path))
+
+
+def test_it_serves_the_files_of_aborted_runs_beside_the_others(tmp_path: Path) -> None:
+    written_by("verify", "other").save(tmp_path / "other.prom")
+    for writer in WRITERS:
+        written_by(writer).save(file_of(writer, tmp_path))
+        for name in (writer, f"new {writer}", f'"second" new {writer}'):
+            aborted(writer).save(file_of(name, tmp_path))
+    answer, errors = scraped(tmp_path)
+    assert errors == ""
+    assert count(answer) == count(collected(tmp_path))
+    assert answer.count("\nnornir_etcd_run_aborted{") == 3 * len(WRITERS)
 
 
 def test_it_would_have_logged_a_series_with_two_writers(tmp_path: Path) -> None:

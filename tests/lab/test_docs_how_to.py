@@ -69,6 +69,7 @@ ELSEWHERE = {
     ("how-to/from-the-role.md", "Take over the cluster"): "test_change_over.py",
     ("how-to/from-the-role.md", "Go back"): "test_change_over.py",
     ("how-to/reboot.md", "kured"): "test_safe_to_stop.py",
+    ("how-to/schedule.md", "Passwords"): "test_docs_schedule.py",
     ("how-to/schedule.md", "Prepare"): "test_docs_schedule.py",
     ("how-to/schedule.md", "With systemd"): "test_docs_schedule.py",
     ("how-to/schedule.md", "With cron"): "test_docs_schedule.py",

@@ -1,4 +1,4 @@
-"""docs/how-to/schedule.md, typed on a host with systemd: by root, and by an operator whose key has a passphrase."""
+"""docs/how-to/schedule.md, typed on a host with systemd: by root, and by operators with a passphrase or a password."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.lab.workspace import OF_ANY_LAB
 from tests.mentions import Mentions
 from tests.unit.program import ROOT
+from tests.unit.schedules import fired
 
 if TYPE_CHECKING:
     from email.message import EmailMessage
@@ -158,3 +159,42 @@ def test_root_gets_the_same_from_systemd_without_a_mail_server_and_from_cron(sys
         *_, user, command = root.type(f"tail -n 1 /etc/cron.d/nornir-etcd-{job}").split(" ", 6)
         assert (user, root.type(f"env -i HOME=/root sh -c {shlex.quote(command)} 2>&1", "/")) == ("root", "")
     assert len(json.loads(root.type("nornir-etcd backup list --format json"))) == 2
+
+
+def test_the_page_works_in_its_order_with_a_sudo_password_and_a_wrong_one_alerts(
+    systemd_lab: Lab, tmp_path: Path
+) -> None:
+    operator = Operator(systemd_lab, "ops")
+    password = """horse's "$x" `y` \\ #%"""  # noqa: S105 - of a test host
+    systemd_lab.run(
+        MEMBER,
+        "useradd -m keeper && cp -rL /root/.ssh ~keeper/ && chown -R keeper ~keeper/.ssh && "
+        f"printf '%s\\n' {shlex.quote(f'keeper:{password}')} | chpasswd && "
+        "echo 'keeper ALL=(ALL) ALL' >/etc/sudoers.d/keeper",
+    )
+    operator.type("sed -i 's/username: root/username: keeper/' inventory/groups.yaml")
+    operator.set(etcd_sudo_password_env="ETCD_SUDO_PASSWORD")  # noqa: S106 - the name of a variable
+    escaped = re.sub(r'["$`\\]', r"\\\g<0>", password)
+    operator.write("~/typed", f'ETCD_SUDO_PASSWORD="{escaped}"')
+    page = [*BLOCKS["Passwords"], operator.prepare(), *BLOCKS["With systemd"], *BLOCKS["Every night"]]
+    operator.type("\n".join(['export SUDO_EDITOR="cp $HOME/typed"', *page]))
+    operator.type("sudo systemctl stop nornir-etcd-verify.timer nornir-etcd-nightly.timer")
+    operator.type("\n".join(["sudo mkdir -p /etc/cron.d; sudo rm -rf /var/tmp/mail", *BLOCKS["With cron"]]))
+
+    operator.type("sudo sed -i s/horse/horses/ /etc/default/nornir-etcd")
+    for job in ("nightly", "verify"):
+        (mail,) = operator.mails_of(job)
+        assert mail["Subject"] == Mentions(MEMBER, "sudo", "password")
+        metrics = operator.type(f"cat {METRICS}")
+        assert 'nornir_etcd_run_success{cluster="example"} 0.0' in metrics
+        assert "horse" not in metrics + operator.type(f"cat last-{job}.json")
+    code, output = fired(metrics, {"nornirEtcdRunAborted", "nornirEtcdVerificationFailed"}, tmp_path)
+    assert code == 0, output
+    events = operator.type("nornir-etcd verify --events events >&2 || cat events")
+    assert events.count('"run-finished"') == 1
+
+    # cron's copy still has the right password.
+    command = operator.type("tail -n 1 /etc/cron.d/nornir-etcd-verify").split(" ", 6)[-1]
+    operator.type(f"env -i HOME=$HOME sh -c {shlex.quote(command)}", "/")
+    code, output = fired(operator.type(f"cat {METRICS}"), set(), tmp_path)
+    assert code == 0, output

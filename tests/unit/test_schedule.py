@@ -14,6 +14,7 @@ import pytest
 from cronsim import CronSim
 
 from nornir_etcd.checks import KINDS
+from nornir_etcd.report.aborted_metrics import RUN_ABORTED
 from nornir_etcd.report.prometheus import to_prometheus
 from tests.unit.program import PROGRAM, ROOT, run
 from tests.unit.report import samples
@@ -287,7 +288,7 @@ def test_the_rules_read_metrics_that_a_report_has() -> None:
     """But for etcd's own."""
     ours = {name for rule in rules() for name in names_in(rule["expr"]) if name.startswith(("nornir_etcd", "x509"))}
     written = set(re.findall(r"^(\w+)\{", to_prometheus(broken()), re.MULTILINE))
-    assert ours <= written
+    assert ours <= written | {RUN_ABORTED}
 
 
 def test_the_rules_name_codes_that_there_are() -> None:
@@ -301,7 +302,8 @@ def test_the_rules_name_codes_that_there_are() -> None:
 @pytest.mark.parametrize("runbook", ["verify", "nightly"])
 def test_a_report_makes_every_alert_of_ours_fire(runbook: str, tmp_path: Path) -> None:
     (group,) = (group for group in loaded(RULES)["groups"] if group["name"] == "nornir-etcd")
-    alerts = {rule["alert"] for rule in group["rules"] if "record" not in rule} - {"nornirEtcdNeverVerified"}
+    alerts = {rule["alert"] for rule in group["rules"] if "record" not in rule}
+    alerts -= {"nornirEtcdNeverVerified", "nornirEtcdRunAborted"}
     code, said = fired(to_prometheus(broken().model_copy(update={"runbook": runbook})), alerts, tmp_path)
     assert code == 0, said
 

@@ -14,9 +14,11 @@ from nornir_etcd.cli.handlers.arguments import arguments_for
 from nornir_etcd.cli.interrupt import RERUN_ADVICE, UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
+from nornir_etcd.cli.run_outputs import RunOutputs
 from nornir_etcd.engine.interruption import RunInterrupted
 from nornir_etcd.report.advised_commands import with_config
 from nornir_etcd.report.console import print_report
+from nornir_etcd.report.events import broadcast_to
 from nornir_etcd.report.exit_codes import USAGE, status_line
 from nornir_etcd.report.model import Report, Severity
 from nornir_etcd.report.news import is_change
@@ -33,6 +35,8 @@ def run_and_report(
     nr: Nornir,
     values: Mapping[str, Any],
     user_arguments: dict[str, Any],
+    *,
+    outputs: RunOutputs,
 ) -> tuple[int, bool]:
     """Run a runbook, then write and print its report. Return the exit code, and whether the run was interrupted.
 
@@ -44,17 +48,21 @@ def run_and_report(
         nr: Nornir with the loaded inventory.
         values: the values of the runbook's options, by argument name.
         user_arguments: the arguments that a user's `@runbook` has added. They are passed on unchanged.
+        outputs: the record of what was written, which the caller needs if this function raises an error.
     """
     is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
     only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
     interrupted = False
     stream = JsonLinesWriter(session.output or [], whole=session.verbose or bool(session.only_changes))
+    outputs.stream = stream
     with (
         executor_for(session.processes, session.dask) as executor,
         show_progress(session, nr, UNCHANGED if only_reads else RERUN_ADVICE) as nr_with_progress,
     ):
         fleet = {"executor": executor, "results": stream if stream.paths else None}
         arguments = arguments_for(runbook, nr_with_progress, session, {**values, **fleet}) | user_arguments
+        if events := arguments.get("events"):
+            arguments["events"] = broadcast_to(events, outputs.note_event)
         try:
             with change_directory(session.workspace()):
                 report = runbook(nr_with_progress, **arguments)
@@ -69,6 +77,7 @@ def run_and_report(
         report = with_config(report, session.config)
     if interrupted:  # The report of an interrupted run is incomplete, so --only-changes must not keep it.
         session = session._replace(only_changes=None)
+    outputs.has_report = True
     return _write_and_print(session, report, stream.failures), interrupted
 
 

@@ -9,6 +9,8 @@ from itertools import permutations
 from typing import TYPE_CHECKING
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from nornir_etcd import runbooks
 from nornir_etcd.report.document import from_json
@@ -18,7 +20,7 @@ from tests.unit.commands import command_of
 from tests.unit.program import ROOT
 from tests.unit.report import samples
 from tests.unit.report.metrics import full, names, parsed
-from tests.unit.report.metrics_folder import COMMANDS, OFFLINE, WRITERS, collected, file_of, written_by
+from tests.unit.report.metrics_folder import COMMANDS, OFFLINE, WRITERS, aborted, collected, file_of, written_by
 from tests.unit.schedules import RULES, broken, fired
 
 if TYPE_CHECKING:
@@ -128,6 +130,37 @@ def test_other_commands_neither_end_an_alert_of_a_verification_nor_count_as_one(
     for command in set(COMMANDS) - set(VERIFICATIONS):
         repaired(command).save(file_of(command, tmp_path))
     alerts = set(re.findall(r"alert: (nornirEtcd\w+)", RULES.read_text(encoding="utf-8")))
-    silent = {"nornirEtcdNeverVerified", "nornirEtcdBackupOld", "nornirEtcdBackupNotProven"}
+    silent = {"nornirEtcdNeverVerified", "nornirEtcdBackupOld", "nornirEtcdBackupNotProven", "nornirEtcdRunAborted"}
     code, output = fired(collected(tmp_path), alerts - silent, tmp_path)
     assert code == 0, output
+
+
+@pytest.mark.costly
+def test_an_aborted_run_keeps_the_alerts_that_depend_on_time(tmp_path: Path) -> None:
+    for report in (broken(), aborted("verify"), aborted("nightly")):
+        report.save(tmp_path / "etcd.prom")
+    by_time = ("NotVerified", "BackupOld", "BackupNotProven", "CertificateExpiring", "CaExpiring")
+    alerts = {f"nornirEtcd{name}" for name in ("RunAborted", "VerificationFailed", *by_time)}
+    code, output = fired(collected(tmp_path), alerts, tmp_path)
+    assert code == 0, output
+
+
+@pytest.mark.costly
+@pytest.mark.parametrize("command", ["nightly", "backup create", "usage"])
+def test_a_verification_in_another_file_does_not_end_the_alert_of_an_aborted_job(command: str, tmp_path: Path) -> None:
+    broken().model_copy(update={"runbook": command}).save(tmp_path / "job.prom")
+    aborted(command).save(tmp_path / "job.prom")
+    repaired("verify").save(tmp_path / "etcd.prom")
+    code, output = fired(collected(tmp_path), {"nornirEtcdRunAborted"}, tmp_path)
+    assert code == 0, output
+
+
+@pytest.mark.costly
+@given(end=st.integers(0, 1000), rest=st.binary(max_size=20))
+def test_an_aborted_run_replaces_a_damaged_file(
+    tmp_path_factory: pytest.TempPathFactory, end: int, rest: bytes
+) -> None:
+    path = tmp_path_factory.mktemp("metrics") / "etcd.prom"
+    path.write_bytes(to_prometheus(repaired("verify")).encode()[:end] + rest)
+    aborted("verify").save(path)
+    assert "nornir_etcd_run_aborted" in names(parsed(path.read_text(encoding="utf-8")))
