@@ -182,14 +182,18 @@ def test_the_page_works_in_its_order_with_a_sudo_password_and_a_wrong_one_alerts
     operator.type("\n".join(["sudo mkdir -p /etc/cron.d; sudo rm -rf /var/tmp/mail", *BLOCKS["With cron"]]))
 
     operator.type("sudo sed -i s/horse/horses/ /etc/default/nornir-etcd")
-    for job in ("nightly", "verify"):
+    # The nightly job is not aborted, because it saves its backup without sudo.
+    expected = {
+        "nightly": {"nornirEtcdChecksUnknown"},
+        "verify": {"nornirEtcdRunAborted", "nornirEtcdVerificationFailed"},
+    }
+    for job, alerts in expected.items():
         (mail,) = operator.mails_of(job)
         assert mail["Subject"] == Mentions(MEMBER, "sudo", "password")
         metrics = operator.type(f"cat {METRICS}")
-        assert 'nornir_etcd_run_success{cluster="example"} 0.0' in metrics
         assert "horse" not in metrics + operator.type(f"cat last-{job}.json")
-    code, output = fired(metrics, {"nornirEtcdRunAborted", "nornirEtcdVerificationFailed"}, tmp_path)
-    assert code == 0, output
+        code, output = fired(metrics, alerts, tmp_path)
+        assert code == 0, output
     events = operator.type("nornir-etcd verify --events events >&2 || cat events")
     assert events.count('"run-finished"') == 1
 
