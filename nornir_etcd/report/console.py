@@ -19,6 +19,7 @@ from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.emphasis import counts_findings, lists_certificates
 from nornir_etcd.report.fleet import MAX_FULL_REPORTS, clusters_to_detail, without_ok_findings, worst_first
 from nornir_etcd.report.layout import STYLES, Indented, TableView
 from nornir_etcd.report.problems import (
@@ -30,7 +31,7 @@ from nornir_etcd.report.problems import (
     work_besides_problem,
 )
 from nornir_etcd.report.relevance import Relevance, members_matter, relevance, shows_only_refusal
-from nornir_etcd.report.summary import run_name, summary, wrong
+from nornir_etcd.report.summary import exit_code, run_name, summary, wrong
 from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.undelete.attention import shows_members
 from nornir_etcd.report.undelete.console import object_blocks
@@ -209,7 +210,7 @@ def _verbose_blocks(cluster: ClusterData, now: datetime) -> Iterator[list[Render
 
 def _certificate_blocks(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
     """Yield the certificates if the reader has asked for them. A CA rotation in progress is always shown."""
-    is_asked = verbose or report.runbook == "certs status"
+    is_asked = verbose or lists_certificates(report)
     if is_asked and cluster.owned:
         table = certificate_table(cluster, report.finished_at, each_port=verbose)
         yield [TableView(*table, SPARE_CERTIFICATE_COLUMNS)]
@@ -333,12 +334,11 @@ def certificate_table(
 
 
 def _summary_text(report: ReportData, *, verbose: bool) -> Text:
-    is_refused = all(shows_only_refusal(cluster, report.runbook) for cluster in report.clusters)
-    (first, _), *parts = summary(report, with_findings=verbose or not is_refused)
+    (first, _), *parts = summary(report, with_findings=verbose or counts_findings(report))
     text = Text(first)
     text.stylize("bold", 0, len(run_name(report)))
     for part, severity in parts:
         text.append(" · ", style="dim").append(part, style=STYLES[severity.value] if severity else "dim")
     if report.exit_code:
-        text.append(f" · exit code {report.exit_code}", style="bold red")
+        text.append(f" · exit code {exit_code(report)}", style="bold red")
     return text

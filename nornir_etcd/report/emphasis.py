@@ -1,4 +1,4 @@
-"""Decides what the page and a notebook's cell put first, and what they collapse.
+"""Decides what a report puts first, and what the page and a notebook's cell collapse.
 
 `relevance` selects the problems for all formats. A terminal omits the others, but HTML keeps them one click away.
 """

@@ -16,7 +16,7 @@ from nornir_etcd.report.exit_codes import EXIT_CODES
 from nornir_etcd.report.figures import duration, since
 from nornir_etcd.report.problems import Problem, headline, main_line, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
-from nornir_etcd.report.summary import run_name, summary_line, wrong
+from nornir_etcd.report.summary import exit_code, run_name, summary_line, wrong
 from nornir_etcd.report.task_output import outputs
 from nornir_etcd.report.undelete.attention import is_only_objects, shows_members
 from nornir_etcd.report.undelete.outline import Batch, Group, attention_groups, other_groups
@@ -34,7 +34,7 @@ def to_markdown(report: ReportData) -> str:
     blocks += [f"**warning:** {escape(warning)}" for warning in report.warnings]
     for cluster in report.clusters:
         blocks += _cluster_blocks(cluster, report.finished_at)
-    if code := report.exit_code:
+    if code := exit_code(report):
         blocks.append(f"**exit code {code}:** {EXIT_CODES[code]}")
     blocks.append(escape(summary_line(report)))
     return "\n\n".join(blocks) + "\n"

@@ -3,12 +3,13 @@
 from collections.abc import Iterable, Sequence
 
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.aborted import abort_reason
 from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import MemberReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport, StepStatus
-from nornir_etcd.report.exit_codes import NAGIOS_WORDS, ExitStyle
+from nornir_etcd.report.exit_codes import NAGIOS_WORDS, USAGE, ExitStyle
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.undelete.attention import LABELS, attention_counts, is_listing, is_only_objects
 from nornir_etcd.unknown import NOT_ASKED
@@ -114,11 +115,12 @@ def nagios_status(report: ReportData) -> str:
 def exit_code(report: ReportData, style: ExitStyle = "default") -> int:
     """Return the exit code for this report.
 
-    default: `Report.exit_code`. nagios: 2 if a step failed or a finding is critical; 3 if a step was refused or a check
-        could not run; 1 for warnings; otherwise 0. In both styles, unknown takes precedence over a warning.
+    default: `Report.exit_code`, or 2 for an aborted run. nagios: 2 if a step failed or a finding is critical; 3 if a
+        step was refused or a check could not run; 1 for warnings; otherwise 0. In both styles, unknown takes precedence
+        over a warning.
     """
     if style == "default":
-        return report.exit_code
+        return USAGE if abort_reason(report) else report.exit_code
     return NAGIOS_WORDS.index(nagios_status(report))
 
 
@@ -145,6 +147,8 @@ def summary(report: ReportData, *, with_findings: bool = True) -> list[tuple[str
     members = [member for cluster in started for member in cluster.members]
     result = _object_total(report) if started and all(map(is_only_objects, started)) else health(members) + changed
     result += f", {plural(skipped, 'cluster')} not started" if skipped else ""
+    if abort_reason(report):
+        result = "aborted"
     is_offline = not members and all(cluster.usage for cluster in report.clusters) and report.runbook == "usage"
     return [
         (run_name(report) + ("" if is_offline else f": {result}"), None),

@@ -184,7 +184,7 @@ def test_the_page_works_in_its_order_with_a_sudo_password_and_a_wrong_one_alerts
     operator.type("sudo sed -i s/horse/horses/ /etc/default/nornir-etcd")
     # The nightly job is not aborted, because it saves its backup without sudo.
     expected = {
-        "nightly": {"nornirEtcdChecksUnknown"},
+        "nightly": {"nornirEtcdChecksUnknown", "nornirEtcdVerificationFailed"},
         "verify": {"nornirEtcdRunAborted", "nornirEtcdVerificationFailed"},
     }
     for job, alerts in expected.items():
