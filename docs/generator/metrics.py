@@ -26,6 +26,7 @@ INTRODUCTION: Final = """
 - Unknown values are omitted, and so are findings that only follow from another one. `--min-severity` hides nothing.
 - The file is replaced by a rename, so the exporter never reads an incomplete one.
 - If runs stop, the file and its metrics stay as they were. The alert `nornirEtcdNotVerified` reports this.
+- `nornir_etcd_run_success` is also 0 if a run needed the hosts, and could read none of them.
 - An [aborted run](../how-to/monitor.md#if-a-run-is-aborted) writes its failure, and keeps the times of the run before.
 
 ## Which command writes which series

@@ -127,8 +127,8 @@ def _run_samples(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
     yield RUN_INFO, "The runbook and the version of nornir-etcd.", 1, labels
     yield RUN_TIME, "Time at which the run ended.", epoch(report.finished_at), {}
     yield "nornir_etcd_run_duration_seconds", "Duration of the run, for all clusters together.", seconds, {}
-    meaning = "Whether the run reached a host of this cluster and finished, whatever it found: 1 or 0."
-    # With exit code 0, the operator has waived the unreachable hosts, or the command does not need them.
+    meaning = "Whether the run finished in this cluster, whatever it found: 1 or 0."
+    # A run that has reached no host could not finish its checks. With exit code 0, it did not need the hosts.
     reached_none = bool(cluster.exit_code and cluster.members) and all(map(unreached, cluster.members))
     yield "nornir_etcd_run_success", meaning, not (cluster.stopped or cluster.error or reached_none), {}
     yield "nornir_etcd_exit_code", "Exit code for the report of this cluster.", exit_code, {}
