@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from nornir_etcd.deployment.files.config_file import config_flags
 from nornir_etcd.deployment.files.pod import MAX_FILE_BYTES
 from nornir_etcd.deployment.files.process import HOST_MOUNTS
 from nornir_etcd.deployment.files.service import WRAPPERS, docker_options, release_of
@@ -23,6 +24,7 @@ APISERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 UNIT = "/etc/systemd/system/etcd.service"
 KUBELET = "/etc/kubernetes/kubelet.conf"
 TEXTS = (POD, APISERVER, UNIT, KUBELET)
+K3S_SERVER = "/var/lib/rancher/k3s/server"
 
 
 class EtcdProcess(NamedTuple):
@@ -65,6 +67,7 @@ class HostFacts(NamedTuple):
         certificates: content by path; it may contain a private key.
         keys: paths of private keys.
         unproven: the IDs of the etcds on the client port, if none of them is known to be the host's member.
+        k3s_flags: the flags of the etcd that runs inside the process of k3s; empty if there is none.
     """
 
     hostname: str = ""
@@ -76,6 +79,7 @@ class HostFacts(NamedTuple):
     certificates: Mapping[str, bytes] = {}
     keys: frozenset[str] = frozenset()
     unproven: tuple[str, ...] = ()
+    k3s_flags: Mapping[str, str] = {}
 
     @property
     def etcd(self) -> EtcdProcess:
@@ -102,7 +106,7 @@ def host_script(function: str, *arguments: str, places: Sequence[str] = ()) -> s
     """
     shared = (f"observe/scripts/{name}.sh" for name in ("packages", "service"))
     values = {"places": " ".join(places), "texts": " ".join(TEXTS), "limit": MAX_FILE_BYTES, "usual_unit": UNIT}
-    values |= {"manifest": POD, "port": f"{CLIENT_PORT:04X}", "wrappers": " ".join(WRAPPERS)}
+    values |= {"manifest": POD, "port": f"{CLIENT_PORT:04X}", "wrappers": " ".join(WRAPPERS), "k3s_server": K3S_SERVER}
     functions = load_scripts(*ANY_ETCD, *shared, "adoption/choice.sh", "adoption/host_facts.sh", **values)
     return f"{functions}\n{shell_call(function, *arguments)}"
 
@@ -144,6 +148,10 @@ def parse_facts(rows: FactRows) -> HostFacts:
         )
     unchosen = parse_processes(b"\n".join(rows.get("other", {}).values()).decode(errors="replace"))
     processes += [EtcdProcess({"name": other.flags.get("name", "default")}, is_chosen=False) for other in unchosen]
+    k3s_flags: Mapping[str, str] = {}
+    if k3s_config := text("fact", "k3s"):
+        with suppress(ValueError):
+            k3s_flags = config_flags(k3s_config)
     return HostFacts(
         hostname=text("fact", "hostname"),
         addresses=frozenset(text("fact", "addresses").split()),
@@ -152,6 +160,7 @@ def parse_facts(rows: FactRows) -> HostFacts:
         docker=dict(line.partition(" ")[::2] for line in text("fact", "docker").splitlines()),
         processes=tuple(processes),
         unproven=tuple(text("fact", "unproven").split()),
+        k3s_flags=k3s_flags,
     )
 
 

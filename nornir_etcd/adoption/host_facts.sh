@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2094 # `row` only prints the path that it gets
 # Shows how etcd runs on a host. Each line has a kind, a name and a value in base64. The scripts in
 # observe/scripts provide `service`, `all_etcds`, `show_process` and `packages`, and choice.sh `chosen_etcd`.
-: "${places?}" "${texts?}" "${limit?}" "${usual_unit?}"
+: "${places?}" "${texts?}" "${limit?}" "${usual_unit?}" "${k3s_server?}"
 
 row() { printf '%s %s ' "$1" "$2"; head -c "$limit" | base64 | tr -d '\n'; echo; }
 describe() {
@@ -17,6 +17,16 @@ describe() {
         [ "$pid" = "$chosen" ] || show_process "$pid" any_config 2>/dev/null | row other "$pid"
     done
     if [ -n "$chosen" ]; then describe_member "$chosen"; else echo "$serving" | row fact unproven; fi
+    [ -n "$chosen" ] || k3s_config 2>/dev/null | row fact k3s
+}
+# k3s_config: prints the configuration of the etcd that runs inside k3s. k3s hides its arguments, including --data-dir,
+# but its server folder is its working directory (pkg/server/server.go).
+k3s_config() {
+    for folder in "$k3s_server" $(daemon_pids k3s-server | sed 's,.*,/proc/&/cwd,'); do
+        database_holder "$folder/db/etcd/member/snap/db" >/dev/null || continue
+        cat "$folder/db/etcd/config"
+        return
+    done
 }
 # describe_member PID: prints the details of the chosen etcd. No other process is trusted to name paths, and no other
 # process's binary is run.

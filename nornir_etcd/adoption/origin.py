@@ -5,6 +5,7 @@ import re
 from typing import Literal, NamedTuple
 
 from nornir_etcd.adoption.host_facts import APISERVER, KUBELET, POD, UNIT, EtcdProcess, HostFacts
+from nornir_etcd.adoption.platforms import PLATFORMS, platform_problem
 from nornir_etcd.adoption.tls import tls_variables
 from nornir_etcd.deployment.modes import mode_of_definition
 from nornir_etcd.exceptions import InventoryError
@@ -20,26 +21,6 @@ RELEASE_IMAGE = "quay.io/coreos/etcd"
 """The official image with the binaries of each etcd release (https://github.com/etcd-io/etcd/releases)."""
 ROLE = "the Ansible role etcd"
 BY_HAND = "hand, or by another tool"
-
-
-class Platform(NamedTuple):
-    """A distribution of Kubernetes that runs etcd, or another store, by itself."""
-
-    name: str
-    place: str  # a file or folder that only this distribution has
-    remedy: str
-
-
-PLATFORMS = (
-    Platform("RKE2", "/var/lib/rancher/rke2/server", "use `rke2 etcd-snapshot` there"),
-    Platform("k3s", "/var/lib/rancher/k3s/server", "use `k3s etcd-snapshot` there"),
-    Platform("k0s", "/var/lib/k0s", "use `k0s etcd` and `k0s backup` there"),
-    Platform("MicroK8s", "/var/snap/microk8s", "use `microk8s dbctl backup` there"),
-    Platform("Talos", "/system/state", "use `talosctl etcd` instead"),
-    Platform("Amazon EKS", "/etc/eks", "Amazon runs its etcd, and gives no access to it"),
-    Platform("Google GKE", "/home/kubernetes/kube-env", "Google runs its etcd, and gives no access to it"),
-    Platform("Azure AKS", "/opt/azure/containers", "Microsoft runs its etcd, and gives no access to it"),
-)
 BALANCERS = ("/etc/haproxy/haproxy.cfg", "/etc/keepalived/keepalived.conf", "/etc/nginx/nginx.conf")
 PLACES = (*(platform.place for platform in PLATFORMS), *BALANCERS)
 
@@ -70,8 +51,8 @@ def recognise_origin(name: str, host: HostFacts) -> Origin:
     Raises:
         InventoryError: the host has no etcd that can be taken over. The error says what to do instead.
     """
-    if platform := _platform(host):
-        raise InventoryError(f"{name}: this is {platform.name}, which runs its etcd itself; {platform.remedy}")
+    if problem := platform_problem(host):
+        raise InventoryError(f"{name}: {problem}")
     if not host.flags:
         raise InventoryError(f"{name}: {_explain_missing_etcd(host)}")
     etcd = host.etcd
@@ -84,15 +65,6 @@ def recognise_origin(name: str, host: HostFacts) -> Origin:
     if origin.preset == "cfssl" and tls_variables(host):  # A cluster that this program deploys always has mutual TLS.
         return Origin(BY_HAND, starting_file(host), "found", origin.mode)
     return origin
-
-
-def _platform(host: HostFacts) -> Platform | None:
-    """Return the distribution that runs a host's etcd, if any. Ignore its leftover files if another etcd runs now."""
-    for platform in PLATFORMS:
-        is_used = any(f"{platform.place}/" in value for value in host.flags.values())
-        if is_used or (not host.flags and platform.place in host.places):
-            return platform
-    return None
 
 
 def _explain_missing_etcd(host: HostFacts) -> str:

@@ -16,7 +16,8 @@ from nornir_etcd.adoption.host_facts import (
     parse_facts,
     parse_rows,
 )
-from nornir_etcd.adoption.origin import PLATFORMS, recognise_origin, starting_file, version_and_image
+from nornir_etcd.adoption.origin import recognise_origin, starting_file, version_and_image
+from nornir_etcd.adoption.platforms import PLATFORMS
 from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.exceptions import InventoryError
 from tests.mentions import Mentions
@@ -160,6 +161,25 @@ def test_what_cannot_be_taken_over_gets_the_command_to_use(found: HostFacts, tol
     assert str(error.value).startswith("node-1: ")
     assert str(error.value) == told
     assert "\n" not in str(error.value)
+
+
+@pytest.mark.parametrize("certificates", ["/etc/kubernetes/pki/etcd", "/etc/kubernetes/tls/etcd"])
+def test_paths_that_only_resemble_those_of_a_distribution_are_adopted(certificates: str) -> None:
+    command = f"etcd {LISTEN} --data-dir=/etc/kubernetes/etcd --trusted-ca-file={certificates}/ca.crt"
+    assert recognise_origin("node-1", host(command)).mode == "process"
+
+
+def test_the_command_for_k3s_has_its_own_address_and_quoted_paths() -> None:
+    config = """
+data-dir: /my data/server/db/etcd
+advertise-client-urls: https://[fd00::1]:2379
+client-transport-security:
+  cert-file: /my data/server/tls/etcd/server-client.crt
+  trusted-ca-file: /my data/server/tls/etcd/server-ca.crt
+"""
+    with pytest.raises(InventoryError) as error:
+        recognise_origin("node-1", parse_facts({"fact": {"k3s": config.encode()}}))
+    assert str(error.value) == Mentions("k3s", "'https://[fd00::1]:2379'", "'/my data/server/tls/etcd/client.key'")
 
 
 def test_files_that_another_distribution_has_left_do_not_hide_the_etcd_that_runs() -> None:
