@@ -1,7 +1,7 @@
 """Save a backup of each cluster in its store (etcd_backup_store). Changes nothing on the hosts.
 
-python runbooks/backup.py --dry-run
-python runbooks/backup.py --filter deploy_name=example --set etcd_backup_store=/mnt/backups
+nornir-etcd run runbooks/backup.py --dry-run
+nornir-etcd run runbooks/backup.py --filter deploy_name=example --set etcd_backup_store=/mnt/backups
 """
 
 from nornir_etcd import backup

@@ -1,7 +1,7 @@
 """Issue missing and expiring certificates and install them on the hosts. No member is restarted.
 
-python runbooks/certs.py --dry-run
-python runbooks/certs.py --hosts master-1
+nornir-etcd run runbooks/certs.py --dry-run
+nornir-etcd run runbooks/certs.py --hosts master-1
 """
 
 import nornir_etcd

@@ -1,7 +1,7 @@
 """Create or update etcd clusters to match the inventory.
 
-python runbooks/deploy.py --dry-run
-python runbooks/deploy.py --filter deploy_name=example --output report.json
+nornir-etcd run runbooks/deploy.py --dry-run
+nornir-etcd run runbooks/deploy.py --filter deploy_name=example --output report.json
 """
 
 import nornir_etcd

@@ -1,6 +1,6 @@
 """Show the kernel of each host beside the checks. An example of your own runbook that only reads.
 
-python runbooks/kernels.py --output report.html
+nornir-etcd run runbooks/kernels.py --output report.html
 """
 
 from nornir.core.task import Result, Task

@@ -1,7 +1,7 @@
 """Defragment, compact, repair a full database and spread leaders, if that is due.
 
-python runbooks/maintain.py --dry-run
-python runbooks/maintain.py --quiet
+nornir-etcd run runbooks/maintain.py --dry-run
+nornir-etcd run runbooks/maintain.py --quiet
 """
 
 from nornir_etcd import maintain

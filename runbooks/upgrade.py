@@ -1,7 +1,7 @@
 """Upgrade etcd one member at a time, without losing quorum.
 
-python runbooks/upgrade.py --to 3.6.17-0 --dry-run
-python runbooks/upgrade.py --to 3.6.17-0 --pause
+nornir-etcd run runbooks/upgrade.py --to 3.6.17-0 --dry-run
+nornir-etcd run runbooks/upgrade.py --to 3.6.17-0 --pause
 """
 
 import nornir_etcd

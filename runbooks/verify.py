@@ -1,7 +1,7 @@
 """Check the health and configuration of etcd clusters. Changes nothing.
 
-python runbooks/verify.py
-python runbooks/verify.py --check cert --output report.json --output report.html || echo "exit code $?"
+nornir-etcd run runbooks/verify.py
+nornir-etcd run runbooks/verify.py --check cert --output report.json --output report.html || echo "exit code $?"
 """
 
 import nornir_etcd

@@ -8,6 +8,7 @@ from typing import Any, Final
 from docs.generator.commands import all_commands
 from docs.generator.markdown import blocks, codes, paragraph, table
 from nornir_etcd.cli.report import WORSE
+from nornir_etcd.cli.run_file import UNCAUGHT_EXCEPTION
 from nornir_etcd.report.exit_codes import (
     DAMAGED,
     INTERRUPTED,
@@ -65,6 +66,8 @@ OTHERS: Final = (
     (("images load",), UNREACHED, "A host could not be reached, or a command failed on it."),
     (("report diff",), WORSE, "Something got worse."),
     (("report show", "report diff"), USAGE, "A report cannot be read."),
+    (("run",), UNCAUGHT_EXCEPTION, "The script has raised an exception."),
+    (("run",), USAGE, "The file cannot be loaded, or runs nothing."),
     (("init", "adopt", "images list", "lab up", "lab down", "lab status"), USAGE, "Any error."),
 )
 
@@ -105,6 +108,7 @@ def page() -> str:
         "## safe-to-stop",
         table(["exit code", "answer"], SAFE_TO_STOP),
         "## Other commands",
-        "If several cases apply, the code is the highest. `lab ssh` exits with the code of `ssh`.",
+        "If several cases apply, the code is the highest. `lab ssh` exits with the code of `ssh`,\n"
+        "and `run` with that of its script.",
         table(["commands", "exit code", "case"], [(codes(names), code, case) for names, code, case in OTHERS]),
     )

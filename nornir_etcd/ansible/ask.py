@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.util import textfile
+from nornir_etcd.util.installation import install_command
 
 TIMEOUT_SECONDS = 120
 """Time limit for one Ansible command. A command takes about one second, or longer if it fetches an inventory."""
@@ -156,7 +157,9 @@ class Ansible(NamedTuple):
         """Run one of Ansible's programs. It may ask for a vault password on the terminal."""
         path = shutil.which(program, path=str(Path(sys.executable).parent)) or shutil.which(program)
         if path is None:
-            raise InventoryError(f"the command {program} is missing; install it with `pip install ansible-core`")
+            raise InventoryError(
+                f"the command {program} is missing; install it with `{install_command('ansible-core')}`"
+            )
         sources = [word for inventory in self.inventories for word in ("-i", str(inventory))]
         run = partial(subprocess.run, capture_output=True, check=False, encoding="utf-8", errors="replace")
         try:

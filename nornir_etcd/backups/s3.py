@@ -18,6 +18,7 @@ from nornir_etcd.backups.files import (
 )
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.settings.backups import S3
+from nornir_etcd.util.installation import install_command
 
 try:
     import boto3
@@ -25,7 +26,9 @@ try:
     from botocore.config import Config
 except ImportError as _error:
     raise BackupError(
-        "etcd_backup_store", found="an S3 store needs the package boto3", remedy="install it with `pip install boto3`"
+        "etcd_backup_store",
+        found="an S3 store needs the package boto3",
+        remedy=f"install it with `{install_command('boto3')}`",
     ) from _error
 
 PART_BYTES = 8 * 1024 * 1024

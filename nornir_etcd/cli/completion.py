@@ -15,6 +15,7 @@ from shellingham import ShellDetectionFailure, detect_shell
 from typer.core import TyperArgument, TyperGroup, TyperOption
 from typer.main import get_command
 
+from nornir_etcd.cli.script_source import stub_app
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.util import textfile
 from nornir_etcd.util.escape import escape_controls
@@ -39,6 +40,11 @@ def complete_words(app: typer.Typer, words: Sequence[str]) -> int:
     option = last[: last.index("=") + 1] if last.startswith("-") and "=" in last else ""
     complete = [word for word in before if word != "="]
     context = _innermost_context(get_command(app), complete)
+    if context.command.name == "run" and (file := context.params.get("file")):
+        script = stub_app(file)
+        if script is None:
+            return EXIT_OFFER_FILES
+        return complete_words(script, words[words.index(file, 1) + 1 :])
     start = "" if last == "=" else last.removeprefix(option)
     if option:
         complete.append(option.removesuffix("="))

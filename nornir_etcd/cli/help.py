@@ -1,15 +1,18 @@
 """The layout of --help: commands and options in groups. It is plain text, because rich makes it 50 % slower."""
 
 from collections.abc import Mapping, Sequence
+from contextvars import ContextVar
 from inspect import cleandoc
 from typing import Any
 
 from typer.core import TyperCommand, TyperGroup
 
+from nornir_etcd.cli.suggestions import suggested_commands
+
 COMMAND_GROUPS = {
     "Start": ("init", "adopt", "hosts", "deploy"),
     "Look": ("verify", "usage", "safe-to-stop", "report", "checks"),
-    "Routine": ("backup", "certs", "upgrade", "members", "maintain", "nightly"),
+    "Routine": ("backup", "certs", "upgrade", "members", "maintain", "nightly", "run"),
     "Disaster": ("undelete", "restore", "recover"),
 }
 """The commands of `nornir-etcd` by heading, in the order of its help. Other commands appear under "More"."""
@@ -23,6 +26,9 @@ OPTION_GROUPS = {
 }
 """The extra headings in a command's help, each with the runbook arguments whose options appear under it."""
 
+SCRIPT_NAME: ContextVar[str | None] = ContextVar("script_name", default=None)
+"""The name of a script in its help and its usage errors, if `nornir-etcd run` has started it."""
+
 _Rows = list[tuple[str, str]]
 
 
@@ -33,6 +39,11 @@ def option_group(argument: str) -> str | None:
 
 class CommandWithHelp(TyperCommand):
     """A command whose help shows its options in groups."""
+
+    def main(self, *args: Any, **kwargs: Any) -> Any:
+        """Run the command as a whole program, as a script does."""
+        kwargs.setdefault("prog_name", SCRIPT_NAME.get())
+        return super().main(*args, **kwargs)
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
         """Write the arguments and options."""
@@ -52,6 +63,15 @@ class GroupWithHelp(TyperGroup):
         if command is not None:
             command.short_help = _first_sentence(command.help or "")
         return command
+
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """Find the subcommand that the arguments name. For a word of another tool, fail with the commands to use."""
+        if self.get_command(ctx, args[0]) is None and not ctx.resilient_parsing:
+            words = [ctx.info_name, *args] if ctx.parent else args
+            if commands := suggested_commands(words):
+                choices = " or ".join(repr(f"nornir-etcd {command}") for command in commands)
+                ctx.fail(f"No such command {args[0]!r}. Did you mean {choices}?")
+        return super().resolve_command(ctx, args)
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
         """Write the subcommands, then the options."""

@@ -16,6 +16,7 @@ from nornir_etcd import runbooks
 from nornir_etcd.cli import adopt, backup, completion, hosts, images, prompts, report, safe_to_stop
 from nornir_etcd.cli.command import CONTEXT_SETTINGS, command, commands, group, rarely_collect_garbage, run_app
 from nornir_etcd.cli.help import COMMAND_GROUPS, OTHER_COMMANDS_HEADING, CommandWithHelp, GroupWithHelp
+from nornir_etcd.cli.run_file import run_file
 from nornir_etcd.runbooks import catalogue
 
 if TYPE_CHECKING:
@@ -166,6 +167,19 @@ def checks(
     print_checks(output_format)
 
 
+@app.command(context_settings={"allow_interspersed_args": False})
+def run(
+    file: Annotated[str, typer.Argument(metavar="FILE", help="Python file, such as runbooks/verify.py.")],
+    arguments: Annotated[list[str] | None, typer.Argument(help="Options and arguments for that file.")] = None,
+) -> None:
+    """Run a runbook or another Python script.
+
+    Works like `python FILE`, with the Python in which nornir-etcd is installed. Everything after FILE is passed to the
+    script, including --help. The exit code is that of the script.
+    """
+    run_file(file, arguments or ())
+
+
 @app.command()
 def lab() -> None:
     """Create test hosts on this machine (requires root)."""
@@ -174,6 +188,11 @@ def lab() -> None:
 
 def main() -> None:
     """Run the command line."""
+    match sys.argv[1:]:
+        # A script must not inherit what this program sets up for itself, such as hidden warnings and Typer's handlers.
+        case ["run", file, *arguments] if not file.startswith("-") and COMPLETION_VARIABLE not in os.environ:
+            run(file, arguments)
+            return
     # Warnings of libraries, for example about an odd certificate on a host, are only meant for developers.
     if not sys.warnoptions:
         warnings.simplefilter("ignore")

@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 from nornir_etcd.engine.fleet import AGAIN
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.settings.addresses import is_loopback
+from nornir_etcd.util.installation import install_command
 
 SITE_RESOURCE_PREFIX = "site-"
 """Prefix of the Dask resource that names a worker's site. `--resources site-berlin=16` allows 16 clusters at once."""
@@ -39,7 +40,7 @@ def connect_scheduler(address: str) -> Iterator[Executor]:
         from distributed import Client, Security  # noqa: PLC0415 - an extra
     except ImportError as error:
         raise InventoryError(
-            "--dask: the package distributed is missing; install it with `pip install distributed`"
+            f"--dask: the package distributed is missing; install it with `{install_command('distributed')}`"
         ) from error
     try:
         security = Security(require_encryption=address.startswith("tls://"))

@@ -16,7 +16,7 @@ from nornir_etcd.engine import log
 from nornir_etcd.engine.groups import check_groups
 from nornir_etcd.engine.inventory import WholeInventory
 from nornir_etcd.engine.inventory_files import FILES, KINDS, check_files
-from nornir_etcd.exceptions import InventoryError, one_line
+from nornir_etcd.exceptions import NEW_WORKSPACE_REMEDY, InventoryError, one_line
 from nornir_etcd.settings.load import WORKSPACE
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.spelling import current_options
@@ -62,11 +62,7 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
         kind = "a folder; pass the config.yaml in it" if path.is_dir() else "a pipe or a device; save it in a file"
         raise InventoryError(f"{path}: expected the file with Nornir's configuration, found {kind}")
     if not path.is_file():
-        option = current_options().get("config")
-        remedy = f"; pass its path with {option}" if option else "; pass the folder that `nornir-etcd init` created"
-        raise InventoryError(
-            f"{path}: the configuration file does not exist{textfile.similar_file_hint(path) or remedy}"
-        )
+        raise InventoryError(f"{path}: the configuration file does not exist{_missing_config_hint(path)}")
     content = textfile.read_yaml(path)
     if not isinstance(content, dict):
         raise InventoryError(f"{path}: the configuration file is empty, or is not a YAML mapping")
@@ -89,6 +85,14 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
     if (absolute := folder.resolve()) != Path.cwd():  # Otherwise, paths stay short for messages and reports.
         _anchor_paths(nr, absolute)
     return nr
+
+
+def _missing_config_hint(path: Path) -> str:
+    """Return how to get to a workspace. A file with a similar name may belong to another program, so both are named."""
+    remedy = "pass the folder of your workspace"
+    if option := current_options().get("config"):
+        remedy = f"change to your workspace, pass its config.yaml with {option}"
+    return f"{textfile.similar_file_hint(path)}; {remedy}, or {NEW_WORKSPACE_REMEDY}"
 
 
 def _sections(path: Path, content: Mapping[str, Any]) -> dict[str, Any]:

@@ -18,6 +18,8 @@ def unknown_words(line: str) -> list[str]:
     wrong = []
     words = iter(shlex.split(line)[1:])
     for word in words:
+        if command.name == "run":  # The remaining words belong to the script.
+            break
         if word.startswith("-"):
             option = next((one for one in command.params if word.partition("=")[0] in one.opts), None)
             if option is None:

@@ -202,6 +202,8 @@ def wrong(line: str) -> str:
     words = shlex.split(line)[1:]
     while words and words[0] in getattr(command, "commands", {}):
         _, command, words = command.resolve_command(None, words)  # loads the commands of the lab
+    if command.name == "run":  # The words after the file belong to the script.
+        del words[1:]
     options = parameters(command)
     places = sum(one.param_type_name == "argument" for one in command.params)
     while words:

@@ -142,12 +142,13 @@ def test_an_earlier_option_is_accepted_and_not_in_the_help(workspace: Path, comm
 
 @pytest.mark.costly
 @pytest.mark.parametrize("name", ["certs", "deploy", "members", "upgrade", "verify"])
-def test_its_scripts_have_the_options_of_todays_commands(workspace: Path, name: str) -> None:
+@pytest.mark.parametrize("python", [(sys.executable,), (PROGRAM, "run")], ids=["python", "run"])
+def test_its_scripts_have_the_options_of_todays_commands(workspace: Path, name: str, python: tuple[str, ...]) -> None:
     script = f"runbooks/{name}.py"
-    shown = run(sys.executable, script, "--help", cwd=workspace)
+    shown = run(*python, script, "--help", cwd=workspace)
     assert shown.code == 0, shown.err
     assert "--output FILE" in shown.out
-    done = run(sys.executable, script, "--dry-run", "--accept-downtime", "--hosts", "nobody", cwd=workspace)
+    done = run(*python, script, "--dry-run", "--accept-downtime", "--hosts", "nobody", cwd=workspace)
     assert (done.code, done.err) == (2, NOBODY)
 
 

@@ -60,8 +60,8 @@ def test_a_python_call_after_a_command_names_arguments(tmp_path: Path) -> None:
     python_hosts, python_config = done.out.splitlines()
     assert command_hosts.startswith("error: --hosts: nobody is not")
     assert python_hosts.startswith("hosts: nobody is not")
-    assert command_config.endswith("; pass its path with --config")
-    assert python_config == Mentions("folder", "`nornir-etcd init`")
+    assert command_config == Mentions("--config")
+    assert python_config == Mentions("folder", "nornir-etcd init", without="--config")
 
 
 def test_a_block_adds_to_the_outer_one_and_leaves_nothing_behind_after_an_error(tmp_path: Path) -> None:

@@ -56,6 +56,8 @@ def _next_steps(directory: Path, *, is_imported: bool) -> list[str]:
         "4. nornir-etcd hosts trust       # confirm the SSH keys of the hosts",
         "5. nornir-etcd deploy --dry-run  # check the hosts and show the plan",
         "6. nornir-etcd deploy            # create the cluster",
+        "",
+        "Runbooks are yours to edit. To run one: nornir-etcd run runbooks/deploy.py",
     ]
 
 

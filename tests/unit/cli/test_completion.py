@@ -32,6 +32,7 @@ TYPED = [
     ("checks --format", "mark", "markdown "),
     ("verify --config", "my", "my-config.yaml "),
     ("verify", "--config=my", "my-config.yaml "),
+    ("run", "my", "my-config.yaml "),
     ("report show", "my", "my-config.yaml "),
 ]
 """Words, what is typed after them before the Tab key, and what the command line then ends with."""

@@ -1,0 +1,123 @@
+"""`nornir-etcd run`: runs a file as `python FILE` does, with the Python that has this package.
+
+After an installation with pipx or `uv tool`, that Python is not on the user's PATH.
+"""
+
+import ast
+import os
+import shlex
+import signal
+import sys
+import traceback
+from collections.abc import Sequence
+from itertools import pairwise
+from pathlib import Path
+from types import ModuleType
+from typing import NoReturn
+
+from nornir_etcd.cli import prompts
+from nornir_etcd.cli.help import SCRIPT_NAME
+from nornir_etcd.cli.script_source import runbook_names, runs_nothing
+from nornir_etcd.exceptions import NEW_WORKSPACE_REMEDY, InventoryError, NornirEtcdError, one_line
+from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
+from nornir_etcd.util import textfile
+from nornir_etcd.util.installation import install_command
+
+UNCAUGHT_EXCEPTION = 1
+"""Python's exit code for a script that raises an exception."""
+
+
+def run_file(file: str, arguments: Sequence[str]) -> None:
+    """Run a file as the main module of this process. If it fails, print why without a traceback, and exit.
+
+    Args:
+        file: the path as the user has typed it.
+        arguments: the script's arguments, which are passed on unchanged.
+    """
+    path = Path(os.path.expanduser(file))  # noqa: PTH111 - Path fails on an unknown user
+    absolute = path.absolute()  # The script may change the working directory.
+    sys.argv = [str(path), *arguments]
+    SCRIPT_NAME.set(f"nornir-etcd run {shlex.quote(str(path))}")
+    try:
+        tree = _parse(path)
+        _run_as_main(tree, absolute)
+    except KeyboardInterrupt:
+        _fail(arguments, INTERRUPTED, f"{path}: interrupted")
+    except Exception as error:
+        if sys.flags.dev_mode:
+            raise
+        is_usage = isinstance(error, (InventoryError, SyntaxError, ImportError))
+        _fail(arguments, USAGE if is_usage else UNCAUGHT_EXCEPTION, *_describe(error, absolute).split("\n"))
+    # This is checked afterwards, because a module that the file imports may call `script`, which exits.
+    if runs_nothing(tree):
+        name = next(iter(runbook_names(tree)), "RUNBOOK")
+        remedy = f'import script from nornir_etcd.cli, and end it with `if __name__ == "__main__": script({name})`'
+        _fail(arguments, USAGE, f"{path}: the file starts no runbook; {remedy}")
+
+
+def _parse(path: Path) -> ast.Module:
+    if path.suffix in {".ipynb", ".yaml", ".yml"}:  # Python would take some of these for valid code.
+        raise InventoryError(f"{path}: expected a Python file, such as runbooks/verify.py")
+    try:
+        source = path.read_bytes()
+    except FileNotFoundError as error:
+        raise InventoryError(f"{path}: the file does not exist{_missing_file_hint(path)}") from error
+    except OSError as error:
+        raise InventoryError(f"{path}: cannot be read: {error.strerror}") from error
+    if b"\0" in source:
+        raise InventoryError(f"{path}: expected Python code, found binary data or UTF-16; save it as UTF-8")
+    return ast.parse(source, str(path))
+
+
+def _missing_file_hint(path: Path) -> str:
+    in_workspace = Path("runbooks", f"{path.stem}.py")
+    if in_workspace.is_file():
+        return f"; nearest is {in_workspace}"
+    if path == in_workspace and not Path("config.yaml").exists():
+        return f"; change to your workspace, or {NEW_WORKSPACE_REMEDY}"
+    return textfile.similar_file_hint(path)
+
+
+def _run_as_main(tree: ast.Module, path: Path) -> None:
+    """Run a script in a new module `__main__`, in which pickle and the workers of --processes find its functions.
+
+    `runpy` would remove that module while the script's threads and exit handlers still need it.
+    """
+    code = compile(tree, str(path), "exec", dont_inherit=True)
+    module = ModuleType("__main__")
+    module.__file__ = str(path)
+    sys.modules["__main__"] = module
+    sys.path.insert(0, str(path.resolve().parent))
+    # The command line's handler would claim that nothing was changed, and would skip the script's `finally` blocks.
+    if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+    exec(code, vars(module))  # noqa: S102 - the user has asked for this
+
+
+def _describe(error: Exception, script: Path) -> str:
+    """Return the message for an exception that has ended a script."""
+    if isinstance(error, NornirEtcdError):
+        return str(error)
+    if isinstance(error, SyntaxError) and error.filename:
+        return f"{error.filename}: line {error.lineno or 1}: {type(error).__name__}: {error.msg}"
+    location = _location(error, script)
+    # If the name has a dot, the package is installed and only lacks that submodule.
+    if isinstance(error, ModuleNotFoundError) and error.name and "." not in error.name:
+        # The package's name is not guessed: a package with the module's name may be somebody else's.
+        remedy = f"install its package with `{install_command('PACKAGE')}`"
+        return f"{location}: the module {error.name} is missing; {remedy}"
+    return f"{location}: {type(error).__name__}: {one_line(error)}; set PYTHONDEVMODE=1 to see the traceback"
+
+
+def _location(error: Exception, script: Path) -> str:
+    """Return the innermost line of a traceback that is in the script, or in a file beside it."""
+    folders = {script.parent, script.resolve().parent}
+    for frame in reversed(traceback.extract_tb(error.__traceback__)):
+        if Path(frame.filename).parent in folders:
+            return f"{frame.filename}: line {frame.lineno}"
+    return str(script)
+
+
+def _fail(arguments: Sequence[str], code: int, *lines: str) -> NoReturn:
+    is_nagios = "--exit-style=nagios" in arguments or ("--exit-style", "nagios") in pairwise(arguments)
+    raise SystemExit(prompts.print_failure("nagios" if is_nagios else "default", code, *lines))

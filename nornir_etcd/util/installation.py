@@ -1,0 +1,19 @@
+"""Finds the command that adds a package to this program's environment.
+
+After an installation with pipx or uv, the `pip` on the user's PATH belongs to another Python.
+"""
+
+import shlex
+import sys
+from pathlib import Path
+
+
+def install_command(package: str) -> str:
+    """Return the shell command that installs a package so that this program can import it."""
+    environment = Path(sys.prefix)
+    if (environment / "pipx_metadata.json").exists():
+        return shlex.join(["pipx", "inject", environment.name, package])
+    if (environment / "uv-receipt.toml").exists():
+        # `uv tool install --with` would need the program's source again, and would drop packages added earlier.
+        return shlex.join(["uv", "pip", "install", "--python", str(environment), package])
+    return shlex.join([sys.executable, "-m", "pip", "install", package])
