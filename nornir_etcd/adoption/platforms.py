@@ -74,7 +74,7 @@ def platform_problem(host: HostFacts) -> str:
     if not flags:
         problem = f"this is {platform.name}, but no running etcd was found"
         return f"{problem}; go to a server with etcd and {platform.remedy}, or, as root, `{command}`"
-    check = f"run `{command}` as root on that host (`usage` and `backup create` take the same options)"
+    check = f"run `{command}` as root on that host (also with usage or backup create in place of verify)"
     for_others = "add their addresses to --endpoints"
     if _endpoint(flags) == LOOPBACK_URL:
         for_others = f"verify each on its own host, with `--skip {CHECKS_OF_ALL_MEMBERS}`"

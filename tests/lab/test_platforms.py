@@ -140,7 +140,7 @@ def test_the_printed_command_works_on_the_host(
     with running(site, folder):
         site.await_health(files.etcdctl)
         done = adopt(site.lab, tmp_path)
-        assert (done.code, done.err) == (2, Mentions(name, *files, "`usage`", lines=1))
+        assert (done.code, done.err) == (2, Mentions(name, *files, "usage", lines=1))
         assert not (tmp_path / "etcd").exists()
         (command,) = re.findall(OWN, done.err)
         options = command.removeprefix("nornir-etcd verify ")

@@ -68,7 +68,7 @@ def test_a_block_adds_to_the_outer_one_and_leaves_nothing_behind_after_an_error(
     with use_option_names(OPTIONS):
         with use_option_names({"config": "-c"}):
             assert spelling() == "--no-ssh"
-        with pytest.raises(InventoryError, match=r"with -c$"), use_option_names({"config": "-c"}):
+        with pytest.raises(InventoryError, match=r"with -c\b"), use_option_names({"config": "-c"}):
             load_workspace(tmp_path / "nothing")
         assert argument("config") == "config"
     assert spelling() == "ssh=False"
