@@ -60,15 +60,15 @@ def test_a_python_call_after_a_command_names_arguments(tmp_path: Path) -> None:
     python_hosts, python_config = done.out.splitlines()
     assert command_hosts.startswith("error: --hosts: nobody is not")
     assert python_hosts.startswith("hosts: nobody is not")
-    assert command_config.endswith("; pass its path with --config")
-    assert python_config == Mentions("folder", "`nornir-etcd init`")
+    assert command_config == Mentions("--config")
+    assert python_config == Mentions("folder", "nornir-etcd init", without="--config")
 
 
 def test_a_block_adds_to_the_outer_one_and_leaves_nothing_behind_after_an_error(tmp_path: Path) -> None:
     with use_option_names(OPTIONS):
         with use_option_names({"config": "-c"}):
             assert spelling() == "--no-ssh"
-        with pytest.raises(InventoryError, match=r"with -c$"), use_option_names({"config": "-c"}):
+        with pytest.raises(InventoryError, match=r"with -c\b"), use_option_names({"config": "-c"}):
             load_workspace(tmp_path / "nothing")
         assert argument("config") == "config"
     assert spelling() == "ssh=False"
