@@ -17,7 +17,8 @@ from typing import NoReturn
 
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.help import SCRIPT_NAME
-from nornir_etcd.cli.script_source import runbook_names, runs_nothing
+from nornir_etcd.cli.script_source import runbook_names, runs_nothing, stub_app
+from nornir_etcd.cli.wrong_usage import write_usage_error
 from nornir_etcd.exceptions import NEW_WORKSPACE_REMEDY, InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
 from nornir_etcd.util import textfile
@@ -46,6 +47,9 @@ def run_file(file: str, arguments: Sequence[str]) -> None:
     except Exception as error:
         if sys.flags.dev_mode:
             raise
+        # In any other script, `--output` may name a file that is not a report.
+        if app := stub_app(str(absolute)):
+            write_usage_error(app, arguments, f"{_location(error, absolute)}: {type(error).__name__}")
         is_usage = isinstance(error, (InventoryError, SyntaxError, ImportError))
         _fail(arguments, USAGE if is_usage else UNCAUGHT_EXCEPTION, *_describe(error, absolute).split("\n"))
     # This is checked afterwards, because a module that the file imports may call `script`, which exits.

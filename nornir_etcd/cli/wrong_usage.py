@@ -1,4 +1,4 @@
-"""Finds the output files in a command line that Typer has rejected, and writes that error to them."""
+"""Finds the output files in a command line whose runbook could not start, and writes the error to them."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -14,8 +14,8 @@ WRONG_USAGE = "wrong usage: see --help"
 """The error for files and for Nagios. Typer's own message may quote a secret that was passed by mistake."""
 
 
-def write_usage_error(app: typer.Typer, words: Sequence[str]) -> None:
-    """Write the error to the files that the arguments name, if they call a runbook."""
+def write_usage_error(app: typer.Typer, words: Sequence[str], error: str = WRONG_USAGE) -> None:
+    """Write an error to the files that the arguments name, if they call a runbook."""
     command = _called_command(app, words)
     runbook = getattr(command.callback, "runbook", None)
     if runbook is None:
@@ -28,7 +28,7 @@ def write_usage_error(app: typer.Typer, words: Sequence[str]) -> None:
         from nornir_etcd.cli.run_outputs import RunOutputs  # noqa: PLC0415 - loads pydantic
 
         session = CommonOptions(output=outputs, lock=paths.get("lock"), only_changes=paths.get("only_changes"))
-        RunOutputs(runbook, session, typed | paths).write_error(WRONG_USAGE)
+        RunOutputs(runbook, session, typed | paths).write_error(error)
 
 
 def _called_command(app: typer.Typer, words: Sequence[str]) -> Any:

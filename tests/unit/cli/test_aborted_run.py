@@ -124,6 +124,16 @@ def test_an_exception_is_saved_without_its_text_and_after_the_clusters_that_have
     assert [cluster.name for cluster in report.clusters] == ["example", "(workspace)"]
 
 
+def test_a_runbook_that_cannot_be_loaded_writes_its_failure_and_another_script_does_not(workspace: Path) -> None:
+    before = texts_in(workspace)
+    (workspace / "job.py").write_text("import lost_module\n")
+    assert run(PROGRAM, "run", "job.py", *OUTPUTS, cwd=workspace).code == 2
+    assert texts_in(workspace) == before
+    (workspace / "job.py").write_text("import lost_module\nscript(verify)\n")
+    assert run(PROGRAM, "run", "job.py", *OUTPUTS, cwd=workspace).code == 2
+    assert_failed(workspace, "ModuleNotFoundError")
+
+
 def test_an_error_after_the_report_does_not_replace_it(workspace: Path) -> None:
     (workspace / "job.py").write_text(
         "import os\nfrom nornir_etcd import verify\nfrom nornir_etcd.cli import script\n"
