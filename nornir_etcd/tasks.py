@@ -2,6 +2,7 @@
 
 Tasks whose names begin with `etcd_` only read, and run on any selection of hosts: `nr.run(task=etcd_status)`.
 `shell` runs your own command on any selection: `nr.run(task=shell, command="uptime", changes=False)`.
+`put_file` writes a text, a file or a template: `nr.run(task=put_file, path="/etc/motd", template="motd.j2")`.
 
 Other tasks carry out steps: `nr.run(task=..., cluster=cluster)`. They need the host's `Cluster`, because a filtered
 Nornir object does not have the other hosts. Otherwise, a member could be configured for a cluster that has only the
@@ -26,6 +27,8 @@ from nornir_etcd.apply.members.change import (
 from nornir_etcd.apply.members.clear import clear_member
 from nornir_etcd.apply.members.leader import move_leader
 from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, upgrade_member
+from nornir_etcd.engine.files.put import put_file
+from nornir_etcd.engine.log import hide_arguments as _hide_arguments
 from nornir_etcd.observe.reading import etcd_alarms, etcd_get, etcd_health, etcd_members, etcd_status
 
 __all__ = [
@@ -49,6 +52,7 @@ __all__ = [
     "place_files",
     "promote_member",
     "pull_image",
+    "put_file",
     "remove_member",
     "replace_etcd_servers",
     "roll_back_member",
@@ -60,3 +64,7 @@ __all__ = [
     "write_apiserver_manifest",
     "write_manifest",
 ]
+
+# `nr.run` logs the arguments before it calls a task, so the task itself would be too late to prevent that.
+_hide_arguments(put_file)
+_hide_arguments(shell)

@@ -64,7 +64,7 @@ SUMMARIES: Final = {
 """Actions that share their function, whose docstring describes both."""
 OTHERS: Final = {
     TEST_RESTORE_STEP.action: f"In `nightly`: {TEST_RESTORE_STEP.reason}. Proof: {TEST_RESTORE_STEP.proof}.",
-    TASK: "A task of [your own runbook](../python/runbooks.md). Its reason is the task's name or command.",
+    TASK: "A task of [your own runbook](../python/runbooks.md). Its reason is the task's name, command or path.",
     REBOOT: "In your own runbook: reboots the host, and waits until it and its members are back.",
 }
 

@@ -18,8 +18,8 @@ INTRODUCTION: Final = """
 
 Import these Nornir tasks from `nornir_etcd.tasks`. [Use the tasks](../python/tasks.md) has examples.
 
-The tasks whose names begin with `etcd_`, and `shell`, run on any selection of hosts: `nr.run(task=etcd_status)`. If a
-member cannot be read, the result of its host has failed, with the reason in one line.
+The tasks whose names begin with `etcd_`, `put_file` and `shell` run on any selection of hosts:
+`nr.run(task=etcd_status)`. If a member cannot be read, the result of its host has failed, with the reason in one line.
 
 All others are low-level: they carry out single [steps](steps.md), and need the host's cluster.
 
@@ -65,6 +65,7 @@ CHANGES: Final = {
     "place_files": FILES,
     "promote_member": LIST,
     "pull_image": "adds an image or programs to the host",
+    "put_file": "writes a file on the host",
     "remove_member": LIST,
     "replace_etcd_servers": "restarts the API server",
     "roll_back_member": RESTART,

@@ -1,8 +1,9 @@
 """Makes Nornir's messages readable in a log: one line each, without the arguments of tasks, which fill pages."""
 
+import inspect
 import logging
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from nornir.core.exceptions import NornirSubTaskError
 
@@ -49,6 +50,26 @@ def shorten_our_tasks() -> None:
     """Shorten what Nornir logs about this package's tasks, however the log is configured. Other lines stay."""
     for name in ("nornir.core", "nornir.core.task"):
         logging.getLogger(name).addFilter(_shorten_if_ours)  # Adding the same filter again has no effect.
+
+
+def hide_arguments(task: Callable[..., object]) -> None:
+    """Keep a task's arguments, which may be secret, out of Nornir's log, however the log is configured.
+
+    A record has only the name of the call, which the caller may choose. So a call with another name is recognised by
+    arguments that fit the task.
+    """
+    _, *parameters = inspect.signature(task).parameters.values()
+    required = {parameter.name for parameter in parameters if parameter.default is parameter.empty}
+    allowed = {"severity_level", *(parameter.name for parameter in parameters)}
+
+    def shorten_call(record: logging.LogRecord) -> bool:
+        match record.args:
+            case (str(name), dict(arguments), int()):
+                is_call = name == task.__name__ or required <= arguments.keys() <= allowed
+                return not is_call or shorten_record(record)
+        return True
+
+    logging.getLogger("nornir.core").addFilter(shorten_call)
 
 
 def _shorten_if_ours(record: logging.LogRecord) -> bool:

@@ -39,7 +39,7 @@ METRICS_URL = f"http://127.0.0.1:{METRICS_PORT}"
 """The URL for probes: plain HTTP on loopback, as in kubeadm, because a kubelet has no client certificate."""
 
 _SECRETS = r"(?i)\b(?=\w+=\S)(\w*(?:passphrase|password|secret)\w*=)\S+"
-_MAX_DIFF_LINES = 2000
+MAX_DIFF_LINES = 2000
 """The longest file to diff. A manifest has about 100 lines, and a diff of very many similar lines takes minutes."""
 
 
@@ -210,18 +210,18 @@ def definition_diff(old: str | None, new: str, path: str) -> str:
 
 
 def _diff(old: str | None, new: str, path: str) -> str:
-    before = [] if old is None else _without_secrets(old).splitlines()
-    after = _without_secrets(new).splitlines()
+    before = [] if old is None else mask_passwords(old).splitlines()
+    after = mask_passwords(new).splitlines()
     name = "/dev/null" if old is None else path
-    if len(before) > _MAX_DIFF_LINES:
-        return f"--- {path}\n+++ {path}\nmore than {_MAX_DIFF_LINES} lines on the host\n"
+    if len(before) > MAX_DIFF_LINES:
+        return f"--- {path}\n+++ {path}\nmore than {MAX_DIFF_LINES} lines on the host\n"
     lines = list(difflib.unified_diff(before, after, name, path, lineterm=""))
     if not lines and old is not None and old != new:
         return f"--- {path}\n+++ {path}\nline endings differ\n"
     return "".join(f"{line}\n" for line in lines)
 
 
-def _without_secrets(text: str) -> str:
+def mask_passwords(text: str) -> str:
     """Mask the values of password variables, which some environment files contain for etcd's clients."""
     return re.sub(_SECRETS, r"\1***", text)
 

@@ -30,11 +30,11 @@ _PKCS8 = b" PRIVATE KEY-----"
 _KEY_BLOCK = rb"-----BEGIN ([A-Za-z0-9 ]*PRIVATE KEY)-----[ \t]*[\r\n][^-]*(?:-[^-]+)*-----END \1-----(?:\r?\n)?"
 
 _ANY_KEY = (
-    rb"(?m)PRIVATE KEY ?----|^PuTTY-User-Key-File-"
+    rb"(?m)PRIVATE KEY ?----|^PuTTY-User-Key-File-|AGE-SECRET-KEY-"
     rb"|UFJJVkFURSBLRV|BSSVZBVEUgS0VZ|QUklWQVRFIEtFW"  # PRIVATE KEY in base64, as in a Secret or kubeconfig
     rb"|MII..[AQgw]IBA[AD]|MI[GH].AgE[AB]|MHcCAQEE|MC4CAQAw"  # the first bytes of PKCS#1, PKCS#8 and SEC1 in base64
 )
-"""A pattern that detects a private key as PEM, OpenSSH, RFC 4716 (SSH2) or PuTTY, even if base64-encoded."""
+"""A pattern that detects a private key as PEM, OpenSSH, RFC 4716 (SSH2), PuTTY or age, even if base64-encoded."""
 
 _ENCRYPTED_KEY_REMEDY = (
     "for a CA's key, set etcd_ca_passphrase_file or etcd_ca_passphrase_env, or pass --ask-ca-passphrase; "

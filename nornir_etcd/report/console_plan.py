@@ -1,14 +1,14 @@
 """Shows a cluster's plan on a terminal: its steps, and their errors, diffs and output."""
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby
 from typing import NamedTuple
 
 from rich.console import Console, ConsoleOptions, Group, RenderableType, RenderResult
 from rich.text import Text
 
 from nornir_etcd.report.data.cluster import ClusterData
-from nornir_etcd.report.data.step import TASK, StepReport
+from nornir_etcd.report.data.step import TASK, StepReport, StepStatus
+from nornir_etcd.report.figures import plural
 from nornir_etcd.report.layout import STYLES, Indented, TableView
 from nornir_etcd.report.problems import member_names
 from nornir_etcd.report.step_diffs import step_diffs
@@ -19,21 +19,28 @@ DIFF_STYLE = {"+": "green", "-": "red", "@": "cyan"}
 
 def plan_blocks(cluster: ClusterData, cause: str, *, dry_run: bool, verbose: bool) -> Iterator[list[RenderableType]]:
     """Yield all blocks about the plan. An error that equals `cause` is in the cluster's heading already."""
-    if not cluster.plan:
-        return
+    shown = [step for step in cluster.plan if verbose or not _is_omitted(step)]
+    omitted = len(cluster.plan) - len(shown)
+    cluster = cluster.model_copy(update={"plan": shown})
     full = verbose or dry_run
-    yield [_plan_table(cluster, full=full)]
+    table = [_plan_table(cluster, full=full)] if shown else []
+    if omitted:
+        table.append(Text(f"{plural(omitted, 'read')} not shown (-v)", style="dim"))
+    yield table
     yield from _failure_blocks(cluster.plan, cause)
     if full:
         yield from _diff_blocks(cluster, verbose=verbose)
     yield from _output_blocks(cluster, verbose=verbose)
 
 
+def _is_omitted(step: StepReport) -> bool:
+    return step.quiet and step.status is StepStatus.DONE and not step.changed
+
+
 def _plan_table(cluster: ClusterData, *, full: bool) -> RenderableType:
     """Return the plan as a table. Equal steps that run on several hosts in parallel share a row."""
     rows: list[list[str | Text]] = []
-    for _, group in groupby(enumerate(cluster.plan), lambda numbered: _row_key(*numbered)):
-        steps = [step for _, step in group]
+    for steps in _steps_by_row(cluster.plan):
         step = steps[0]
         seconds = max(step.seconds for step in steps)
         duration = f" {seconds:.1f} s" if seconds >= 0.1 else ""  # noqa: PLR2004 - what one decimal shows
@@ -42,14 +49,29 @@ def _plan_table(cluster: ClusterData, *, full: bool) -> RenderableType:
         first, *further = step.reason.split("; ")
         # In a user's shell command, semicolons do not separate reasons.
         is_list = len(further) > 1 and step.action != TASK
-        why = f"{first}; and {len(further)} more (-v)" if is_list and not full else step.reason
-        rows.append([status, step.action, hosts, f"{why}{step.margin and f'; {step.margin}'}"])
-    return TableView(["plan", "step", "host", "why"], rows)
+        why = f"{first}; and {len(further)} more (-v)" if is_list and not full else step.detail
+        rows.append([status, Text(step.label), hosts, "; ".join(filter(None, (why, step.margin)))])
+    return TableView(["plan", "step", "host", "why" if any(row[-1] for row in rows) else ""], rows)
 
 
-def _row_key(number: int, step: StepReport) -> object:
-    """Return the key by which neighbouring steps share a row. Disruptive steps and users' tasks never share one."""
-    return number if step.action == TASK else (step.status, step.action, step.reason, step.disruptive and step.id)
+def _steps_by_row(plan: Sequence[StepReport]) -> list[list[StepReport]]:
+    rows: list[list[StepReport]] = []
+    for step in plan:
+        if rows and all(_share_row(step, other) for other in rows[-1]):
+            rows[-1].append(step)
+        else:
+            rows.append([step])
+    return rows
+
+
+def _share_row(step: StepReport, other: StepReport) -> bool:
+    """Return whether two neighbouring steps share a row. Disruptive steps never do, nor does a repeated task."""
+    if step.disruptive or other.disruptive:
+        return False
+    # A dry run has no step between two turns, so one row would suggest that their tasks run at once.
+    if step.action == TASK and (step.host == other.host or step.status is StepStatus.PLANNED):
+        return False
+    return (step.state, step.label, step.reason) == (other.state, other.label, other.reason)
 
 
 def _output_blocks(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:

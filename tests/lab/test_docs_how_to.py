@@ -138,11 +138,11 @@ def test_the_runbook_that_writes_a_file_shows_its_diff_and_changes_it_once(works
     def run(options: str = "") -> str:
         return pages.play([pages.Block("sh", f"python motd.py {options}")], workspace.directory)
 
-    assert "+This host runs etcd." in run("--dry-run")
+    assert "+This host runs etcd." in run("--dry-run -v")
     assert "etcd" not in workspace.lab.run("node-1", "cat /etc/motd", check=False).stdout
     assert run().startswith("example CHANGED")
     assert workspace.lab.run("node-3", "cat /etc/motd").stdout == "This host runs etcd.\n"
-    assert len(re.findall(r"unchanged(?: [\d.]+ s)? +task", run())) == 3  # a step that is slow shows its time
+    assert re.search(r"unchanged(?: [\d.]+ s)? +put_file +all members", run())  # a step that is slow shows its time
 
 
 def test_the_start_page_alone_leads_to_a_running_cluster(

@@ -104,7 +104,7 @@ def test_a_public_task_is_a_nornir_task(name: str) -> None:
     assert first.name == "task"
     assert {hints["task"], hints["return"]} == {Task.__name__, Result.__name__}
     assert not {one.name for one in others} & EATEN
-    if name.startswith("etcd_") or name == "shell":
+    if name.startswith("etcd_") or name in {"put_file", "shell"}:
         assert "cluster" not in hints, "what needs no other member runs on any selection"
         return
     assert [one.name for one in others][:1] == ["cluster"], "a task has the whole cluster, never the selected hosts"

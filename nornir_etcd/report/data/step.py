@@ -9,7 +9,7 @@ from nornir_etcd.report.part import Part, Time
 from nornir_etcd.report.refusal import RefusalReport
 
 TASK = "task"
-"""The action of a step that ran a user's task. Its reason is the task's name or command."""
+"""The action of a step that ran a user's task. Its reason is the task's name, command or path."""
 REBOOT = "reboot"
 """The action of a step that rebooted a host."""
 TEST_RESTORE_ACTION = "prove-backup"
@@ -53,6 +53,20 @@ class StepReport(Part):
         Field(description="Whether it changed a host, etcd or the controller's files; null if unknown or not run"),
     ] = None
     output: Annotated[str, Field(description="What a user's task returned, as text: its last 100,000 characters")] = ""
+    task_name: Annotated[str, Field(description="The name of a user's task; empty for other steps")] = ""
+    quiet: Annotated[
+        bool, Field(description="Whether the terminal shows it only with -v, unless it fails or changes something")
+    ] = False
+
+    @property
+    def label(self) -> str:
+        """The step's name in a table: the name of a user's task, or else the action."""
+        return self.task_name or self.action
+
+    @property
+    def detail(self) -> str:
+        """The step's reason, or nothing if that would only repeat its label."""
+        return "" if self.reason == self.label else self.reason
 
     @property
     def title(self) -> str:

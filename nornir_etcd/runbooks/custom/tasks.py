@@ -13,6 +13,8 @@ from nornir.core.state import GlobalState
 from nornir.core.task import AggregatedResult, MultiResult, Result, Task
 
 from nornir_etcd.apply.hosts.shell import shell
+from nornir_etcd.engine.files.put import put_file
+from nornir_etcd.engine.files.variables import RunbookScope, in_runbook
 from nornir_etcd.exceptions import CommandFailed, InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.model import TASK, StepReport, StepStatus
 from nornir_etcd.report.task_output import failure_line
@@ -48,27 +50,28 @@ class TaskCall(NamedTuple):
 
     @property
     def description(self) -> str:
-        """The text for the report: the command of `shell`, or the task's name. Other arguments may be secret."""
-        is_shown = self.task is shell and not self.name and not self.hide_output
-        return str(self.arguments.get("command", self.short_name)) if is_shown else self.short_name
+        """The text for the report: the task's name, or else its command or path. Other arguments may be secret."""
+        if self.name or self.hide_output or self.task not in (shell, put_file):
+            return self.short_name
+        if self.task is put_file:
+            return f"write {self.arguments.get('path', 'a file')}"
+        return str(self.arguments.get("command", self.short_name))
 
 
 def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
     """Run a task on some hosts at once, and add a step for each. A dry run only lists a task that may change hosts.
 
     Raises:
-        InventoryError: the task is not callable.
+        InventoryError: the task is not callable, or `put_file` would write in a dry run.
     """
     session.end_if_failed(reading_continues=call.reads)
     if not callable(call.task):
         raise InventoryError(
             f"task: expected a Nornir task, found {type(call.task).__name__}; for a command, use shell"
         )
-    is_disruptive = call.action != TASK
-    steps = {
-        host: session.new_step(host, call.action, call.short_name, call.description, disruptive=is_disruptive)
-        for host in hosts
-    }
+    if call.task is put_file:
+        call = _put_file_call(call)
+    steps = {host: _new_step(session, call, host) for host in hosts}
     is_dry = session.run.dry_run and not call.reads
     if is_dry and not call.in_dry_run:
         for step in steps.values():
@@ -78,6 +81,26 @@ def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> A
     for host, step in steps.items():
         session.add_step(_with_results(step, call, results[host], is_dry=is_dry))
     return results
+
+
+def _put_file_call(call: TaskCall) -> TaskCall:
+    """Return a call of `put_file` that shows its diff in a dry run, and treats a file with hidden output as secret."""
+    if call.reads:
+        raise InventoryError("put_file changes hosts, so `read` cannot run it; use `on_all_hosts` or `member.run`")
+    if "dry_run" in call.arguments:
+        raise InventoryError("put_file: the runbook decides whether this is a dry run; remove dry_run")
+    arguments = {**call.arguments, "secret": True} if call.hide_output else call.arguments
+    return call._replace(arguments=arguments, in_dry_run=True)
+
+
+def _new_step(session: RunbookSession, call: TaskCall, host: str) -> StepReport:
+    """Return the task's step. A read is quiet by default, unless reading is all that the runbook does."""
+    step = session.new_step(host, call.action, call.short_name, call.description, disruptive=call.action != TASK)
+    if call.action != TASK:
+        return step
+    default_level = logging.DEBUG if call.reads and not session.reads_only else logging.INFO
+    is_quiet = call.arguments.get("severity_level", default_level) < logging.INFO
+    return step.model_copy(update={"task_name": call.short_name, "quiet": is_quiet})
 
 
 def _empty_results(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
@@ -95,13 +118,15 @@ def _run(session: RunbookSession, call: TaskCall, steps: dict[str, StepReport], 
     level = arguments.pop("severity_level", logging.INFO)
     if call.reads and call.task is shell:
         arguments.setdefault("changes", False)
+    scope = RunbookScope(session.whole_inventory, session.cluster, session.run.options.overrides or {})
 
     def run_timed(task: Task) -> Result:
         step = steps[task.host.name]
         announce("step-started", host=step.host, step=step.id)
         started_at = datetime.now(tz=timezone.utc)
         start = time.monotonic()
-        result = _call_task(call, task, arguments)
+        with in_runbook(scope):
+            result = _call_task(call, task, arguments)
         steps[step.host] = step.model_copy(update={"started_at": started_at, "seconds": time.monotonic() - start})
         status = StepStatus.FAILED if result.failed else StepStatus.DONE
         announce("step-finished", host=step.host, step=step.id, status=status.value)
@@ -136,12 +161,13 @@ def _with_results(step: StepReport, call: TaskCall, results: MultiResult, *, is_
         status = StepStatus.DONE
     shown = [] if call.hide_output else [*results[1:], results[0]]
     outputs = (_as_text(result.result) for result in shown if not _is_traceback(result))
+    output = _truncate("\n".join(filter(None, outputs)))
     update = {
         "status": status,
         "changed": None if status is StepStatus.PLANNED else results.changed and not is_dry,
-        "output": _truncate("\n".join(filter(None, outputs))),
+        "output": output,
         "diff": _truncate("\n".join(dict.fromkeys(_as_text(result.diff) for result in shown if result.diff))),
-        "error": _error_line(step, call, results[0]) if has_failed else "",
+        "error": _error_line(step, call, results[0], output) if has_failed else "",
     }
     return step.model_copy(update=update)
 
@@ -171,24 +197,29 @@ def _truncate(text: str) -> str:
     return text if excess <= 0 else f"[{excess:,} earlier characters left out]\n{text[excess:]}"
 
 
-def _error_line(step: StepReport, call: TaskCall, result: Result) -> str:
-    """Return a line that names the failed task and the error of its innermost subtask."""
+def _error_line(step: StepReport, call: TaskCall, result: Result, output: str) -> str:
+    """Return a line that names the failed task, the error of its innermost subtask, and its last line of output.
+
+    `output` includes all subtasks. It is not used if a command or a subtask has failed, because the output of an
+    earlier one would look like the cause.
+    """
+    is_own_failure = not isinstance(result.exception, NornirSubTaskError | NornirEtcdError)
     while isinstance(result.exception, NornirSubTaskError):
         result = result.exception.result[0]
     host = step.host
     error = result.exception
     name = step.title.removeprefix(f"{TASK} ")
     failed = f'{host}: the task "{name}" failed'
-    last_line = "" if call.hide_output or _is_traceback(result) else failure_line(_truncate(_as_text(result.result)))
+    own_output = "" if call.hide_output or _is_traceback(result) else _truncate(_as_text(result.result))
+    last_line = failure_line(output if is_own_failure else own_output)
+    ending = f"; its last output was: {last_line}" if last_line else ""
     exit_code = getattr(result, "exit_code", None)
     if error is None or (isinstance(error, CommandFailed) and exit_code is not None):
         if exit_code is not None:
             failed += f" with exit code {exit_code}"
         return f"{failed}; {HIDDEN}" if call.hide_output else f"{failed}: {last_line or 'it has no output'}"
     if isinstance(error, NornirEtcdError):
-        reason = one_line(error).removeprefix(f"{host}: ")
-        if last_line:
-            reason += f"; its last output was: {last_line}"
+        reason = one_line(error).removeprefix(f"{host}: ") + ending
         return f"{failed}: {reason}" if call.action == TASK else f"{host}: {reason}"
     details = f"; {HIDDEN}" if call.hide_output else f": {_truncate(one_line(Exception(error)))[:300]}; see the log"
-    return f"{host}: the task {call.short_name} raised {type(error).__name__}{details}"
+    return f"{host}: the task {call.short_name} raised {type(error).__name__}{details}{ending}"

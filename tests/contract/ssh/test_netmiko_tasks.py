@@ -44,6 +44,15 @@ def test_commands_and_scripts_share_one_handshake(sshd: Server, config: Config) 
     assert not session.is_alive()
 
 
+def test_a_failed_command_does_not_fail_the_task_as_the_manual_warns(sshd: Server, config: Config) -> None:
+    host = sshd.host()
+    connect(host, config)
+    with nornir_with(host, config) as nornir:
+        result = nornir.run(netmiko_send_command, command_string="false")["node-1"][0]
+    assert not result.failed
+    assert not hasattr(result, "exit_code")
+
+
 def test_a_session_that_is_opened_again_serves_commands_too(sshd: Server, config: Config) -> None:
     host = sshd.host()
     connect(host, config).disconnect()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import logging
 import re
 import sys
 from typing import TYPE_CHECKING, Annotated, Any
@@ -15,8 +16,10 @@ from nornir.core.task import Result, Task
 import nornir_etcd
 from nornir_etcd import InventoryError, Member, Outcome, Plan, Report, Run, StepStatus, load_workspace, runbook
 from nornir_etcd.report.document import from_json
+from nornir_etcd.tasks import put_file
 from tests.mentions import Mentions
 from tests.unit.program import ROOT, run
+from tests.unit.report.terminal import drawn
 from tests.unreachable_fleet import write_fleet
 
 if TYPE_CHECKING:
@@ -61,6 +64,50 @@ def test_results_of_a_task_and_its_subtasks_are_one_step(nr: Nornir) -> None:
 def test_whatever_a_task_returns_can_be_saved_and_read_again(nr: Nornir, value: object) -> None:
     report = reading(nr, lambda _: value)
     assert from_json(report.model_dump_json()).plan[0].output == report.plan[0].output
+
+
+@pytest.mark.parametrize(
+    ("reads_only", "arguments", "is_shown"),
+    [
+        (False, {}, False),
+        (False, {"failed": True}, True),
+        (False, {"changed": True}, True),
+        (False, {"severity_level": logging.INFO}, True),
+        (True, {}, True),
+        (True, {"severity_level": logging.DEBUG}, False),
+    ],
+)
+def test_a_read_is_only_shown_if_it_matters(
+    nr: Nornir, arguments: dict[str, Any], *, reads_only: bool, is_shown: bool
+) -> None:
+    def kernel(task: Task, **fields: Any) -> Result:
+        return Result(task.host, result="6.12-amd64", **fields)
+
+    @runbook(reads_only=reads_only)
+    def look(run: Run) -> None:
+        run.read(task=kernel, **arguments)
+
+    report = from_json(look(nr).model_dump_json())
+    assert ("│ 6.12-amd64" in drawn(report)) == is_shown
+    assert bool(re.search("kernel +h0", drawn(report))) == is_shown
+    assert "│ 6.12-amd64" in drawn(report, verbose=True)
+
+
+@pytest.mark.parametrize("exception", [None, ValueError("too full")])
+def test_a_task_that_fails_on_the_output_of_a_subtask_names_its_last_line(
+    nr: Nornir, exception: Exception | None
+) -> None:
+    def check(task: Task) -> Result:
+        task.run(task=lambda _: "Use%\n99%\n")
+        return Result(task.host, failed=True, exception=exception)
+
+    assert drawn(reading(nr, check), 200).splitlines()[0] == Mentions("h0", "check", "99%")
+    assert "99%" not in drawn(reading(nr, check, hide_output=True))
+
+
+def test_a_read_cannot_put_a_file_because_a_dry_run_would_write_it(nr: Nornir) -> None:
+    report = reading(nr, put_file, path="/etc/motd", text="")
+    assert (report.plan, report.clusters[0].error) == ([], Mentions("put_file", "on_all_hosts"))
 
 
 def test_a_task_that_raises_is_one_line_and_hidden_output_is_nowhere(

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from nornir_etcd import ClusterReport, Report, news
+from nornir_etcd import ClusterReport, Report, StepStatus, news
 from nornir_etcd.cli.progress import ProgressProcessor
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.report.events import Announcer
@@ -23,7 +23,7 @@ from nornir_etcd.report.summary import summary_line
 from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.util.escape import escape_controls
 from tests.effort import examples
-from tests.unit.report.tasks import COMMAND, patch
+from tests.unit.report.tasks import COMMAND, patch, task
 from tests.unit.report.terminal import drawn
 
 if TYPE_CHECKING:
@@ -61,7 +61,7 @@ def test_each_format_shows_command_and_output_without_control_characters(name: s
 @pytest.mark.parametrize(("outcome", "state"), STATES.items())
 def test_each_format_shows_the_state_of_a_task(outcome: str, state: str) -> None:
     report = patch(outcome)
-    assert re.search(rf"(?m)^  {state} .* task +master-2 ", drawn(report))
+    assert re.search(rf"(?m)^  {state} .* task +master-2\b", drawn(report))
     assert re.search(rf"(?m)^\| {state}\b.*\| task ", to_markdown(report))
     for page in (to_html(report), to_cell(report)):
         assert re.search(rf"\b{state}\b[^\n]*\n<td class=\"code\">task<", page)
@@ -130,6 +130,26 @@ def test_the_console_and_a_fleet_keep_the_end_of_a_long_output() -> None:
     assert len(re.findall(r"line \d+", drawn(report, verbose=True))) == 40
     assert type(shorten_report(cluster)) is ClusterReport
     assert shorten_report(cluster).changed_hosts == {"master-2"}
+
+
+@pytest.mark.parametrize(
+    ("second_host", "second_changed", "status", "rows"),
+    [
+        ("master-3", True, StepStatus.DONE, 1),
+        ("master-3", False, StepStatus.DONE, 2),
+        ("master-2", True, StepStatus.DONE, 2),
+        ("master-3", True, StepStatus.PLANNED, 2),
+    ],
+)
+def test_hosts_share_the_row_of_a_task_that_has_ended_alike(
+    second_host: str, status: StepStatus, rows: int, *, second_changed: bool
+) -> None:
+    report = patch("changed")
+    report.clusters[0].plan[:] = [
+        task(host, reason="reload", task_name="reload", status=status, changed=changed)
+        for host, changed in (("master-2", True), (second_host, second_changed))
+    ]
+    assert drawn(report).count("reload") == rows
 
 
 def test_only_a_task_that_has_changed_something_is_news() -> None:
