@@ -28,7 +28,7 @@ _DESCRIPTION = (
 """The output of `describe` in file.sh."""
 
 
-class Destination(NamedTuple):
+class FileDestination(NamedTuple):
     """What a host knows about a file that is to be written.
 
     Attributes:
@@ -79,7 +79,7 @@ def _announced_pieces(source: bytes | Path, size: int) -> Iterator[bytes]:
         raise InventoryError("file: it has changed while it was copied; run again")
 
 
-def read_destination(task: Task, expected: ExpectedFile) -> Destination:
+def read_destination(task: Task, expected: ExpectedFile) -> FileDestination:
     """Read a file on the task's host, and change nothing. The content of a secret file stays on the host.
 
     Raises:
@@ -104,7 +104,7 @@ def read_destination(task: Task, expected: ExpectedFile) -> Destination:
         )
     owner = _with_id(expected.owner, fields["new_uid"])
     group = _with_id(expected.group, fields["new_gid"])
-    return Destination(present, expected._replace(owner=owner, group=group), last_lines(fields["obstacle"]))
+    return FileDestination(present, expected._replace(owner=owner, group=group), last_lines(fields["obstacle"]))
 
 
 def _present_account(name: bytes, number: bytes) -> Account:

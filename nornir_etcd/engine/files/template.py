@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import jinja2
-from jinja2.runtime import Context, missing
+from jinja2.runtime import Context
+from jinja2.utils import missing
 from nornir.core.inventory import Host
 from nornir.core.task import Task
 from nornir_jinja2.plugins.tasks import template_string
@@ -31,7 +32,7 @@ class _Undefined(jinja2.StrictUndefined):
         return str(self)
 
 
-class _Loader(jinja2.BaseLoader):
+class _IncludeLoader(jinja2.BaseLoader):
     """Reads included templates like all files of users, so a byte-order mark does not reach the host."""
 
     def __init__(self, folder: Path) -> None:
@@ -59,11 +60,11 @@ def render_template(
     Raises:
         InventoryError: it cannot be read or rendered. The error only quotes values if `secret` is False.
     """
-    if not isinstance(arguments, Mapping) or not isinstance(filters, Mapping):
+    if not all(isinstance(argument, Mapping) for argument in (arguments, filters)):
         raise InventoryError("variables, filters: expected a dictionary")
     source, options = _split_header(textfile.read(path), path)
     variables = AllHosts(task.nornir).variables_of(task.host, arguments)
-    loader = _Loader(path.parent)
+    loader = _IncludeLoader(path.parent)
     environment = jinja2.Environment(loader=loader, undefined=_Undefined, finalize=_finalize, **options)  # noqa: S701 - no HTML
     environment.tests.update(TESTS)
     environment.context_class = _context_class(variables, task.host)

@@ -118,7 +118,7 @@ class _WithDerived(Variables):
     """Variables that may also refer to derived values, such as `groups`."""
 
     def __init__(
-        self, raw: Mapping[str, Any], final: Mapping[str, Any], derived: Mapping[str, Callable[[], object]]
+        self, raw: Mapping[Any, Any], final: Mapping[str, Any], derived: Mapping[str, Callable[[], object]]
     ) -> None:
         super().__init__([("inventory", raw)], final)
         self._derived = derived
@@ -140,7 +140,7 @@ class TemplateVariables(Mapping[str, Any]):
     """
 
     def __init__(
-        self, raw: Mapping[str, Any], final: Mapping[str, Any], derived: Mapping[str, Callable[[], object]]
+        self, raw: Mapping[Any, Any], final: Mapping[str, Any], derived: Mapping[str, Callable[[], object]]
     ) -> None:
         self._names = [name for name in {**raw, **final, **derived} if isinstance(name, str)]
         self._variables = _WithDerived(raw, final, derived)

@@ -101,7 +101,7 @@ def test_a_task_that_fails_on_the_output_of_a_subtask_names_its_last_line(
         task.run(task=lambda _: "Use%\n99%\n")
         return Result(task.host, failed=True, exception=exception)
 
-    assert drawn(reading(nr, check), 200).splitlines()[0] == Mentions("h0", "check", "99%")
+    assert reading(nr, check).plan[0].error == Mentions("h0", "check", "99%")
     assert "99%" not in drawn(reading(nr, check, hide_output=True))
 
 
