@@ -26,6 +26,7 @@ INTERRUPTED = 130
 ExitStyle = Literal["default", "nagios"]
 EXIT_CODES = {
     CRITICAL_FINDINGS: "critical findings",
+    USAGE: "the run was aborted",
     FAILED_OR_REFUSED: "a step failed or was refused",
     NOT_CHECKED: "a check could not run",
 }

@@ -154,9 +154,9 @@ def _usage_blocks(usage: UsageReport) -> Iterator[str]:
 
 
 def _step_row(step: StepReport) -> list[str]:
-    why = f"{step.reason}; {step.margin}" if step.margin else step.reason
+    why = "; ".join(filter(None, (step.detail, step.margin)))
     took = f" {duration(step.seconds)}" if step.seconds and step.action in (TASK, REBOOT) else ""
-    return [f"{step.state}{took}", step.action, step.host or "controller", why]
+    return [f"{step.state}{took}", step.label, step.host or "controller", why]
 
 
 def _failure_blocks(plan: Iterable[StepReport], cause: str) -> Iterator[str]:
