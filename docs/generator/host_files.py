@@ -11,7 +11,6 @@ from docs.generator.markdown import blocks, code, codes, table
 from docs.generator.settings import default_settings
 from nornir_etcd.apply.data.diversion import TABLE
 from nornir_etcd.apply.locks import host_lock
-from nornir_etcd.apply.locks.etcd import KEY
 from nornir_etcd.apply.temporary_etcd.host_scripts import MEMORY_FOLDER_PREFIX
 from nornir_etcd.deployment.modes.systemd import ETCD_BINARY
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
@@ -19,6 +18,7 @@ from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
 from nornir_etcd.images.programs import KEPT_DAYS
 from nornir_etcd.model import paths
 from nornir_etcd.model.backup_manifest import Backup
+from nornir_etcd.model.lock import LOCK_KEY
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import transfer
 from nornir_etcd.ssh.push import STAGED_PREFIX
@@ -173,7 +173,7 @@ def _temporary() -> list[Row]:
 def _other() -> list[tuple[str, str, str]]:
     return [
         (
-            f"the key {code(KEY.decode())} in etcd",
+            f"the key {code(LOCK_KEY.decode())} in etcd",
             "The lock of a run, or a hold of `safe-to-stop`.",
             "when the run ends, the hold is released, or its lease expires",
         ),

@@ -207,14 +207,14 @@ def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterO
         member.name for member in state.members if member.host.error is not None and member.name not in lost_hosts
     ]
     if reason := context.lost() or (f"{', '.join(unreadable_hosts)} cannot be read" if unreadable_hosts else ""):
-        applied.add_details(f"the former state was not put back: {reason}; {RERUN_REMEDY}")
+        applied.add_details(f"the old state was not put back: {reason}; {RERUN_REMEDY}")
         return
     was_live = cluster_state(context.cluster, before).phase == "live"
-    outcome = "the former state was put back on all hosts"
+    outcome = "the old state was put back on all hosts"
     for wave in undo_restore(state, lived=was_live):
         run_host_steps(context, wave, observation, applied)
         if any(step.status is StepStatus.FAILED for step in applied.steps[-len(wave) :]):
-            outcome = f"the former state could not be put back; {RERUN_REMEDY}"
+            outcome = f"the old state could not be put back; {RERUN_REMEDY}"
             break
     applied.add_details(outcome, failed_index)
 

@@ -112,13 +112,17 @@ class ChangeRunner:
         situation = prepared.situation
         run = situation.run
         if run.dry_run:
-            return replace(prepared, applied=(yield from list_in_turns(situation.cluster, prepared.plan)))
+            listed = yield from list_in_turns(situation.cluster, prepared.plan)
+            return self._conclude(replace(prepared, applied=listed))
         deadline = time.monotonic() + run.options.lock_seconds
         progress = yield from self._attempt(prepared)
         while progress.is_locked_out and time.monotonic() < deadline and not run.interrupted():
             time.sleep(LOCK_RETRY_SECONDS)
             progress = yield from self._attempt(self.prepare(situation.nr, situation.given, run))
-        return progress
+        return self._conclude(progress)
+
+    def _conclude(self, progress: ClusterProgress) -> ClusterProgress:
+        return self.command.concludes(progress) if self.command.concludes else progress
 
     def make_plan(self, situation: Situation) -> tuple[Plan, list[Finding]]:
         """Plan for an observed cluster and run the preflight checks. Return the plan and their findings."""
@@ -233,7 +237,14 @@ class ChangeRunner:
         degradation = harm(first_state, situation.state) if applied.steps else ""
         incidents = find_incidents(first_state, situation.state)
         return ClusterProgress(
-            situation, planned, findings, applied, tuple(notes), harm=degradation, incidents=incidents
+            situation,
+            planned,
+            findings,
+            applied,
+            tuple(notes),
+            harm=degradation,
+            incidents=incidents,
+            first_state=first_state,
         )
 
     def _next_plan(

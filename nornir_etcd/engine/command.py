@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from nornir_etcd.checks.facts import ClusterFacts
     from nornir_etcd.engine.context import RunContext
     from nornir_etcd.engine.preflight import Preflight
-    from nornir_etcd.engine.situation import Situation
+    from nornir_etcd.engine.situation import ClusterProgress, Situation
     from nornir_etcd.model.cluster import Cluster, Member
     from nornir_etcd.model.state import ClusterState
     from nornir_etcd.plan.desired import DesiredState
@@ -60,6 +60,7 @@ class Command(NamedTuple):
         preflight: the checks before a change; None for the defaults of `Preflight`.
         asks: functions that get the first plan and may ask the operator. Each returns the situation for the next plan.
         locks: the locks to take; None if the command changes no host.
+        concludes: a function that gets the outcome of the steps or of a dry run, and returns it with fitting notes.
         checks: the checks to run at the end.
         notes: functions that return further lines for the report.
         sequence: a function that processes each cluster in place of `one_cluster.run_default_sequence`, with the same
@@ -79,6 +80,7 @@ class Command(NamedTuple):
     preflight: Preflight | None = None
     asks: tuple[Callable[[Plan, Situation], Situation], ...] = ()
     locks: Locks | None = Locks()
+    concludes: Callable[[ClusterProgress], ClusterProgress] | None = None
     checks: tuple[Callable[[ClusterFacts], Iterable[Finding]], ...] = ()
     notes: tuple[Callable[[ClusterState], Iterable[str]], ...] = ()
     sequence: Callable[[Command, Nornir, Inventory, Cluster, RunContext], ClusterReport] | None = None

@@ -43,7 +43,8 @@ class Confirmations(NamedTuple):
         """Ask the operator for a confirmation if necessary. Return None if it is given, or else the refusal."""
         text = f"{consent.subject}: {consent.text}"
         if consent.kind == "restore":
-            name = self.confirm(text) if callable(self.confirm) else self.confirm
+            question = "\n".join(line.replace("\n", " ") for line in (text, *consent.warnings))
+            name = self.confirm(question) if callable(self.confirm) else self.confirm
             if name == consent.subject:
                 return None
             problem = f"{name!r} does not confirm it" if name else "not confirmed"

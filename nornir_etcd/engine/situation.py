@@ -148,6 +148,7 @@ class ClusterProgress:
         is_unsupported: whether the command does not support such a cluster. Only the refusal is then reported.
         harm: a description of how the run has degraded the cluster; empty if it has not.
         incidents: the incidents on hosts, disks and links during the run.
+        first_state: the cluster's state under the locks, before the first step; None if no locks were taken.
     """
 
     situation: Situation
@@ -159,6 +160,7 @@ class ClusterProgress:
     is_unsupported: bool = False
     harm: str = ""
     incidents: Sequence[str] = ()
+    first_state: ClusterState | None = None
 
 
 def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Cluster:

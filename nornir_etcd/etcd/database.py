@@ -94,7 +94,7 @@ def last_applied_entry(read: Read) -> tuple[int, int]:
     Raises:
         ValueError: the file is not a database, or is damaged.
     """
-    meta = dict(_read_bucket(read, b"meta"))
+    meta = dict(read_bucket(read, b"meta"))
     term, index = (int.from_bytes(meta.get(name, b""), "big") for name in (b"term", b"consistent_index"))
     return term, index
 
@@ -107,7 +107,7 @@ def members_in_database(read: Read) -> tuple[MemberInfo, ...]:
     Raises:
         ValueError: the file is not a database, or is damaged.
     """
-    return tuple(_parse_member(key, value) for key, value in _read_bucket(read, b"members"))
+    return tuple(_parse_member(key, value) for key, value in read_bucket(read, b"members"))
 
 
 def _parse_member(key: bytes, value: bytes) -> MemberInfo:
@@ -140,7 +140,7 @@ def is_etcd_database(read: Read) -> bool:
 
 def lease_count(read: Read) -> int:
     """Return the number of leases in a database. A damaged file raises ValueError."""
-    return sum(1 for _ in _read_bucket(read, b"lease"))
+    return sum(1 for _ in read_bucket(read, b"lease"))
 
 
 def compact_revision(read: Read) -> int:
@@ -149,7 +149,7 @@ def compact_revision(read: Read) -> int:
     A compaction counts as soon as it is scheduled: etcd refuses older revisions from then on, may have removed some of
     them, and resumes the work when it starts (server/storage/mvcc/kvstore.go). --mark-compacted only schedules one.
     """
-    meta = dict(_read_bucket(read, b"meta"))
+    meta = dict(read_bucket(read, b"meta"))
     return max(int.from_bytes(meta.get(name, b"")[:8], "big") for name in _COMPACTION_KEYS)
 
 
@@ -167,11 +167,11 @@ def bucket_root(read: Read, name: bytes) -> tuple[Meta, bytes]:
     return meta, read_page(read, meta, root) if root else buckets[name][meta.layout.bucket.size :]
 
 
-def _read_bucket(read: Read, name: bytes) -> Iterator[tuple[bytes, bytes]]:
-    """Yield the keys and values of a bucket."""
+def read_bucket(read: Read, name: bytes, *, reverse: bool = False) -> Iterator[tuple[bytes, bytes]]:
+    """Yield the keys and values of a bucket, in the order of the keys. A damaged file raises ValueError."""
     try:
         meta, page = bucket_root(read, name)
-        yield from _walk_tree(read, meta, page, _MAX_TREE_DEPTH, set()) if page else ()
+        yield from _walk_tree(read, meta, page, _MAX_TREE_DEPTH, set(), reverse=reverse) if page else ()
     except struct.error as error:
         raise ValueError(f"not a database of etcd, or a damaged one: {error}") from error
 
@@ -224,8 +224,8 @@ def check_page_size(meta: Meta, number: int, overflow_pages: int) -> None:
         raise ValueError(f"{_DAMAGED}: page {number} is larger than the limit of {MAX_PAGE_BYTES // 2**20} MiB")
 
 
-def _walk_tree(
-    read: Read, meta: Meta, page: bytes, levels_left: int, visited: set[int]
+def _walk_tree(  # noqa: PLR0913 - the tree, the limits of the walk, and its direction
+    read: Read, meta: Meta, page: bytes, levels_left: int, visited: set[int], *, reverse: bool = False
 ) -> Iterator[tuple[bytes, bytes]]:
     """Yield the keys and values in the tree below a page.
 
@@ -238,7 +238,8 @@ def _walk_tree(
     layout = meta.layout
     _, flags, count, _ = layout.head.unpack_from(page)
     elements = layout.branch if flags & IS_BRANCH else layout.leaf
-    for position in range(layout.head.size, layout.head.size + count * elements.size, elements.size):
+    positions = range(layout.head.size, layout.head.size + count * elements.size, elements.size)
+    for position in reversed(positions) if reverse else positions:
         if flags & IS_BRANCH:
             *_, child = layout.branch.unpack_from(page, position)
             child_page = read_page(read, meta, child)
@@ -246,7 +247,7 @@ def _walk_tree(
             if not visited.isdisjoint(numbers):
                 raise ValueError(f"{_DAMAGED}: page {child} is used twice")
             visited.update(numbers)
-            yield from _walk_tree(read, meta, child_page, levels_left - 1, visited)
+            yield from _walk_tree(read, meta, child_page, levels_left - 1, visited, reverse=reverse)
         else:
             _, offset, key_size, value_size = layout.leaf.unpack_from(page, position)
             unused_bytes -= key_size + value_size

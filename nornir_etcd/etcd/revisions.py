@@ -7,9 +7,10 @@ A restore adds an entry without a value: see `is_bump`.
 
 import struct
 from collections.abc import Callable, Iterator
+from itertools import groupby
 from typing import Final
 
-from nornir_etcd.etcd.database import IS_BRANCH, Meta, Read, bucket_root, check_page_size, read_page
+from nornir_etcd.etcd.database import IS_BRANCH, Meta, Read, bucket_root, check_page_size, read_bucket, read_page
 from nornir_etcd.etcd.encryption import ENCRYPTED, HEAD_BYTES, header_of
 from nornir_etcd.etcd.prefixes import SAMPLE_BYTES
 
@@ -84,6 +85,26 @@ def read_revisions(read: Read, length: int, sample: Callable[[bytes, bytes], Non
                 yield key, revision, size if key_size == _REVISION_BYTES else -size, header
     except (struct.error, IndexError) as error:
         raise ValueError(f"{_DAMAGED}: a page points outside of the file") from error
+
+
+def newest_revisions(read: Read) -> Iterator[tuple[int, set[bytes]]]:
+    """Yield each revision with the keys that it has changed, the newest first. A revision bump has no keys.
+
+    Unlike `read_revisions`, this only reads the pages of the revisions that the caller takes.
+
+    Raises:
+        ValueError: the file is not a database, or is damaged.
+    """
+    entries = read_bucket(read, b"key", reverse=True)
+    later = None
+    try:
+        for revision, changes in groupby(entries, lambda entry: int.from_bytes(entry[0][:8], "big")):
+            if later is not None and revision > later:
+                raise ValueError(f"{_DAMAGED}: its revisions are out of order")
+            later = revision
+            yield revision, {bytes(_parse_key(bytearray(value))) for _, value in changes if value}
+    except IndexError as error:
+        raise ValueError(f"{_DAMAGED}: a revision has no key") from error
 
 
 def is_bump(pages: bytearray, start: int, key_size: int, page_size: int) -> bool:

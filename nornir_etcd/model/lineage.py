@@ -57,6 +57,8 @@ class ClusterStartRecord(BaseModel):
     after: str  # the ID of the newest backup at that time
     former_id: str  # the ID of that backup's cluster, which may be backed up again until it is stopped
     breaks: tuple[LineageBreak, ...] = ()  # the breaks that are open for the new cluster
+    restored: str = ""  # the path in the store of the restored backup's manifest; empty for other data
+    bump: int = 0  # the amount by which the restore of that backup has raised the revision
 
     def follows(self, previous: BackupManifest) -> bool:
         """Whether this start comes after `previous`, the newest backup, so that the new cluster has no backup yet."""
@@ -279,5 +281,5 @@ def break_remedy(breaks: Iterable[LineageBreak], host: str = "") -> str:
     if not host:
         return f"{accept} `nornir-etcd backup create --accept-new-line` with the same endpoints"
     command = f"`nornir-etcd restore --backup {next(iter(breaks)).after} --hosts {host}`"
-    restore = f"to get the former data back on all members, run {command} (--hosts only selects the cluster)"
+    restore = f"to get the old data back on all members, run {command} (--hosts only selects the cluster)"
     return f"{restore}; {accept} `nornir-etcd backup create --accept-new-line --hosts {host}`"

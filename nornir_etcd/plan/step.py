@@ -45,11 +45,13 @@ class Consent(NamedTuple):
             starts without data.
         subject: the name of the affected cluster or host.
         text: a sentence that says what will happen.
+        warnings: lines to show with the question of a restore, because the plan's notes only appear after the run.
     """
 
     kind: Literal["no-margin", "repair", "restore", "empty"]
     subject: str
     text: str
+    warnings: tuple[str, ...] = ()
 
 
 class Plan(NamedTuple):

@@ -23,6 +23,8 @@ from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.etcd_client.membership_rpc import member_add, read_current_members
 from nornir_etcd.etcd_client.scan import KeyScan
 from nornir_etcd.exceptions import BackupDamaged
+from nornir_etcd.model.lock import LOCK_KEY
+from nornir_etcd.observe.old_data import BLOCK_BYTES, MAX_BLOCKS, old_data_in
 from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.clients import client_of, put
@@ -108,6 +110,8 @@ def assert_keys_agree(client: MultiEndpointEtcd3Client, content: bytes, folder: 
     """Compare what the readers of keys find in a file, and in the member, with the member's answers."""
     answer = all_keys(client)
     compacted = max(0, rpc.hash_kv(client, revision=0, timeout=TIMEOUT).compact_revision)
+    old = old_data_in(lambda start, size: content[start : start + size], "1", 0)
+    assert (old.revision, old.compacted) == (answer.header.revision, compacted)
     scan = KeyScan(client, timeout=TIMEOUT, report_progress=ignore)
     with opened(content, folder) as snapshot, StoredValues(snapshot, ignore) as values:
         contents = SnapshotContents(snapshot, ignore)
@@ -233,3 +237,21 @@ def test_a_revision_that_has_lost_its_value_is_not_taken_for_a_bump(tools: Path,
                 list(SnapshotContents(snapshot, ignore))
             with pytest.raises(BackupDamaged), StoredValues(snapshot, ignore):
                 pass
+
+
+def test_the_newest_revisions_of_a_stopped_member_are_read_up_to_a_limit(tools: Path, tmp_path: Path) -> None:
+    cluster = EtcdCluster(tmp_path, flags=QUICK_ELECTION)
+    with running(cluster, tools) as client:
+        large = [put(client, b"/large", bytes(2 * BLOCK_BYTES)) for _ in range(MAX_BLOCKS)]
+        locked = put(client, LOCK_KEY)
+        client.delete(LOCK_KEY)
+        puts = [{"request_put": {"key": b"/%d" % key, "value": ENCRYPTED}} for key in range(100)]
+        rpc.call_etcd(client, "KV/Txn", TIMEOUT, success=puts)
+        newest = write(client)
+        database(client)  # A snapshot commits all writes to the file.
+    with file_of(cluster).open("rb") as file:
+        complete = old_data_in(file_reader(file), "1", large[-1])
+        limited = old_data_in(file_reader(file), "1", 1)
+    assert complete.by_clients == tuple(range(newest, locked + 1, -1))
+    assert complete.by_lock == limited.by_lock == (locked + 1, locked)
+    assert (limited.revision, large[-1] in limited.by_clients, large[0] in limited.by_clients) == (newest, True, False)

@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING
 import pytest
 from etcd3 import etcdrpc
 
-from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, WritesRefused, take_etcd_lock
+from nornir_etcd.apply.locks.etcd import EtcdLock, WritesRefused, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder
 from nornir_etcd.etcd_client import lease
 from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable
+from nornir_etcd.model.lock import LOCK_KEY
 from tests.contract.clients import fill_up
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.mentions import Mentions
@@ -94,7 +95,7 @@ def test_a_second_client_sees_who_holds_the_lock_and_gets_it_once_it_is_released
     assert isinstance(second, Holder)
     assert (second.who, second.pid, second.runbook) == ("root@first", 123, "deploy")
     first.free()
-    assert lease.read_key(client, KEY, timeout=TIMEOUT) is None
+    assert lease.read_key(client, LOCK_KEY, timeout=TIMEOUT) is None
     assert first.lost() == Mentions("example:", "lock in etcd", "lost", "last confirmed")
     second = had(take(shared, "second", ELSEWHERE))
     second.free()
@@ -145,7 +146,7 @@ def test_a_lease_that_is_revoked_behind_its_back_is_a_lost_lock(
     shared: EtcdCluster, client: MultiEndpointEtcd3Client
 ) -> None:
     lock = had(take(shared))
-    found = lease.read_key(client, KEY, timeout=TIMEOUT)
+    found = lease.read_key(client, LOCK_KEY, timeout=TIMEOUT)
     assert found is not None
     lease.revoke(client, found.lease, timeout=TIMEOUT)
     assert is_lost(lock) == Mentions("key is gone")
@@ -159,7 +160,7 @@ def test_a_key_that_is_deleted_behind_its_back_is_a_lost_lock(
     shared: EtcdCluster, client: MultiEndpointEtcd3Client
 ) -> None:
     lock = had(take(shared))
-    client.kvstub.DeleteRange(etcdrpc.DeleteRangeRequest(key=KEY), timeout=TIMEOUT)
+    client.kvstub.DeleteRange(etcdrpc.DeleteRangeRequest(key=LOCK_KEY), timeout=TIMEOUT)
     assert "its key is gone" in is_lost(lock)
     lock.free()
 
@@ -168,10 +169,10 @@ def test_a_key_that_somebody_wrote_by_hand_holds_as_long_as_its_lease_and_withou
     shared: EtcdCluster, client: MultiEndpointEtcd3Client
 ) -> None:
     lease.grant(client, 4711, ttl=60, timeout=TIMEOUT)
-    client.kvstub.Put(etcdrpc.PutRequest(key=KEY, value=b"hands off", lease=4711), timeout=TIMEOUT)
+    client.kvstub.Put(etcdrpc.PutRequest(key=LOCK_KEY, value=b"hands off", lease=4711), timeout=TIMEOUT)
     assert take(shared) == "someone with the note 'hands off'"
     lease.revoke(client, 4711, timeout=TIMEOUT)
-    client.kvstub.Put(etcdrpc.PutRequest(key=KEY, value=b"hands off"), timeout=TIMEOUT)
+    client.kvstub.Put(etcdrpc.PutRequest(key=LOCK_KEY, value=b"hands off"), timeout=TIMEOUT)
     had(take(shared)).free()
 
 
@@ -197,7 +198,7 @@ def test_a_write_whose_answer_was_lost_is_known_again(
     assert lock._renew()
     assert lock.lost() == ""
     lock.free()
-    assert lease.read_key(client, KEY, timeout=TIMEOUT) is None
+    assert lease.read_key(client, LOCK_KEY, timeout=TIMEOUT) is None
 
 
 def test_of_many_that_race_one_gets_it(shared: EtcdCluster) -> None:
@@ -283,7 +284,7 @@ def test_an_etcd_that_gives_no_permission_takes_no_lock(tmp_path: Path) -> None:
 def test_a_user_with_permission_for_the_key_alone_may_lock(tmp_path: Path) -> None:
     with EtcdCluster(tmp_path) as cluster:
         cluster.wait_healthy()
-        enable_auth(cluster, {"key": KEY, "permType": 2})  # READWRITE of etcd's api/authpb/auth.proto
+        enable_auth(cluster, {"key": LOCK_KEY, "permType": 2})  # READWRITE of etcd's api/authpb/auth.proto
         lock = had(take(cluster))
         time.sleep(SECONDS + 1)
         assert lock.lost() == ""

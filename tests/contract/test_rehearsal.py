@@ -102,7 +102,7 @@ def refused(store: FolderStore, manifest: BackupManifest, content: bytes, with_p
     with pytest.raises(BackupError) as caught:
         run(store, stored(store, manifest, content), with_programs)
     line = str(caught.value)
-    assert line == Mentions(manifest.backup.id, "example", "not proven")
+    assert line == Mentions(manifest.backup.id, "example", "test restore failed")
     assert "\n" not in line
     return line
 
@@ -118,7 +118,7 @@ def test_a_backup_is_proven_by_its_own_release(release: str, store: FolderStore,
         )
     proof = run(store, manifest, used)
     assert describe_test_restore(manifest, proof) == Mentions(
-        "proven:", f"{proof.seconds:.1f} s", "9 keys", "revision 32", "same hash", lines=1
+        "test restore passed", f"{proof.seconds:.1f} s", "9 keys", "revision 32", "same hash", lines=1
     )
 
 
@@ -193,12 +193,12 @@ def test_a_truncated_archive_and_a_database_that_is_none_are_refused(
 ) -> None:
     manifest, content = taken
     damaged = content[:8192] + bytes(len(content) - 8192 - 32)
-    with pytest.raises(BackupDamaged, match=r"not proven.*(cannot be restored|does not start)"):
+    with pytest.raises(BackupDamaged, match=r"test restore failed.*(cannot be restored|does not start)"):
         run(store, stored(store, manifest, damaged + hashlib.sha256(damaged).digest()), own)
     (archive,) = (tmp_path / "store/example").glob("*.tar.zst")
     os.truncate(archive, archive.stat().st_size // 2)
     found = stored(FolderStore(tmp_path / "other"), manifest, content)
-    with pytest.raises(BackupError, match="is not proven"):
+    with pytest.raises(BackupError, match="test restore failed"):
         run(store, found, own)
 
 

@@ -89,7 +89,7 @@ def test_without_a_backup_nothing_is_changed_and_a_full_database_is_not_proven(f
     fill(fresh_lab)
     run = workspace.run("nightly")
     assert (run.code, in_order(run)) == (0, ["save-backup", "compact", "defragment", "disarm-nospace"]), run.out
-    assert Mentions("not proven", "full") in run.out.splitlines()
+    assert Mentions("no test restore", "full") in run.out.splitlines()
 
 
 def test_it_is_completed_under_a_writer_if_it_is_killed_at_every_boundary(fresh_lab: Lab, tmp_path: Path) -> None:

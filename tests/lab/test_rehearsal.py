@@ -101,7 +101,7 @@ def test_a_backup_is_proven_on_a_host_and_neither_it_nor_the_cache_chooses_a_pro
         run = rehearse(workspace, *place)
         assert run.code == 0, run.err
         data = "1 key .*revision 2,.*same hash"
-        assert re.search(rf"Z: proven: .* \d+\.\d s .*{data}.*{secrets}\n", run.out + run.err)
+        assert re.search(rf"Z: test restore passed .* \d+\.\d s.*{data}.*{secrets}\n", run.out + run.err)
         (proof,) = (tmp_path / "backups").rglob("*pro*")
         assert json.loads(proof.read_text())["host"] == host
     assert on_all(fresh_lab, LEFT) == before
@@ -171,7 +171,7 @@ def test_without_room_the_backup_is_saved_and_the_night_continues(fresh_lab: Lab
             fresh_lab.run(name, "mount -t tmpfs -o size=64m tmpfs /dev/shm")
         first = workspace.run("nightly", *MAIL)
         assert (first.code, [step["status"] for step in first.cluster["plan"]]) == (0, ["done", "skipped"])
-        for part in ("is not proven", "memory, found 200 MiB", "/dev/shm, found 64 MiB", "etcd_rehearsal_host"):  # noqa: S108
+        for part in ("test restore failed", "memory, found 200 MiB", "/dev/shm, found 64 MiB", "etcd_rehearsal_host"):  # noqa: S108
             assert part in first.out
         assert workspace.run("nightly", *MAIL).out == "", "it is mailed once"
         fragment(fresh_lab)

@@ -252,7 +252,7 @@ def test_packed_snapshots_are_restored_and_one_of_the_other_byte_order_is_refuse
     assert (run.code != 0, run.cluster["plan"]) == (True, [])
     assert Mentions("big-endian", "s390x") in run.out.splitlines()
     run = workspace.run(*common, "--backup=newest", "--dry-run")
-    assert f"backup {archive.name.partition('.')[0]}: made " in run.out
+    assert f"backup {archive.name.partition('.')[0]}" in run.out
     assert "archive verified" in workspace.finish(workspace.start("backup", "check", "newest")).out
 
     for file, keys in ((folder / "rke", ["before", "between"]), (archive, ["before"])):

@@ -115,7 +115,7 @@ def test_backups_are_proven_on_a_host_and_restored_and_a_lost_quorum_is_rebuilt(
     workspace.lab.run("node-1", f"{ETCDCTL} put key saved")
     assert workspace.run("backup", "create").code == 0
     checked = workspace.finish(workspace.start("backup", "check", "--rehearse", "--set", "etcd_rehearsal_host=node-2"))
-    assert (checked.code, "Z: proven: " in checked.out + checked.err) == (0, True), checked.err
+    assert (checked.code, "Z: test restore passed" in checked.out + checked.err) == (0, True), checked.err
     workspace.lab.run("node-1", f"{ETCDCTL} put key later")
     run = workspace.run("restore", "--confirm", "example")
     assert run.code == 0, run.out

@@ -20,10 +20,11 @@ from typing import Any
 import pytest
 
 from nornir_etcd import earlier_names
-from nornir_etcd.apply.locks import etcd, host_lock
+from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.locks.holder import Holder, read_holder
 from nornir_etcd.cli import last_run
 from nornir_etcd.exceptions import BackupError, NornirEtcdError, PkiError, SnapshotError
+from nornir_etcd.model.lock import LOCK_KEY
 from nornir_etcd.report.document import from_json
 from nornir_etcd.workspace import create_workspace
 from tests import public
@@ -280,7 +281,7 @@ def test_its_notes_about_who_holds_a_lock_are_read(release: Path) -> None:
     holder = read_holder(note)
     assert isinstance(holder, Holder)
     assert holder.runbook == "deploy"
-    assert (host_lock.FOLDER, etcd.KEY) == ("/run/nornir-etcd", b"nornir-etcd/lock")
+    assert (host_lock.FOLDER, LOCK_KEY) == ("/run/nornir-etcd", b"nornir-etcd/lock")
 
 
 @pytest.mark.parametrize("path", [path for release in RELEASES for path in release.glob("hold.json")])

@@ -92,8 +92,8 @@ def _stop_member(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.REPLACE_DATA,
     needs="no member of the cluster runs",
-    proof="the restored data is in its place, and the former data beside it",
-    undo="move the former data back; nothing is deleted",
+    proof="the restored data is in its place, and the old data beside it",
+    undo="move the old data back; nothing is deleted",
 )
 def _replace_data(task: Task, work: StepWork) -> Result:
     """Put the restored data in place of the present data, which is kept beside it."""
@@ -104,7 +104,7 @@ def _replace_data(task: Task, work: StepWork) -> Result:
     Action.START_RESTORED_MEMBER,
     needs="the restored data is in its place on every host",
     proof="a new container runs, and the member answers a linearizable read",
-    undo="stop all members and move the former data back",
+    undo="stop all members and move the old data back",
 )
 def _start_restored_member(task: Task, work: StepWork) -> Result:
     """Start a member on its restored data, and wait until it answers a linearizable read.
@@ -129,7 +129,7 @@ def _start_restored_member(task: Task, work: StepWork) -> Result:
     Action.COMPARE_DATA,
     needs="the member answers",
     proof="revision and number of keys are those of the backup",
-    undo="stop all members and move the former data back",
+    undo="stop all members and move the old data back",
 )
 def _compare_data(task: Task, work: StepWork) -> Result:
     """Check that the restored member has the backup's revision and number of keys."""
@@ -150,8 +150,8 @@ def _start_apiserver(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.KEEP_FORMER_DATA,
     needs="the restore is complete",
-    proof="the former data has a name that etcd ignores",
-    undo="none needed: delete the former data when nobody needs it",
+    proof="the old data has a name that etcd ignores",
+    undo="none needed: delete the old data when nobody needs it",
 )
 def _keep_former_data(task: Task, work: StepWork) -> Result:
     """Rename the data from before the restore to the name under which it is kept."""

@@ -100,10 +100,8 @@ class SavedBackup(NamedTuple):
         name = self.manifest.cluster
         older = ", ".join(sorted({PurePosixPath(path).name.partition(".")[0] for path in self.removed}))
         archive = f"{self.path} ({size(self.size)})"
-        advice = (
-            f"to restore it and lose all later writes, run `nornir-etcd restore --backup {self.id}`; "
-            f"if the inventory has other clusters, select this one with `--hosts {saved.member}`"
-        )
+        # --hosts selects the cluster, in case the inventory has several.
+        advice = f"to restore it on all members, run `nornir-etcd restore --backup {self.id} --hosts {saved.member}`"
         if not self.has_mutual_tls:
             advice = "`nornir-etcd restore` needs a cluster with mutual TLS; for this one, use etcd's own tools"
         return (
@@ -269,8 +267,8 @@ def _read_private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host])
     if settings.etcd_backup_content == "database" or not cluster.declared:
         return [], []
     if not settings.etcd_backup_recipients:
-        reason = "CAs, the hosts' files and encryption keys are only saved in encrypted backups"
-        return [], [f"{cluster.name}: the backup has only the database: {reason}; set etcd_backup_recipients"]
+        remedy = "set etcd_backup_recipients to encrypt backups, and to include CAs, host files and encryption keys"
+        return [], [f"{cluster.name}: the backup has only the database; {remedy}"]
     files, notes = read_files_of_hosts(hosts, task.nornir.config, cluster)
     files += read_controller_files(cluster)
     has_ca = any(host.tls(port) == "mutual" for host in cluster.members for port in ("client", "peer"))

@@ -23,6 +23,7 @@ from nornir_etcd.etcd_client import rpc, write_again
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.lock import uncommitted_writes
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import layout
@@ -161,7 +162,7 @@ def write_lost_writes(task: Task, cluster: Cluster, observation: ClusterObservat
     """
     member = cluster.member(task.host.name)
     client = etcd_client(task.host, task.nornir.config, member)
-    writes = [entry.write for entry in _require_disk(task, observation).log.uncommitted if entry.write]
+    writes = [entry.write for entry in uncommitted_writes(_require_disk(task, observation).log) if entry.write]
     # The new cluster's revisions begin after the revision bump, so the middle of that gap separates old and new writes.
     gap = REVISION_BUMP // 2 if has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION) else 0
     since = rpc.member_status(client, timeout=WRITE_TIMEOUT_SECONDS).revision - gap

@@ -29,13 +29,14 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir.core import Nornir
 from nornir.core.inventory import Host
 
-from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, WritesRefused, read_lock, take_etcd_lock
+from nornir_etcd.apply.locks.etcd import EtcdLock, WritesRefused, read_lock, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder, holder_for_this_run, read_holder
 from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
 from nornir_etcd.etcd_client.route import open_separate_client
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.lock import LOCK_KEY
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.util.threads import ThreadPool
 
@@ -254,7 +255,7 @@ def _lock_etcd(nr: Nornir, cluster: Cluster, holder: Holder, *, beside_hold: boo
         if beside_hold:
             return None
         raise LocksRefused(hold_fault(lock).refusal("lock.hold", cluster.name))
-    raise _lock_held_error(f"etcd is locked (key {KEY.decode()})", lock, LEASE_SECONDS, cluster.name)
+    raise _lock_held_error(f"etcd is locked (key {LOCK_KEY.decode()})", lock, LEASE_SECONDS, cluster.name)
 
 
 def _lock_held_error(problem: str, holder: Holder | str, seconds: int, subject: str) -> LocksRefused:
@@ -267,7 +268,7 @@ def _no_etcd_lock_note(cluster: Cluster, error: WritesRefused) -> str:
     """Return the note for a run that has only locked the hosts."""
     remedy = "fix the cause of the alarm and disarm it"
     if "PERMISSION" in error.found or "user name" in error.found:
-        remedy = f"grant the user of the client certificate readwrite on the key {KEY.decode()}"
+        remedy = f"grant the user of the client certificate readwrite on the key {LOCK_KEY.decode()}"
     problem = "only the hosts are locked, etcd refuses the lock"
     return str(NornirEtcdError(problem, host=cluster.name, found=error.found, remedy=remedy))
 

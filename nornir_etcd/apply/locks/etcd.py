@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.apply.locks.holder import Holder, LockValidity, now, read_holder
 from nornir_etcd.etcd_client.lease import LeasedKey, grant, keep_alive, put_key, read_key, revoke
 from nornir_etcd.exceptions import EtcdRefused, NornirEtcdError
+from nornir_etcd.model.lock import LOCK_KEY
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
     Open = Callable[[], AbstractContextManager[MultiEndpointEtcd3Client]]
     """A function that opens a connection to one member."""
 
-KEY = b"nornir-etcd/lock"
 
 _KEEP_ALIVES_PER_TTL = 3
 """The number of keep-alive signals within the lease's TTL, so that a lost signal does not lose the lock."""
@@ -104,7 +104,7 @@ class EtcdLock:
                 try:
                     with connect() as client:
                         remaining = keep_alive(client, self._lease, timeout=self._timeout)
-                        key = read_key(client, KEY, timeout=self._timeout)
+                        key = read_key(client, LOCK_KEY, timeout=self._timeout)
                 except NornirEtcdError:
                     continue
                 self._members = {name: connect} | self._members  # Next time, start with the member that answered.
@@ -183,7 +183,7 @@ def read_lock(members: Mapping[str, Open], timeout: float) -> tuple[Holder | str
     for connect in members.values():
         try:
             with connect() as client:
-                key = read_key(client, KEY, timeout=timeout)
+                key = read_key(client, LOCK_KEY, timeout=timeout)
         except NornirEtcdError as error:
             failure = error
             continue
@@ -200,11 +200,11 @@ def _write_key(connect: Open, holder: Holder, lease: int, seconds: int, timeout:
     value = holder.text().encode()
     with connect() as client:
         grant(client, lease, ttl=seconds, timeout=timeout)
-        key = put_key(client, KEY, value, lease=lease, mod_revision=0, timeout=timeout)
+        key = put_key(client, LOCK_KEY, value, lease=lease, mod_revision=0, timeout=timeout)
         replaces = key and key.lease != lease and (_is_stale(key) or _may_be_replaced(_key_holder(key), holder))
         if key is None or replaces:
             revision = key.mod_revision if key else 0
-            key = put_key(client, KEY, value, lease=lease, mod_revision=revision, timeout=timeout)
+            key = put_key(client, LOCK_KEY, value, lease=lease, mod_revision=revision, timeout=timeout)
     if key is None:
         return "a run that has just ended"
     return key if key.lease == lease else _key_holder(key)

@@ -130,7 +130,7 @@ def _has_release_series(command: list[str], version: Version) -> bool:
 def describe_test_restore(manifest: BackupManifest, result: RestoreTestResult) -> str:
     """Return the one-line message for a successful test restore."""
     data = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
-    line = f"proven: a test restore took {result.seconds:.1f} s and has {data}, with the same hash as when it was saved"
+    line = f"test restore passed in {result.seconds:.1f} s: {data}, with the same hash as when it was saved"
     if result.encryption is None:
         return f"{line}; its Secrets were not counted (`nornir-etcd usage --from {manifest.backup.id}` does that)"
     return "; ".join(filter(None, (line, secrets_text(result.encryption))))
@@ -176,7 +176,7 @@ def restore_and_compare(  # noqa: PLR0913 - backup, programs and progress
                 _compare_with_manifest(client, manifest, timeout)
                 _check_accepts_writes(client, timeout)
     except NornirEtcdError as error:
-        subject = f"backup {manifest.backup.id} of {manifest.cluster} is not proven"
+        subject = f"backup {manifest.backup.id} of {manifest.cluster}: test restore failed"
         problem = ": ".join(filter(None, (subject, error.host, error.thing)))
         kind = type(error) if isinstance(error, BackupError) else BackupError
         is_full = not error.host and "no space left on device" in error.found.lower()

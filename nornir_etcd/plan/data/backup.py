@@ -38,8 +38,8 @@ def plan_backup(desired: DesiredState, state: ClusterState, _store: StoreContent
         return Plan(
             refusals=(Refusal("member.unhealthy", state.name, "none of the selected hosts has a healthy voter"),)
         )
-    role = "the leader, since no follower can" if host == state.leader else "a follower, to spare the leader"
-    return Plan(((Step(host, Action.SAVE_BACKUP, f"the database is read from {role}"),),))
+    role = "the leader, with no follower available" if host == state.leader else "a follower, to spare the leader"
+    return Plan(((Step(host, Action.SAVE_BACKUP, f"from {role}"),),))
 
 
 def with_backup_first(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:

@@ -1,5 +1,6 @@
 """Decides how a plan affects the lineage of a cluster's backups: their sequence from one continuous data history."""
 
+from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.model.backup_manifest import LineageBreak
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.lineage import EMPTY_DEPLOY_REASON, BackupHistory, ClusterStartRecord, CurrentData
@@ -60,4 +61,8 @@ def cluster_start_record(desired: DesiredState, state: ClusterState, history: Ba
     manifest = restoration.manifest
     if manifest is not None and manifest.cluster == state.name:
         breaks = tuple(gap for gap in breaks if gap.after < manifest.backup.id)
-    return history.start(hexadecimal(restored_cluster_id(state.members, restoration.token)), breaks)
+    start = history.start(hexadecimal(restored_cluster_id(state.members, restoration.token)), breaks)
+    if manifest is None:
+        return start
+    can_bump = has_feature(parse_version(state.members[0].settings.etcd_version), BUMP_REVISION)
+    return start.model_copy(update={"restored": manifest.backup.manifest, "bump": restoration.bump if can_bump else 0})

@@ -21,9 +21,9 @@ from datetime import timedelta
 from typing import NamedTuple
 
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.raft_log import RaftEntry
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.lock import uncommitted_writes
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Disk
 from nornir_etcd.model.refusal import Refusal
@@ -32,7 +32,8 @@ from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX, replaced_tokens, restored_tokens
-from nornir_etcd.plan.data.restore import format_age, previous_data_note, stop_cluster_waves
+from nornir_etcd.plan.data.restore import previous_data_note, stop_cluster_waves
+from nornir_etcd.plan.data.restore_notes import format_age
 from nornir_etcd.plan.deployment.images import pull_steps
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.question import SEE_VERIFY
@@ -143,7 +144,7 @@ def plan_recovery(desired: DesiredState, state: ClusterState, store: StoreConten
 def _plan_new_cluster(desired: DesiredState, state: ClusterState, source: SourceDisk | None, before: Waves) -> Plan:
     """Plan the remaining steps to a new single-member cluster. `before` prepares the host of the newest disk."""
     if (rebuilt := rebuilt_member(state)) is not None and _is_rebuilt(rebuilt):
-        start = Step(rebuilt.name, Action.START_RESTORED_MEMBER, "its data is complete: it starts as a new cluster")
+        start = Step(rebuilt.name, Action.START_RESTORED_MEMBER, "to form a new cluster of one member")
         return Plan(waves=((start,),), again=True)
     if back := _restart_old_cluster(desired, state):
         return Plan(waves=back, again=True)
@@ -163,24 +164,29 @@ def _plan_rebuild(desired: DesiredState, state: ClusterState, source: SourceDisk
     """Plan to stop all members and API servers, and to rebuild the cluster from the newest disk."""
     member = source.member
     readable = [host for host in state.members if host.host.error is None]
-    first = [*before, *stop_cluster_waves(readable, "the recovery", "the old members must not form a quorum again")]
+    first = [*before, *stop_cluster_waves(readable, "the recovery", "to keep the old members from forming a quorum")]
     first = [wave for wave in first if wave]
-    method = "its log is replayed on a copy, which is restored"
+    method = "to replay the log of"
     if source.disk.log.damage:
-        method = "only its database is restored"
-    rebuild = Step(member.name, Action.REBUILD_DATA, f"{source}: {method}")
+        method = "to restore only the database of"
+    rebuild = Step(member.name, Action.REBUILD_DATA, f"{method} {source}")
+    start = Step(member.name, Action.START_RESTORED_MEMBER, "to form a new cluster of one member")
+    missing = _missing_writes(desired, state, source)
+    if source.disk.log.damage and desired.get(Recovery).write_again:
+        missing += " that could not be written again"
     joining = [host.name for host in readable if host is not member]
     return Plan(
         waves=(
             *first,
             *(() if source.token in restored_tokens(member) else [(rebuild,)]),
-            (Step(member.name, Action.REPLACE_DATA, f"the rebuilt data replaces {member.paths.guard}, which is kept"),),
-            (Step(member.name, Action.START_RESTORED_MEMBER, "a new cluster of one member, with the data"),),
+            (Step(member.name, Action.REPLACE_DATA, "to switch to the rebuilt data"),),
+            (start,),
         ),
-        notes=(f"{' and '.join(joining)} will join the new cluster after that",) if joining else (),
+        notes=(f"{' and '.join(joining)} would then join the new cluster",) if joining else (),
         again=True,
         horizon=len(first) or None,  # The logs may grow until all members have stopped.
         consents=(Consent("restore", state.name, _consequence(desired, state, source)),),
+        lasting=((start, f"{missing} were lost (number unknown)"),) if missing else (),
     )
 
 
@@ -211,12 +217,12 @@ def _plan_completion(desired: DesiredState, state: ClusterState, store: StoreCon
     if rebuilt is not None:
         lost = [member for member in readable if member.entry is None and _has_leftover_data(member)]
         kept = [member for member in readable if member is not rebuilt and member.host.has(member.paths.stopped)]
-        repeat = desired.get(Recovery).write_again and any(
-            entry.write for entry in _uncommitted_entries(state, rebuilt)
-        )
+        repeat = desired.get(Recovery).write_again and _has_uncommitted_writes(state, rebuilt)
         waves = (
             steps(
-                [rebuilt] if repeat else [], Action.WRITE_AGAIN, "repeats the writes that are not known to be committed"
+                [rebuilt] if repeat else [],
+                Action.WRITE_AGAIN,
+                "to repeat the writes that are not known to be committed",
             ),
             steps(lost, Action.SET_DATA_ASIDE, "its data belongs to the lost cluster"),
             steps(kept, Action.KEEP_FORMER_DATA, "the file that started the old member is no longer needed"),
@@ -251,9 +257,9 @@ def _is_rebuilt(member: MemberState) -> bool:
     return any(restored_cluster_id([member], token) == data.cluster_id for token in data.replaced)
 
 
-def _uncommitted_entries(state: ClusterState, member: MemberState) -> tuple[RaftEntry, ...]:
+def _has_uncommitted_writes(state: ClusterState, member: MemberState) -> bool:
     disk = state.observation.disks.get(member.name)
-    return () if disk is None or isinstance(disk, Unknown) else disk.log.uncommitted
+    return isinstance(disk, Disk) and bool(uncommitted_writes(disk.log))
 
 
 def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
@@ -344,18 +350,23 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refu
     yield from filter(None, (login_refusal(member), runtime_refusal(member)))
 
 
-def _consequence(desired: DesiredState, state: ClusterState, source: SourceDisk) -> str:
-    """Return the consequences of the recovery, as the text that the operator must confirm."""
-    log = source.disk.log
+def _missing_writes(desired: DesiredState, state: ClusterState, source: SourceDisk) -> str:
+    """Return which writes the newest disk may lack; empty if none. Nothing is left from which to count them."""
+    if source.disk.log.damage:
+        return f"any writes after index {source.disk.log.index} of the damaged log"
     lost = desired.get(Recovery).lost
     gone = [member.name for member in state.members if member.name in lost or not member.has_data]
-    missing = f"writes that only {' and '.join(gone)} had are lost" if gone else "nothing is known to be lost"
-    if log.damage:
-        missing = f"its log is damaged, so writes after index {log.index} may be lost"
-    writes = sum(entry.write is not None for entry in log.uncommitted)
+    return f"any writes that only {' and '.join(gone)} had" if gone else ""
+
+
+def _consequence(desired: DesiredState, state: ClusterState, source: SourceDisk) -> str:
+    """Return the consequences of the recovery, as the text that the operator must confirm."""
+    missing = _missing_writes(desired, state, source)
+    loss = f"{missing} would be lost" if missing else "nothing is known to be lost"
+    writes = len(uncommitted_writes(source.disk.log))
     if writes and not desired.get(Recovery).write_again:
-        missing += f"; its uncommitted writes ({writes}) may be lost, unless you pass {argument('write_again')}"
-    return f"it would be rebuilt from {source}; {missing}; etcd and its API servers would stop meanwhile"
+        loss += f"; its uncommitted writes ({writes}) may be lost, unless you pass {argument('write_again')}"
+    return f"it would be rebuilt from {source}; {loss}; etcd and its API servers would stop meanwhile"
 
 
 def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
@@ -364,16 +375,13 @@ def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
     for source in _source_disks(state, recovery):
         member = source.member
         log = source.disk.log
-        line = (
-            f"{member.name}: its log ends at index {log.index} (term {log.term}), is committed up to index {log.commit}"
-        )
-        line += (
-            f", and was last written {format_age(timedelta(seconds=member.host.clock - source.disk.written_at))} ago"
-        )
+        age = format_age(timedelta(seconds=member.host.clock - source.disk.written_at))
+        line = f"{member.name}: old log up to index {log.index} (term {log.term}), committed up to index {log.commit}"
+        line += f", last written {age} ago"
         if newest is not None and member.name == newest.member.name:
-            line += "; this is the newest data"
+            line += "; the newest data"
         if log.damage:
-            line += f"; its log is damaged ({log.damage}), so only its database can be used, without later writes"
+            line += f"; its log is damaged ({log.damage}), which leaves only its database, without later writes"
         yield line
     if newest is None:
         return
@@ -381,7 +389,7 @@ def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
         if member.name in recovery.lost and member.host.error is not None:
             why = "it could revive the lost cluster beside the new one; once it is cleared, run `nornir-etcd verify`"
             yield f"{member.name}: keep it switched off until its disk is cleared: {why}"
-    writes = [entry for entry in newest.disk.log.uncommitted if entry.write]
+    writes = uncommitted_writes(newest.disk.log)
     doubt = "only in the damaged log" if newest.disk.log.damage else "not known to be committed"
     for entry in writes[:_MAX_SHOWN_WRITES]:
         yield f"{doubt}: index {entry.index}: {entry.write}"

@@ -3,6 +3,8 @@
 from typing import NamedTuple
 
 from nornir_etcd.model.backup_manifest import BackupManifest
+from nornir_etcd.model.lineage import BackupHistory
+from nornir_etcd.unknown import Maybe
 
 REVISION_BUMP = 1_000_000_000
 """The minimum by which a restore raises the revision, so that it exceeds every revision that clients have seen.
@@ -26,6 +28,7 @@ class Restoration(NamedTuple):
         checksum: whether the file ends with its SHA-256. The database of a data directory does not.
         key_warnings: warnings about encryption keys that the data needs and that API servers lack, or may lack.
         uncounted: why it is unknown which encryption keys the data needs; empty if that is known.
+        history: the cluster's backups and starts, which relate its data to this backup; unknown if they cannot.
     """
 
     name: str
@@ -38,6 +41,7 @@ class Restoration(NamedTuple):
     checksum: bool = True
     key_warnings: tuple[str, ...] = ()
     uncounted: str = ""
+    history: Maybe[BackupHistory] = BackupHistory()
 
     @property
     def bump(self) -> int:

@@ -7,15 +7,11 @@ interrupted restore has come (`progress.py`).
 
 import hashlib
 from collections.abc import Iterator, Sequence
-from datetime import timedelta
 
 from nornir_etcd.etcd.flags import REQUEST_BYTES
-from nornir_etcd.etcd.urls import has_url
-from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
-from nornir_etcd.model.backup_manifest import CONTROLLER, BackupManifest
-from nornir_etcd.model.lineage import break_text
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.model.backup_manifest import CONTROLLER
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.paths import REMOVED_INFIX
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
@@ -25,6 +21,7 @@ from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
+from nornir_etcd.plan.data.restore_notes import consequence, notes_beforehand
 from nornir_etcd.plan.deployment import ansible_role, images, releases
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.quorum import runtime_refusal
@@ -43,6 +40,7 @@ ACTIONS_WITH_ROLLBACK = (
     Action.COMPARE_DATA,
 )
 """The actions whose failure rolls a restore or recovery back to the previous state."""
+_FETCH_STEP = Step("", Action.FETCH_BACKUP, "to verify the backup before stopping anything")
 
 
 def restore_token(state: ClusterState, restoration: Restoration, chosen: str) -> str:
@@ -100,62 +98,54 @@ def plan_restore(desired: DesiredState, state: ClusterState, store: StoreContent
         certificates.issue, [images.pull_steps(state, desired.scope), *certificates.copy_waves(state)]
     )
     planned = _plan_data(desired, state, restoration, before)
-    return _with_cas(planned, restoration) if lost_cas and planned.steps else planned
+    return _with_cas(planned) if lost_cas and planned.steps else planned
 
 
 def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restoration, before: Waves) -> Plan:
     """Return the steps that replace the data and restart the cluster. The steps in `before` prepare the hosts."""
     members = state.members
-    notes = tuple(_notes(desired, state, restoration))
+    notes = tuple(notes_beforehand(state, restoration))
     if refusals := tuple(_refusals(state, restoration)):
         return Plan(refusals=refusals, notes=notes)
     in_place = _hosts_with_restored_data(state, restoration.token)
     exchange = () if len(in_place) == len(members) else _swap_data_waves(state, restoration, before, in_place)
     stopped = [member for member in members if member.host.has(member.paths.apiserver_stopped)]
     clients = [member for member in members if member in stopped or (exchange and member.host.apiserver is not None)]
-    comparison = "checks that revision and number of keys match the backup"
+    comparison = "to check revision and number of keys against the backup"
     if restoration.manifest is None:
-        comparison = "checks that there are keys (a snapshot does not record how many)"
+        comparison = "to check that there are keys"
     start = (
-        steps(members, Action.START_RESTORED_MEMBER, "starts with the restored data, all members together"),
+        steps(members, Action.START_RESTORED_MEMBER, "to form a new cluster"),
         steps(members, Action.COMPARE_DATA, comparison),
     )
     waves = (
         *exchange,
         # Skip these steps once clients use the data: a failure would roll back, and lose their new writes.
         *(() if not exchange and _is_open_to_clients(state) else start),
-        steps(clients, Action.START_APISERVER, "the restored cluster has the data"),
+        steps(clients, Action.START_APISERVER, "to serve the restored data"),
         tuple(Step(member.name, Action.KEEP_FORMER_DATA, previous_data_note(member)) for member in members),
     )
-    consent = Consent("restore", state.name, _consequence(desired, restoration))
+    consent = Consent("restore", state.name, consequence(desired, state, restoration), notes)
     return Plan(tuple(filter(None, waves)), notes=notes, consents=(consent,))
 
 
-def _with_cas(planned: Plan, restoration: Restoration) -> Plan:
+def _with_cas(planned: Plan) -> Plan:
     """Return a plan that first puts the backup's CAs into the controller's folder. The rest is then planned again."""
-    cas = Step("", Action.RESTORE_CAS, f"the controller has no CA, and gets the cluster's from {restoration.name}")
+    cas = Step("", Action.RESTORE_CAS, "to give the controller the cluster's CAs from the backup")
     later = [wave for wave in planned.waves if wave[0].action is not Action.FETCH_BACKUP]
-    return planned._replace(waves=((_fetch_step(restoration),), (cas,), *later), again=True, horizon=2)
-
-
-def _fetch_step(restoration: Restoration) -> Step:
-    return Step("", Action.FETCH_BACKUP, f"{restoration.name}: all of it is verified before anything is stopped")
+    return planned._replace(waves=((_FETCH_STEP,), (cas,), *later), again=True, horizon=2)
 
 
 def _swap_data_waves(state: ClusterState, restoration: Restoration, before: Waves, in_place: set[str]) -> Waves:
     """Return the steps until the restored data is in place on all hosts."""
-    name = restoration.name
     replaced = [member for member in state.members if member.name not in in_place]
     lacking = [member for member in replaced if restoration.token not in progress.restored_tokens(member)]
     return (
-        (_fetch_step(restoration),) if lacking and restoration.manifest else (),
+        (_FETCH_STEP,) if lacking and restoration.manifest else (),
         *before,
-        steps(lacking, Action.RESTORE_DATA, f"{name}, beside the present data"),
-        *stop_cluster_waves(state.members, "the restore", "all members stop: etcd is down until they start"),
-        tuple(
-            Step(member.name, Action.REPLACE_DATA, f"switches to {name}: {_old_data_text(member)}")
-            for member in replaced
-        ),
+        steps(lacking, Action.RESTORE_DATA, f"to unpack {restoration.name} beside the old data"),
+        *stop_cluster_waves(state.members, "the restore", "to take the old cluster down"),
+        steps(replaced, Action.REPLACE_DATA, "to switch to the restored data"),
     )
 
 
@@ -163,7 +153,7 @@ def stop_cluster_waves(members: Sequence[MemberState], change: str, reason: str)
     """Return the waves that stop the API servers on the members' hosts, and then every etcd."""
     clients = [member for member in members if member.host.apiserver is not None]
     return (
-        steps(clients, Action.STOP_APISERVER, f"no client may write during {change}"),
+        steps(clients, Action.STOP_APISERVER, f"to prevent writes during {change}"),
         steps(_possibly_running_members(members), Action.STOP_MEMBER, reason),
     )
 
@@ -184,13 +174,13 @@ def undo_restore(state: ClusterState, *, lived: bool) -> Waves:
     # If no data was replaced yet, a running member still has its original data and need not stop.
     running = _possibly_running_members(state.members) if progress.tokens_in_progress(state) else []
     waves = (
-        steps(running, Action.STOP_MEMBER, "the restore has failed"),
+        steps(running, Action.STOP_MEMBER, "the restore failed"),
         steps(
             changed,
             Action.PUT_BACK,
-            "the restore has failed: puts back the former data, and starts what it had stopped",
+            "to return to the old data, and start what was stopped",
         ),
-        steps(etcds, Action.AWAIT_MEMBER, "the member runs with its former data again"),
+        steps(etcds, Action.AWAIT_MEMBER, "to check that the member runs with its old data"),
     )
     return tuple(filter(None, waves))
 
@@ -294,78 +284,7 @@ def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[Re
         yield Refusal("restore.space", member.name, f"{member.settings.etcd_data_dir}: {shortage}", remedy=remedy)
 
 
-def _notes(desired: DesiredState, state: ClusterState, restoration: Restoration) -> Iterator[str]:
-    """Yield what the operator should know before the restore."""
-    name = restoration.name
-    manifest = restoration.manifest
-    version = state.members[0].settings.etcd_version
-    if manifest is None:
-        yield f"{name}: it is a plain snapshot, so nothing checks which cluster it belongs to or how old it is"
-        if not restoration.checksum:
-            why = "it has no checksum, so etcd's tool checks its pages on each host before anything is stopped"
-            yield f"{name}: {why}; the last writes may only be in the WAL of its data directory"
-    else:
-        origin = f"{format_age(desired.now - manifest.created_at)} ago from {manifest.cluster} ({manifest.member})"
-        yield f"{name}: made {origin}, revision {manifest.revision}, number of keys: {manifest.keys}"
-        yield from (f"{name}: {warning}" for warning in manifest.warnings)
-        if manifest.line and manifest.line.breaks:
-            yield f"{name}: it is in a new line of backups, which does not continue {break_text(manifest.line.breaks)}"
-        revision = max(_revisions(state), default=0)
-        later = revision - manifest.last_revision
-        if later > 0 and f"{state.cluster_id:x}" == manifest.cluster_id:
-            lost = "1 later write is lost" if later == 1 else f"{later} later writes are lost"
-            yield f"{state.name} is at revision {revision}: {lost}"
-        yield from _replaced_host_notes(state, manifest)
-        yield from _lost_url_notes(state, manifest)
-    yield from (f"{name}: {warning}" for warning in restoration.key_warnings)
-    if restoration.uncounted:
-        yield f"it was not checked whether the API servers have the keys for the data: {restoration.uncounted}"
-    if not has_feature(parse_version(version), BUMP_REVISION):
-        why = f"etcd {version} cannot raise the revision of restored data"
-        yield f"{why}: restart everything that watches keys afterwards, such as controllers and kubelets"
-    if all(member.host.apiserver is None for member in state.members) and not progress.interrupted_hosts(state):
-        yield "no API server runs on these hosts: stop those that use this etcd elsewhere until the restore is complete"
-
-
-def _replaced_host_notes(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
-    """Yield a warning if hosts of the backed-up cluster were replaced: restarting them would revive that cluster."""
-    expected = {member.peer_url for member in state.members}
-    replaced = [member.name for member in manifest.members if not expected & set(member.peer_urls)]
-    if replaced and manifest.cluster == state.name:
-        why = "the former cluster could start beside the restored one"
-        yield f"if {', '.join(replaced)} were replaced, keep them switched off until their disks are cleared: {why}"
-
-
-def _lost_url_notes(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
-    """Yield a note for each member that had additional peer URLs which no file on its host records any more."""
-    for member in state.members:
-        saved_urls = {
-            url for saved in manifest.members if member.peer_url in saved.peer_urls for url in saved.peer_urls
-        }
-        if lost := sorted(url for url in saved_urls if not has_url(peer_urls(member), url)):
-            yield f"{member.name}: is restored without {', '.join(lost)}: no file on its host has that peer URL"
-
-
-def _consequence(desired: DesiredState, restoration: Restoration) -> str:
-    """Return the consequences of the restore, as the text that the operator must confirm."""
-    manifest = restoration.manifest
-    age = f", {format_age(desired.now - manifest.created_at)} old" if manifest else ""
-    then = "all later writes would be lost, and etcd and its API servers would stop meanwhile"
-    return "; ".join((f"all data would be replaced by {restoration.name}{age}: {then}", *restoration.key_warnings))
-
-
-def _old_data_text(member: MemberState) -> str:
-    return f"the old {member.paths.guard} is kept" if member.has_data else "the host has no data"
-
-
 def previous_data_note(member: MemberState) -> str:
     """Return a note on where a restore or recovery leaves the previous data, and when it may be deleted."""
     until = "delete it only when nobody needs it and no lost host can come back"
-    return f"any former data stays in {member.paths.guard}{REMOVED_INFIX}*: {until}"
-
-
-def format_age(age: timedelta) -> str:
-    """Return a duration in its largest unit, such as `3 h`."""
-    seconds = max(0, int(age.total_seconds()))
-    units = ((86400, "days"), (3600, "h"), (60, "min"))
-    return next((f"{seconds // size} {unit}" for size, unit in units if seconds >= 2 * size), f"{seconds} s")
+    return f"any old data stays in {member.paths.guard}{REMOVED_INFIX}*: {until}"

@@ -191,7 +191,7 @@ def _newest_manifest(cluster: Cluster) -> BackupManifest:
 
 def _skip_reason(manifest: BackupManifest, settings: Settings) -> str:
     """Return why the test restore of a backup is skipped, or an empty string if it can run."""
-    subject = f"{manifest.cluster}: {manifest.backup.id} is not proven"
+    subject = f"{manifest.cluster}: no test restore of {manifest.backup.id}"
     if manifest.recipients and not settings.etcd_backup_identity:
         remedy = "run `nornir-etcd backup check --rehearse` on a machine that has that key"
         return f"{subject} without etcd_backup_identity; {remedy}"

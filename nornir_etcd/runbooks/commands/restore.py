@@ -34,12 +34,14 @@ from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.data.progress import backup_being_restored
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.data.restore import format_age, plan_restore, restore_token
+from nornir_etcd.plan.data.restore import plan_restore, restore_token
+from nornir_etcd.plan.data.restore_notes import format_age
 from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.runbooks.commands.restore_keys import with_key_warnings
+from nornir_etcd.runbooks.commands.restore_outcome import history_unless_reset, with_restore_outcome
 
 
 class RestoreSource(NamedTuple):
@@ -74,6 +76,7 @@ def restore_command(*, backup: str | None, file: str | Path | None, from_cluster
             access=partial(access_refusal, replaces_data=True),
         ),
         locks=Locks(etcd=None, respects_hold=False),  # etcd cannot store the lock, because a restore stops it.
+        concludes=with_restore_outcome,
         checks=SUBJECTS,
         sequence=run_restore,
         instead=restore_instructions,
@@ -129,7 +132,7 @@ def _choice_refusals(situation: Situation) -> Iterator[Refusal]:
     for manifest in last:
         age = format_age(situation.desired.now - manifest.created_at)
         content = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
-        lineage = "the new line of backups" if manifest is last[-1] else "a former line of backups"
+        lineage = "the new line of backups" if manifest is last[-1] else "an old line of backups"
         yield Refusal(
             "restore.candidate",
             name,
@@ -221,4 +224,7 @@ def _choose_backup(situation: Situation) -> Restoration:
         remedy = "use another backup"
         raise BackupError(f"backup {backup_id} has no file {DATABASE}", remedy=remedy)
     last_revision = _highest_revision(store, cluster)
-    return Restoration(f"backup {backup_id}", "", database.size, database.sha256, manifest, newest=last_revision)
+    history = history_unless_reset(situation, manifest, read_backup_history(store, cluster))
+    return Restoration(
+        f"backup {backup_id}", "", database.size, database.sha256, manifest, newest=last_revision, history=history
+    )

@@ -14,11 +14,12 @@ from nornir.core import Nornir
 from nornir.core.inventory import Host
 
 from nornir_etcd.apply.locks.cluster import hold_fault, lock_timeout, member_connections
-from nornir_etcd.apply.locks.etcd import KEY, read_lock, revoke_lease, write_lock
+from nornir_etcd.apply.locks.etcd import read_lock, revoke_lease, write_lock
 from nornir_etcd.apply.locks.holder import Holder, holder_for_this_run
 from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in, host_names, whole_inventory
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument
+from nornir_etcd.model.lock import LOCK_KEY
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import no_quorum_refusal
 from nornir_etcd.plan.gate.question import SEE_VERIFY
@@ -253,7 +254,9 @@ def _locked_answer(other: Holder | str, lock: _HoldLock, machine: ObservedMachin
 def _lock_problem(error: NornirEtcdError) -> str:
     is_denied = "PERMISSION" in error.found or "user name" in error.found
     return (
-        f"{error}; grant the client certificate's user readwrite on the key {KEY.decode()}" if is_denied else str(error)
+        f"{error}; grant the client certificate's user readwrite on the key {LOCK_KEY.decode()}"
+        if is_denied
+        else str(error)
     )
 
 

@@ -25,6 +25,7 @@ from nornir_etcd.etcd.database import (
 )
 from nornir_etcd.etcd.raft_log import read_raft_log
 from nornir_etcd.exceptions import BackupError
+from nornir_etcd.observe.old_data import old_data_in
 from nornir_etcd.report.console import report_view
 from nornir_etcd.report.outputs import RENDERERS
 from nornir_etcd.runbooks.commands.saved_usage import file_usage
@@ -187,6 +188,8 @@ def members_disks() -> list[Reader]:
             return content[start : start + size]
 
         last_applied_entry(part)
+        with suppress(ValueError):
+            old_data_in(part, "1", 0)
         return members_in_database(part)
 
     def use(members: tuple[MemberInfo, ...], _chance: Random) -> None:

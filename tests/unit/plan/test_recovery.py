@@ -10,6 +10,7 @@ import pytest
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.raft_log import KeyRange, RaftEntry, RaftLog, Write
 from nornir_etcd.model.ids import cluster_id, member_id
+from nornir_etcd.model.lock import LOCK_KEY
 from nornir_etcd.model.observation import DataDirectory, Disk, FileState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
@@ -306,3 +307,12 @@ def test_an_api_server_starts_only_when_the_member_on_its_host_votes(joining: in
     world = deployed(3)
     world[joining].files[layout(world[joining].member.settings).apiserver_stopped] = FileState("file", 0o600, "0:0")
     assert actions(planned(world, {})) == [("start-apiserver", 1)]
+
+
+def test_an_uncommitted_lock_is_no_lost_write() -> None:
+    world = lost(3, 1)
+    lock = RaftEntry(32, 4, Write("txn", (KeyRange(LOCK_KEY),), 20, b"x"))
+    source = disk(world, 4, 32, uncommitted=(UNCOMMITTED, lock))
+    assert planned(world, {1: source}).consents[0].text == Mentions("writes (1)")
+    lines = disk_lines(cluster_state(world.cluster, seen(world, {1: source})), Recovery())
+    assert Mentions(LOCK_KEY.decode()) not in list(lines)

@@ -128,7 +128,7 @@ def test_all_that_happens_is_in_the_plan_and_clients_come_last() -> None:
     (consent,) = found.consents
     assert (consent.kind, consent.subject) == ("restore", "example")
     assert "5 h old" in consent.text
-    assert any("revision 100, number of keys: 50" in note for note in found.notes)
+    assert consent.text == Mentions("50 keys", "revision 100")
     assert found.steps[-1].reason == Mentions("/var/lib/etcd/member.removed-*", "delete")
 
 

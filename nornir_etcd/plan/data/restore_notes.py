@@ -1,0 +1,183 @@
+"""The texts of a restore: what the operator must know before it, and what remains true after it."""
+
+from collections.abc import Iterator, Mapping
+from datetime import timedelta
+
+from nornir_etcd.etcd.urls import has_url
+from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
+from nornir_etcd.model.backup_manifest import BackupManifest
+from nornir_etcd.model.later_writes import OldData, WriteCount, count_later_writes
+from nornir_etcd.model.lineage import break_text, current_data_of
+from nornir_etcd.model.own_urls import peer_urls
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.data import progress
+from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.unknown import Maybe, Unknown
+
+
+def consequence(desired: DesiredState, state: ClusterState, restoration: Restoration) -> str:
+    """Return the consequences of the restore, as the text that the operator must confirm."""
+    replaced = f"all data would be replaced by {restoration.name}"
+    if restoration.manifest is not None:
+        replaced += f" ({_age(desired, restoration.manifest)} old, {_content(state, restoration.manifest)})"
+    loss = f"later writes would be lost ({_writes_so_far(state, restoration)})"
+    downtime = "etcd would stop meanwhile"
+    if any(member.host.apiserver is not None for member in state.members):
+        downtime = "etcd and its API servers would stop meanwhile"
+    return "; ".join((replaced, loss, downtime, *restoration.key_warnings))
+
+
+def _writes_so_far(state: ClusterState, restoration: Restoration) -> str:
+    """Return an upper bound for the later writes of a running cluster, or why there is none."""
+    present = current_data_of(state)
+    old: Maybe[OldData]
+    if progress.tokens_in_progress(state):
+        old = Unknown("an interrupted run has already replaced data")
+    elif present is None or present.revision is None:
+        old = Unknown("no quorum answers")
+    else:
+        old = OldData(present.cluster_id, present.revision)
+    count = _count(state, restoration, old)
+    if isinstance(count, Unknown) or count.most is None:
+        return f"number unknown: {count.reason}"
+    return f"at most {count.most:,} so far" if count.most else "none so far"
+
+
+def loss_note(before: ClusterState, restoration: Restoration, by_host: Mapping[str, Maybe[OldData]]) -> str:
+    """Return how many later writes a finished restore has discarded: the number, a bound, or why neither is known.
+
+    Args:
+        before: the cluster's state before this run changed it.
+        restoration: the restored data.
+        by_host: the old data of the hosts that had any.
+    """
+    count = _count(before, restoration, _newest(by_host))
+    doubt = _why_incomplete(before, by_host)
+    if isinstance(count, Unknown):
+        return f"any later writes were lost (number unknown: {count.reason})"
+    if count.most is None:
+        return f"at least {_lost(count.least)} ({count.reason})"
+    if not doubt:
+        return f"at most {_lost(count.most)} ({count.reason})" if count.reason else _lost(count.most)
+    if count.reason:  # The lower bound may be far too low, and the upper bound no longer holds.
+        return f"about {_lost(count.most)} ({count.reason}, and {doubt})"
+    if count.least:
+        return f"at least {_lost(count.least)} ({doubt})"
+    return f"any later writes were lost (none were found, but {doubt})"
+
+
+def _lost(count: int) -> str:
+    if not count:
+        return "no writes were lost"
+    return "1 later write was lost" if count == 1 else f"{count:,} later writes were lost"
+
+
+def _newest(by_host: Mapping[str, Maybe[OldData]]) -> Maybe[OldData]:
+    """Return the data of the member that has applied the most writes."""
+    readable = [old for old in by_host.values() if not isinstance(old, Unknown)]
+    if not readable:
+        return next(iter(by_host.values()), Unknown("the hosts had no data"))
+    if len({old.cluster_id for old in readable}) > 1:
+        return Unknown("the hosts had data of different clusters")
+    return max(readable, key=lambda old: (old.revision, len(old.by_clients)))
+
+
+def _why_incomplete(before: ClusterState, by_host: Mapping[str, Maybe[OldData]]) -> str:
+    """Return why the old databases may lack acknowledged writes; empty if this run has stopped a working cluster.
+
+    A member that has crashed may have its last writes only in its WAL.
+    """
+    if progress.interrupted_hosts(before):
+        return "this run continued an interrupted one"
+    if before.phase != "live":
+        return "the cluster had no quorum"
+    running = [member.name for member in before.members if not member.is_surely_down]
+    if unread := [name for name in running if not isinstance(by_host.get(name), OldData)]:
+        return f"the old data of {', '.join(unread)} could not be read"
+    return ""
+
+
+def _count(state: ClusterState, restoration: Restoration, old: Maybe[OldData]) -> Maybe[WriteCount]:
+    manifest = restoration.manifest
+    if manifest is None:
+        return Unknown("a snapshot records neither its cluster nor its age")
+    if manifest.cluster != state.name:
+        return Unknown("the backup is of another cluster")
+    if isinstance(old, Unknown):
+        return old
+    if isinstance(restoration.history, Unknown):
+        return restoration.history
+    return count_later_writes(manifest, restoration.history, old)
+
+
+def notes_beforehand(state: ClusterState, restoration: Restoration) -> Iterator[str]:
+    """Yield what the operator should know before the restore, besides its `consequence`."""
+    yield from _warnings(state, restoration)
+    if all(member.host.apiserver is None for member in state.members) and not progress.interrupted_hosts(state):
+        yield "if API servers on other hosts use this etcd, keep them stopped during the restore"
+
+
+def notes_afterwards(desired: DesiredState, before: ClusterState, restoration: Restoration) -> Iterator[str]:
+    """Yield what a finished restore has restored, and what is left for the operator to do."""
+    if (manifest := restoration.manifest) is not None:
+        yield f"the backup was {_age(desired, manifest)} old, and had {_content(before, manifest)}"
+    yield from restoration.key_warnings
+    yield from _warnings(before, restoration)
+
+
+def _age(desired: DesiredState, manifest: BackupManifest) -> str:
+    return format_age(desired.now - manifest.created_at)
+
+
+def _content(state: ClusterState, manifest: BackupManifest) -> str:
+    keys = "1 key" if manifest.keys == 1 else f"{manifest.keys:,} keys"
+    origin = "" if manifest.cluster == state.name else f" of {manifest.cluster}"
+    return f"{keys}{origin} at revision {manifest.revision}"
+
+
+def _warnings(state: ClusterState, restoration: Restoration) -> Iterator[str]:
+    """Yield the warnings that hold both before and after the restore."""
+    name = restoration.name
+    manifest = restoration.manifest
+    version = state.members[0].settings.etcd_version
+    if manifest is not None:
+        yield from (f"{name}: {warning}" for warning in manifest.warnings)
+        if manifest.line and manifest.line.breaks:
+            yield f"{name}: it is in a new line of backups, which does not continue {break_text(manifest.line.breaks)}"
+        yield from _replaced_host_notes(state, manifest)
+        yield from _lost_url_notes(state, manifest)
+    elif not restoration.checksum:
+        why = "it has no checksum, so only its pages can be checked"
+        yield f"{name}: {why}; its last writes may only be in the WAL of its data directory"
+    if restoration.uncounted:
+        yield f"it was not checked whether the API servers have the keys for the data: {restoration.uncounted}"
+    if not has_feature(parse_version(version), BUMP_REVISION):
+        why = f"etcd {version} cannot raise the revision of restored data"
+        yield f"{why}: after the restore, restart everything that watches keys, such as controllers and kubelets"
+
+
+def _replaced_host_notes(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
+    """Yield a warning if hosts of the backed-up cluster were replaced: restarting them would revive that cluster."""
+    expected = {member.peer_url for member in state.members}
+    replaced = [member.name for member in manifest.members if not expected & set(member.peer_urls)]
+    if replaced and manifest.cluster == state.name:
+        why = "the old cluster could start beside the restored one"
+        yield f"if {', '.join(replaced)} were replaced, keep them switched off until their disks are cleared: {why}"
+
+
+def _lost_url_notes(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
+    """Yield a note for each member that had additional peer URLs which no file on its host records any more."""
+    for member in state.members:
+        saved_urls = {
+            url for saved in manifest.members if member.peer_url in saved.peer_urls for url in saved.peer_urls
+        }
+        if lost := sorted(url for url in saved_urls if not has_url(peer_urls(member), url)):
+            yield f"{member.name}: the restored member lacks {', '.join(lost)}: no file on its host has that peer URL"
+
+
+def format_age(age: timedelta) -> str:
+    """Return a duration in its largest unit, such as `3 h`."""
+    seconds = max(0, int(age.total_seconds()))
+    units = ((86400, "days"), (3600, "h"), (60, "min"))
+    return next((f"{seconds // size} {unit}" for size, unit in units if seconds >= 2 * size), f"{seconds} s")
