@@ -34,7 +34,7 @@ def key_warnings(counts: Sequence[EncryptionCount], servers: Sequence[ServerKeys
             unchecked.setdefault(value.encryption, Counter())[row.resource] += row.count
     for (encryption, names), resources in missing.items():
         lack = f"the API server on {names} lacks {key_label(encryption)}"
-        yield f"{_values_text(resources)} cannot be decrypted: {lack}"
+        yield f"unreadable after the restore: {_values_text(resources)}, because {lack}"
     for encryption, resources in unchecked.items():
         yield f"the API servers need {key_label(encryption)} for {_values_text(resources)}, which was not checked"
 

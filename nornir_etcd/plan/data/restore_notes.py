@@ -77,7 +77,7 @@ def _newest(by_host: Mapping[str, Maybe[OldData]]) -> Maybe[OldData]:
     """Return the data of the member that has applied the most writes."""
     readable = [old for old in by_host.values() if not isinstance(old, Unknown)]
     if not readable:
-        return next(iter(by_host.values()), Unknown("the hosts had no data"))
+        return next(iter(by_host.values()), Unknown("no old data was found"))
     if len({old.cluster_id for old in readable}) > 1:
         return Unknown("the hosts had data of different clusters")
     return max(readable, key=lambda old: (old.revision, len(old.by_clients)))

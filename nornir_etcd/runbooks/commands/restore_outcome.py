@@ -46,9 +46,11 @@ def with_restore_outcome(progress: ClusterProgress) -> ClusterProgress:
     if situation.run.dry_run:  # A dry run asks no question, so it shows the question's text as a note.
         return replace(progress, notes=(*progress.notes, *(consent.text for consent in planned.consents)))
     last_steps = [step for step in progress.applied.steps if step.action == Action.KEEP_FORMER_DATA]
-    if progress.first_state is None or {step.status for step in last_steps} != {StepStatus.DONE}:
+    is_finished = {step.status for step in last_steps} == {StepStatus.DONE}
+    restoration = situation.desired.find(Restoration)
+    before = progress.first_state
+    if not is_finished or restoration is None or before is None:
         return progress
-    restoration = situation.desired.get(Restoration)
     # The diff of a step has the new path of each folder that it has moved: see restore.sh.
     folders = {step.host: path for step in last_steps for path in re.findall(r"(?m)^\+ (/.+)$", step.diff)}
     old = {}
@@ -57,6 +59,5 @@ def with_restore_outcome(progress: ClusterProgress) -> ClusterProgress:
         old = run_on_hosts(
             situation.nr, read_old_data, hosts=folders, cluster=situation.cluster, folders=folders, after=after
         )
-    before = progress.first_state
     notes = (loss_note(before, restoration, old), *notes_afterwards(situation.desired, before, restoration))
     return replace(progress, plan=planned._replace(notes=notes))

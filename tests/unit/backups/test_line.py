@@ -133,7 +133,7 @@ def test_an_accepted_line_lets_the_former_one_expire(tmp_path: Path) -> None:
 def test_a_restore_continues_the_line_of_its_backup(hours: int, expected: tuple[LineageBreak, ...]) -> None:
     world = deployed(deploy_name="east")
     history = BackupHistory((recorded(0, 40), recorded(1, 50), recorded(2, 1, GAP)))
-    restoration = Restoration("backup", "token", 0, "", history.manifests[hours])
+    restoration = Restoration("backup", "backup-digest-1-chosen", 0, "", history.manifests[hours])
     desired = desired_by(RESTORE, world.cluster, {}, world.names, NOW).with_inputs(restoration)
     assert cluster_start_record(desired, world.state, history).breaks == expected
 
@@ -221,4 +221,4 @@ def test_restore_shows_both_lines_and_chooses_neither(empty: Nornir, tmp_path: P
     ]
     (cluster,) = restore(empty, dry_run=True, backup=SECOND).clusters
     assert not any("none is chosen" in refusal for refusal in as_lines(cluster.refusals))
-    assert any(note.startswith(f"backup {SECOND}: made") for note in cluster.notes)
+    assert cluster.restored_backup == SECOND
