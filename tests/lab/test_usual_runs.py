@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import os
 from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.report.document import from_json
 from nornir_etcd.report.fleet import without_ok_findings
-from nornir_etcd.report.model import Report
 from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
 from tests.lab.workspace import ETCDCTL, ONE_LEADER, Workspace
 from tests.usual_runs import FOLDER, REPORTS, with_fixed_values
@@ -41,7 +42,7 @@ class Transcript:
         assert (run.code, run.err) == (code, ""), run.out
         self.outputs[name] = with_fixed_values(self._with_fixed_folder(f"$ nornir-etcd {' '.join(words)}\n{run.out}"))
         if os.environ.get("RECORD_OUTPUT"):
-            report = Report.model_validate(run.report)
+            report = from_json(json.dumps(run.report))
             report = report.model_copy(update={"clusters": list(map(without_ok_findings, report.clusters))})
             saved = self._with_fixed_folder(report.model_dump_json(exclude_defaults=True))
             (REPORTS / f"{name}.json").write_text(f"{saved}\n", encoding="utf-8")
