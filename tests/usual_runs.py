@@ -17,6 +17,7 @@ FIXED_VALUES = {
     r"\b\d\d:\d\d:\d\d\b": "12:00:00",
     r"\b10\.77\.\d+\.": "10.77.0.",
     r"\b[0-9a-f]{13,40}\b": "0123456789abc",
+    r"(?<=0123456789abc)  +\d(?=  )": "  0",  # The kubelet may count a planned start as a restart.
     r"\b3\.\d\.\d+\b": "3.x.y",  # The lab has the releases that Debian ships.
     r"\b\d+(?= ok\b| checks need)": "100",  # Some checks only report a while after a member's start.
     r"(?<=revision )\d+": "7",

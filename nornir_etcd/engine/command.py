@@ -63,6 +63,7 @@ class Command(NamedTuple):
         concludes: a function that gets the outcome of the steps or of a dry run, and returns it with fitting notes.
         checks: the checks to run at the end.
         notes: functions that return further lines for the report.
+        describes_backups: whether the notes give the ages of the newest backup and of the last test restore.
         sequence: a function that processes each cluster in place of `one_cluster.run_default_sequence`, with the same
             arguments.
         instead: a function from `plan.instructions` that returns manual steps, for a cluster that the command cannot
@@ -83,6 +84,7 @@ class Command(NamedTuple):
     concludes: Callable[[ClusterProgress], ClusterProgress] | None = None
     checks: tuple[Callable[[ClusterFacts], Iterable[Finding]], ...] = ()
     notes: tuple[Callable[[ClusterState], Iterable[str]], ...] = ()
+    describes_backups: bool = False
     sequence: Callable[[Command, Nornir, Inventory, Cluster, RunContext], ClusterReport] | None = None
     instead: Callable[[DesiredState, ClusterState], str] | None = None
 

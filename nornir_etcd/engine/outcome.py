@@ -173,7 +173,7 @@ def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
     yield from progress.plan.notes
     for lines in command.notes:
         yield from lines(situation.state)
-    if command.plans is None and (backup := backup_report(situation.backups)):
+    if command.describes_backups and (backup := backup_report(situation.backups)):
         yield from backup_lines(backup, datetime.now(tz=timezone.utc))
     yield from connection_notes(situation.observation)
     if command.checks and (skipped_codes := run.selection.left_out):

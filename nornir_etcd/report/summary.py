@@ -34,11 +34,12 @@ def healthy(part: ReportData | ClusterData) -> int:
 
 
 def as_known(members: Sequence[MemberReport]) -> Sequence[MemberReport]:
-    """Return the members, all with unknown health if no host and no member has answered.
+    """Return the members, all with unknown health if no member and no host of an existing one has answered.
 
     In that case, the fault may be on the controller and not in the cluster.
     """
-    if any(not unreached(member) or member.member_id or member.healthy for member in members):
+    existing = (member for member in members if member.deployed is not False)
+    if any(not unreached(member) or member.member_id or member.healthy for member in existing):
         return members
     return [member.model_copy(update={"healthy": None}) for member in members]
 

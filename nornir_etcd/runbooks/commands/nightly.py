@@ -105,10 +105,13 @@ def run_nightly_job(
     The cluster is verified before it is changed, even if the part `verify` is skipped.
     """
     night = _NightlyRun(parts, nr, inventory, cluster, run)
-    verify = Command(command.name, checks=command.checks)
     saved = [night.run_part(parts.backup)] if night.should_run("backup") else []
     if night.should_run("prove") and not any(report.stopped for report in saved):
         saved.append(_run_test_restore(night))
+    is_tested = any(
+        (step.id, step.status) == (TEST_RESTORE_STEP.id, StepStatus.DONE) for part in saved for step in part.plan
+    )
+    verify = Command(command.name, checks=command.checks, describes_backups=not is_tested)
     state = night.run_part(verify)
     changes, notes = _maintain_and_renew(night, state, saved)
     if any(step.started_at for report in changes for step in report.plan) and not run.interrupted():
@@ -165,7 +168,7 @@ def _run_test_restore(night: _NightlyRun) -> ClusterReport:
         with _TEST_RESTORE_LOCK, isolated_nornir(night.nr, hosts) as nr:
             announce("step-started", step=TEST_RESTORE_STEP.id)
             test_result = run_test_restore(nr, cluster, manifest)
-            notes = [f"{cluster.name}: {manifest.backup.id} is {describe_test_restore(manifest, test_result)}"]
+            notes = [f"{cluster.name}: {manifest.backup.id}: {describe_test_restore(manifest, test_result)}"]
     except BackupNotTested as obstacle:  # Nothing is wrong with the cluster, so the other parts still run.
         announce("step-finished", step=TEST_RESTORE_STEP.id, status=StepStatus.SKIPPED.value)
         step = TEST_RESTORE_STEP.model_copy(update={"status": StepStatus.SKIPPED})

@@ -8,4 +8,6 @@ from nornir_etcd.report.model import Report
 
 def verify_command(*, last: Report | None) -> Command:
     """Return the `Command` that describes `verify` with these arguments."""
-    return Command("verify", implies={"scrapes": scrapes_in(last.members)} if last else {}, checks=SUBJECTS)
+    return Command(
+        "verify", implies={"scrapes": scrapes_in(last.members)} if last else {}, checks=SUBJECTS, describes_backups=True
+    )
