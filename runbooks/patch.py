@@ -2,6 +2,7 @@ r"""Install updates and reboot, one host at a time. Your own runbook: change it 
 
 python runbooks/patch.py --dry-run
 python runbooks/patch.py --output patch.html
+python runbooks/patch.py --drain --delete-emptydir-data
 python runbooks/patch.py --refresh "dnf -y --refresh '--setopt=*.skip_if_unavailable=0' makecache" \
     --pending "dnf check-update" --install "dnf -y upgrade"
 """
@@ -44,11 +45,16 @@ LOCK_SECONDS = 600
 
 
 @runbook
-def patch(
+def patch(  # noqa: PLR0913 - one parameter for each option
     run: Run,
     refresh: Annotated[str, "Command that fetches the list of updates, instead of apt."] = "",
     pending: Annotated[str, "Command that exits with 100 if there are updates, and with 0 if not."] = "",
     install: Annotated[str, "Command that installs them."] = "",
+    *,
+    drain: Annotated[bool, "Drain a host's Kubernetes node before its updates, and uncordon it afterwards."] = False,
+    drain_timeout: Annotated[int, "With --drain: seconds until a node's Pods must be gone."] = 600,
+    delete_emptydir_data: Annotated[bool, "With --drain: also evict Pods that lose an emptyDir volume."] = False,
+    delete_bare_pods: Annotated[bool, "With --drain: also evict Pods that no controller replaces."] = False,
 ) -> None:
     """Install updates and reboot, one host at a time, the leader last. Hosts that are up to date are left alone."""
 
@@ -61,6 +67,10 @@ def patch(
     run.backup()
     run.on_all_hosts(task=when_unlocked, name="refresh the list of updates", command=refresh or REFRESH, changes=False)
     for member in run.one_at_a_time(is_done=is_patched):
+        if drain:  # An update may already restart the container runtime or the network.
+            member.drain(
+                timeout=drain_timeout, delete_emptydir_data=delete_emptydir_data, delete_bare_pods=delete_bare_pods
+            )
         member.run(task=shell, command=f"touch {UNFINISHED}")
         member.run(task=when_unlocked, name="install updates", command=install or INSTALL, timeout=1800)
         member.reboot()

@@ -12,6 +12,7 @@ from docs.generator.settings import default_settings
 from nornir_etcd.apply.data.diversion import TABLE
 from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.locks.etcd import KEY
+from nornir_etcd.apply.nodes.marker import MARKER
 from nornir_etcd.apply.temporary_etcd.host_scripts import MEMORY_FOLDER_PREFIX
 from nornir_etcd.deployment.modes.systemd import ETCD_BINARY
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
@@ -19,6 +20,7 @@ from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
 from nornir_etcd.images.programs import KEPT_DAYS
 from nornir_etcd.model import paths
 from nornir_etcd.model.backup_manifest import Backup
+from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import transfer
 from nornir_etcd.ssh.push import STAGED_PREFIX
@@ -144,6 +146,7 @@ def _temporary() -> list[Row]:
             "The host's lock (`flock`). It names the run that holds it.",
             "by a reboot",
         ),
+        (MARKER, 0o600, "Names the runbook that has cordoned the host's node.", "when that runbook uncordons it"),
         (f"{transfer.UPLOAD_FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
         (
             f"{transfer.UPLOAD_FOLDER}/decoder-*",
@@ -186,6 +189,11 @@ def _other() -> list[tuple[str, str, str]]:
             "the ConfigMap `kubeadm-config`",
             "Edited with `--update-kubeadm-config`: image tag, endpoints or address of the metrics.",
             "never",
+        ),
+        (
+            f"a node's cordon, and its annotation {code(CORDON_ANNOTATION)}",
+            "Set by a runbook that [drains the node](../how-to/reboot.md#drain-nodes-in-a-runbook).",
+            "when the host is back",
         ),
         (f"the user and group {code(SERVICE.user)}", "They run the service (`etcd_user`).", BY_YOU),
         ("images in the container runtime", "Pulled or loaded for a member.", BY_YOU),

@@ -45,6 +45,9 @@ CODES: Final = {
     "Your own runbooks": {
         "turn.done_but_down": "A host counts as done, but its member or API server is down, or would not start again.",
         "turn.other_down": "Another host does not serve, and the runbook may have caused that.",
+        "drain.no_access": "The host is a Kubernetes node, but kubectl cannot read or identify that node.",
+        "drain.bare_pod": "A drain would delete a Pod that no controller replaces.",
+        "drain.empty_dir": "A drain would delete the data in a Pod's emptyDir volume.",
     },
     "Locks": {
         "lock.held": "Another run holds the cluster's lock.",

@@ -14,9 +14,12 @@ from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.step import Step
 
 
-def next_host(state: ClusterState, pending: Sequence[str]) -> str:
-    """Return whose turn is next: a member that is down, which costs no margin, then followers, the leader last."""
-    return min(pending, key=lambda host: (host in state.healthy, host == state.leader))
+def next_host(state: ClusterState, pending: Sequence[str], cordoned: Collection[str] = ()) -> str:
+    """Return whose turn is next: a member that is down, which costs no margin, then followers, the leader last.
+
+    A host that an earlier run has left `cordoned` precedes the other healthy ones, so that only one node is out of use.
+    """
+    return min(pending, key=lambda host: (host in state.healthy, host not in cordoned, host == state.leader))
 
 
 def keeps_its_lock(state: ClusterState) -> bool:

@@ -10,5 +10,5 @@ is changed. For example, this runbook reboots all hosts without losing the quoru
             member.reboot()
 
 Begin reading in `run` and `decorator`, which are the public interface. `sequence` calls the user's function, `session`
-keeps its state, and `turns` guards each member's turn.
+keeps its state, `turns` guards each member's turn, and `nodes` drains its Kubernetes node.
 """

@@ -8,7 +8,7 @@ from nornir.core.inventory import Hosts, Inventory
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import step_report
-from nornir_etcd.apply.turns import Turn
+from nornir_etcd.apply.turns import Turn, turn_host
 from nornir_etcd.engine.all_clusters import selection_for
 from nornir_etcd.engine.changes import ChangeRunner
 from nornir_etcd.engine.command import Command
@@ -21,6 +21,8 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import ClusterReport, Outcome, Report, StepReport
 from nornir_etcd.runbooks.calling import describe_call, parse_call_arguments
+from nornir_etcd.runbooks.custom.hosts import lock_and_uncordon
+from nornir_etcd.runbooks.custom.nodes import find_cordons
 from nornir_etcd.runbooks.custom.session import RunbookSession
 from nornir_etcd.runbooks.custom.turns import MemberTurn
 
@@ -147,12 +149,15 @@ class PlannedCommand:
         session.before_change(self._change.command.name)
         if self._waves is not None:
             raise InventoryError("a plan can only be applied once; call run.plan again")
+        find_cordons(session, self._prepared.situation.state)
         session.end_steps()
         self._waves = self._change.carry_out(self._prepared)
         started = frozenset(step.host for step in self._prepared.plan.steps if step.action.starts)
+        pending = frozenset(turn_host(session.cluster, wave) for wave in self._prepared.plan.waves)
         try:
             while host := self._advance(stop=not session.may_continue):
-                turn = MemberTurn(session, host, self._prepared.situation, repaired=started)
+                pending -= {host}
+                turn = MemberTurn(session, host, self._prepared.situation, repaired=started, pending=pending)
                 self._applying = turn
                 try:
                     yield turn
@@ -163,6 +168,7 @@ class PlannedCommand:
             while self._advance(stop=True):  # After an exception or a `break`, the run ends as after Ctrl-C.
                 pass
         session.end_if_failed()
+        lock_and_uncordon(session)
 
     def apply_turn(self, turn: MemberTurn) -> None:
         """Carry out the planned steps of the member whose turn it is, unless they are already done."""
@@ -173,6 +179,8 @@ class PlannedCommand:
         turn.await_health()
         session.end_if_failed()
         self._applying = None
+        if not session.run.dry_run:
+            turn.node.can_undo = False
         next(self._waves)  # This applies the steps up to the end of the turn.
         turn.allowed = None
         session.end_if_failed()

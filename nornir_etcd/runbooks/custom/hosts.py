@@ -19,9 +19,16 @@ from nornir_etcd.plan.planner import Planner, plan
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.turns import hand_over_steps, keeps_its_lock, next_host
 from nornir_etcd.report.model import TASK, StepStatus
+from nornir_etcd.runbooks.custom.nodes import find_cordons
 from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
-from nornir_etcd.runbooks.custom.turns import MemberTurn, gate_refusal, observe_machine, outages_elsewhere
+from nornir_etcd.runbooks.custom.turns import (
+    MemberTurn,
+    gate_refusal,
+    observe_machine,
+    outages_elsewhere,
+    uncordon_left_nodes,
+)
 
 _GUARDS = Planner(lambda *_: Plan(), refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER))
 """A planner without steps, which only decides whether a user's tasks may change the cluster's hosts.
@@ -52,8 +59,10 @@ def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> G
     """Yield the turn of each selected member that is not done, when the gate has allowed it."""
     session.before_change("one_at_a_time")
     situation = _observe_and_guard(session)
+    find_cordons(session, situation.state)
     pending = [host for host in session.selected if not _skip_if_done(session, host, is_done)]
     if not pending:
+        lock_and_uncordon(session)
         return
     locks = Locks(etcd=keeps_its_lock)
     predicted = _predicted_refusals(session, situation, pending, is_done)
@@ -62,9 +71,9 @@ def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> G
     with_turns = frozenset(pending)
     with _hold_locks(session, situation, locks):
         while pending:
-            host = next_host(situation.state, pending)
+            host = next_host(situation.state, pending, session.cordoned)
             pending.remove(host)
-            turn = MemberTurn(session, host, situation, repaired=with_turns)
+            turn = MemberTurn(session, host, situation, repaired=with_turns, pending=frozenset(pending))
             try:
                 _begin_turn(turn)
                 yield turn
@@ -73,7 +82,20 @@ def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> G
             session.end_if_failed()
             if pending and not session.run.dry_run:
                 situation = read_members(session)  # The leader may have changed during the turn.
-                _ask_to_continue(session, next_host(situation.state, pending))
+                _ask_to_continue(session, next_host(situation.state, pending, session.cordoned))
+        uncordon_left_nodes(session)
+
+
+def lock_and_uncordon(session: RunbookSession) -> None:
+    """Uncordon the nodes that an earlier run has left cordoned. The locks prove that this earlier run has ended."""
+    if not session.selected_cordoned:
+        return
+    situation = _observe_and_guard(session)
+    locks = Locks(etcd=keeps_its_lock)
+    if refusal := refusal_for_hold(situation, locks):
+        raise session.refuse(refusal)
+    with _hold_locks(session, situation, locks):
+        uncordon_left_nodes(session)
 
 
 def _observe_and_guard(session: RunbookSession) -> Situation:

@@ -70,6 +70,25 @@ class Member:
 
         return self._require_turn().run(TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
 
+    def drain(
+        self, *, timeout: float = 600, delete_emptydir_data: bool = False, delete_bare_pods: bool = False
+    ) -> None:
+        """Cordon the host's Kubernetes node, and evict its Pods. If a Pod stays, the runbook ends.
+
+        The end of the turn uncordons the node when it is Ready, unless it was cordoned before. After a failed task or a
+        killed run, the next run of this runbook does. A host that is not a node is not drained.
+
+        Args:
+            timeout: seconds until the Pods must be gone. Until then, it waits for disruption budgets.
+            delete_emptydir_data: also evict Pods with an emptyDir volume, whose data is lost.
+            delete_bare_pods: also evict Pods without a controller, which nothing replaces.
+        """
+        from nornir_etcd.plan.drain import DrainOptions
+
+        if not isinstance(timeout, int | float) or not timeout > 0:
+            raise InventoryError(f"drain: timeout: expected seconds above 0, found {timeout!r}")
+        self._require_turn().drain(DrainOptions(timeout, delete_emptydir_data, delete_bare_pods))
+
     def reboot(self, *, timeout: float = 600) -> None:
         """Check again that the machine may stop, reboot it, and wait until its members are healthy.
 

@@ -142,4 +142,5 @@ def _final_report(session: RunbookSession) -> ClusterReport:
         name = session.cluster.name
         parts.append(ClusterReport(name=name, outcome=Outcome.CHECKED, members=members, setbacks=incidents))
     notes = [STOPPED_NOTE] if session.is_stopped and not session.has_failed else []
+    notes += session.cordoned.values()
     return with_harm(merge_runbook_reports(parts, notes, reads_only=session.reads_only), degradation)

@@ -44,6 +44,7 @@ class RunbookSession:
         locks: the locks that the runbook holds; None if it holds none.
         first_state: the cluster's state before the first task that may change a host; None until then.
         done: the hosts that have had a turn, or that `is_done` has skipped.
+        cordoned: the hosts whose nodes this runbook may have cordoned, each with the report's note if that stays so.
         turn_of: the host whose turn it is; empty outside a loop.
         is_in_plan: whether `applied` belongs to a command's plan, whose own report will list these steps.
         is_stopped: whether the operator or the user's code has ended the runbook early.
@@ -62,6 +63,7 @@ class RunbookSession:
     locks: ClusterLocks | None = None
     first_state: ClusterState | None = None
     done: set[str] = field(default_factory=set)
+    cordoned: dict[str, str] = field(default_factory=dict)
     turn_of: str = ""
     is_in_plan: bool = False
     is_stopped: bool = False
@@ -73,6 +75,11 @@ class RunbookSession:
     def selected(self) -> list[str]:
         """The hosts of the members that may change."""
         return [member.name for member in self.cluster.members if member.name in self.run.scope]
+
+    @property
+    def selected_cordoned(self) -> list[str]:
+        """The selected hosts whose nodes this runbook may have cordoned."""
+        return [host for host in self.selected if host in self.cordoned]
 
     @property
     def inventory(self) -> Inventory:
@@ -128,6 +135,10 @@ class RunbookSession:
         self.applied.steps.append(step)
         if step.action in {TASK, REBOOT} and (step.changed or step.status is StepStatus.PLANNED):
             self.is_stale = True
+
+    def add_note(self, note: str) -> None:
+        """Add a message for the operator to the report."""
+        self.applied.notes += (note,)
 
     def add_part(self, part: ClusterReport) -> None:
         """Add the report of a part, after the steps that came before it."""

@@ -13,14 +13,13 @@ For example, a runbook calls `member.run(install)` and then `member.reboot()` on
 2. `run` runs `install`, and sets `is_disturbed`.
 3. `reboot` passes the gate again, because another member may have failed during the installation, and reboots.
 4. `await_health` waits for the members and the API server, and takes the host's lock again, which the reboot released.
-5. `end` marks the host as done, and unlocks the other clusters.
+5. `end` uncordons a node that `drain` has cordoned, marks the host as done, and unlocks the other clusters.
 """
 
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
 
 from nornir.core.task import MultiResult
 
@@ -32,15 +31,19 @@ from nornir_etcd.engine.changes import SETTLE_SECONDS, apply_context_for
 from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.situation import Situation
-from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
+from nornir_etcd.exceptions import LocksRefused, StepFailed
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.drain import DrainOptions
 from nornir_etcd.plan.gate.steps import wave_refusal
 from nornir_etcd.plan.outages import Outage, outage_refusal, outages
 from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.turns import hand_over_steps, machine_refusal, why_not_serving
-from nornir_etcd.report.model import REBOOT, StepStatus
+from nornir_etcd.report.model import REBOOT
+from nornir_etcd.runbooks.custom.nodes import TurnNode
 from nornir_etcd.runbooks.custom.session import RunbookSession
+from nornir_etcd.runbooks.custom.steps import StepEnd, carry_out
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
 AGAIN = "run the same command again"
@@ -78,6 +81,46 @@ def _outage_refusal(session: RunbookSession, down: list[Outage]) -> Refusal | No
     return outage_refusal(down, session.done, accept_unknown=bool(session.shared.get("accept_unknown")))
 
 
+def uncordon_left_nodes(session: RunbookSession, pending: Collection[str] = ()) -> None:
+    """Uncordon the nodes that an earlier run has left cordoned, except those of hosts whose turn is not over."""
+    for host in session.selected_cordoned:
+        if host in pending:
+            continue
+        if not session.run.dry_run:
+            _await_serving(session, host, [])
+        session.end_if_failed()
+        _require_locks(session, host, session.locks.lost() if session.locks else "")
+        TurnNode(session, host).release(is_back=True)
+        session.end_if_failed()
+
+
+def _require_locks(session: RunbookSession, host: str, lost_reason: str) -> None:
+    if lost_reason:
+        problem = f"not changed: another operator may be changing the cluster: {lost_reason}"
+        raise session.refuse(Refusal("lock.lost", host, problem, remedy=AGAIN))
+
+
+def _await_serving(session: RunbookSession, host: str, before: Sequence[ClusterState]) -> None:
+    """Add the step that waits for a host's member, and for all else that has served on its machine in `before`."""
+    seconds = session.cluster.member(host).settings.etcd_start_timeout
+
+    def problem() -> str:
+        with observe_machine(session, host) as machine:
+            return why_not_serving(before, [(colocated.state, colocated.hosts) for colocated in machine.tenants])
+
+    def wait() -> StepEnd:
+        if missing := poll_until_ok(problem, seconds, _POLL_SECONDS):
+            remedy = "`nornir-etcd verify` shows why"
+            raise StepFailed(f"not back in service after {seconds} s", host=host, found=missing, remedy=remedy)
+        if session.locks:
+            session.locks.take_again(host)  # A reboot releases the host's lock.
+        return StepEnd()
+
+    step = step_report(Step(host, Action.AWAIT_MEMBER, "it must be healthy before the runbook continues"))
+    step = step.model_copy(update={"id": session.new_step(host, step.action, step.action, "").id})
+    carry_out(session, step, wait)
+
+
 @dataclass
 class MemberTurn:
     """The period in which a user's runbook may disturb one member and its machine.
@@ -87,35 +130,54 @@ class MemberTurn:
         host: the member's host.
         situation: a reading of the cluster from before the turn, for events and built-in steps.
         repaired: the hosts whose members a dry run expects to serve by now, even if they are down.
+        pending: the hosts whose turns are still to come.
         is_over: whether the turn has ended.
         allowed: the observation on which the gate has allowed the machine to stop; None if the gate must check first.
+        is_gate_due: whether the gate must check again in spite of `allowed`, because a drain has taken time.
         is_disturbed: whether a task may have disturbed the member since it was last seen healthy.
+        is_rebooted: whether the last task was a reboot.
         neighbours: the locks of the other clusters on the machine.
+        node: the host's Kubernetes node.
     """
 
     session: RunbookSession
     host: str
     situation: Situation
     repaired: frozenset[str] = frozenset()
+    pending: frozenset[str] = frozenset()
     is_over: bool = False
     allowed: ObservedMachine | None = None
+    is_gate_due: bool = False
     is_disturbed: bool = False
+    is_rebooted: bool = False
     neighbours: list[ClusterLocks] = field(default_factory=list)
+    node: TurnNode = field(init=False)
     _resources: ExitStack = field(default_factory=ExitStack)
 
     def __post_init__(self) -> None:
         self.session.turn_of = self.host
+        self.node = TurnNode(self.session, self.host)
 
     def run(self, call: TaskCall) -> MultiResult:
         """Run a task that may disturb the member. Pass the gate first, unless its permission is still in `allowed`."""
-        self.session.end_if_failed()
-        if self.allowed is None:
-            self.pass_gate()
-        self._require_locks()
-        self.is_disturbed = not self.session.run.dry_run
+        self._require_permission()
+        if not self.session.run.dry_run:
+            self.is_disturbed = True
+            self.node.can_undo = False
         results = run_task(self.session, call, [self.host])
+        self.is_rebooted = call.action == REBOOT
         self.session.end_if_failed()
         return results[self.host]
+
+    def drain(self, options: DrainOptions) -> None:
+        """Drain the host's node. Nodes that an earlier run has left cordoned are uncordoned first, to take its Pods."""
+        session = self.session
+        self._require_permission()
+        uncordon_left_nodes(session, self.pending | {self.host})
+        self.node.drain(options, must_stop=lambda: session.run.interrupted() or bool(self._lost_lock_reason()))
+        self.is_gate_due = True
+        session.end_if_failed()
+        self._require_locks()
 
     def reboot(self, timeout: float) -> None:
         """Reboot the host. Earlier tasks may have taken long, or restarted the member, so the gate is asked again."""
@@ -147,6 +209,7 @@ class MemberTurn:
             self._hand_over(colocated)
         session.first_state = session.first_state or machine.tenants[0].state
         self.allowed = self.allowed or machine
+        self.is_gate_due = False
         session.end_if_failed()
 
     def await_health(self) -> None:
@@ -156,37 +219,30 @@ class MemberTurn:
             return
         self.is_disturbed = False
         self.allowed = None
-        session = self.session
-        seconds = session.cluster.member(self.host).settings.etcd_start_timeout
-        step = step_report(Step(self.host, Action.AWAIT_MEMBER, "it must be healthy before the runbook continues"))
-        step = step.model_copy(update={"id": session.new_step(self.host, step.action, step.action, "").id})
-        self.situation.announce("step-started", host=self.host, step=step.id)
-        started_at = datetime.now(tz=timezone.utc)
-        start = time.monotonic()
-
-        def problem() -> str:
-            with observe_machine(session, self.host) as machine:
-                earlier = [colocated.state for colocated in before.tenants]
-                return why_not_serving(earlier, [(colocated.state, colocated.hosts) for colocated in machine.tenants])
-
-        missing = poll_until_ok(problem, seconds, _POLL_SECONDS)
-        error = missing and f"{self.host}: not back in service after {seconds} s: {missing}"
-        error = f"{error}; `nornir-etcd verify` shows why" if error else self._lock_again()
-        status = StepStatus.FAILED if error else StepStatus.DONE
-        self.situation.announce("step-finished", host=self.host, step=step.id, status=status.value)
-        update = {"status": status, "error": error, "started_at": started_at, "seconds": time.monotonic() - start}
-        session.add_step(step.model_copy(update=update))
+        _await_serving(self.session, self.host, [colocated.state for colocated in before.tenants])
 
     def end(self) -> None:
-        """Wait until the machine's members are healthy, unless the runbook has failed, and end the turn."""
+        """Wait until the machine's members are healthy, unless the runbook has failed, and end the turn.
+
+        After Ctrl-C, the work on the host may be half done. So its node is only uncordoned if a reboot came last.
+        """
         try:
             if not self.session.has_failed:
                 self.await_health()
+            is_half_done = self.session.is_stopped and not self.is_rebooted
+            if not self._lost_lock_reason():  # Otherwise, another run may rely on the cordon by now.
+                self.node.release(is_back=not (self.session.has_failed or is_half_done))
         finally:
             self.is_over = True
             self.session.done.add(self.host)
             self.session.turn_of = ""
             self._resources.close()
+
+    def _require_permission(self) -> None:
+        self.session.end_if_failed()
+        if self.allowed is None or self.is_gate_due:
+            self.pass_gate()
+        self._require_locks()
 
     def _predict_outages(self) -> None:
         """End a dry run at this turn if a member that stays down would end the real run here."""
@@ -226,15 +282,4 @@ class MemberTurn:
         return "; ".join(reason for locks in all_locks if locks and (reason := locks.lost()))
 
     def _require_locks(self) -> None:
-        if lost := self._lost_lock_reason():
-            problem = f"not changed: another operator may be changing the cluster: {lost}"
-            raise self.session.refuse(Refusal("lock.lost", self.host, problem, remedy=AGAIN))
-
-    def _lock_again(self) -> str:
-        """Take the host's lock again, because a reboot releases it. Return the error, or an empty string."""
-        try:
-            if self.session.locks:
-                self.session.locks.take_again(self.host)
-        except NornirEtcdError as error:
-            return str(error)
-        return ""
+        _require_locks(self.session, self.host, self._lost_lock_reason())
