@@ -3,8 +3,11 @@
 The parsers take objects of the Kubernetes API. They keep nothing of a Pod's containers, whose variables may be secret.
 """
 
-from collections.abc import Mapping
-from typing import Any, NamedTuple
+import json
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple, TypeVar
+
+_Parsed = TypeVar("_Parsed")
 
 CORDON_ANNOTATION = "nornir-etcd/cordoned-by"
 """The annotation that names the runbook which has cordoned a node. One request writes it and the cordon."""
@@ -86,6 +89,18 @@ class DisruptionBudget(NamedTuple):
         if self.selector is None or pod.namespace != self.namespace:
             return False
         return all(requirement.matches(pod.labels) for requirement in self.selector)
+
+
+def parse_answer(text: str, parse: Callable[[Any], _Parsed]) -> _Parsed:
+    """Read JSON with one of this module's parsers.
+
+    Raises:
+        ValueError: the text is not such an object.
+    """
+    try:
+        return parse(json.loads(text))
+    except (LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
+        raise ValueError("a field is missing or has another type") from error
 
 
 def parse_node(body: Any) -> KubernetesNode:

@@ -173,6 +173,16 @@ def test_two_members_need_the_confirmation(systemd_lab: Lab, tmp_path: Path) -> 
     assert sorted(rebooted(patch(workspace, "--accept-downtime"))) == ["node-1", "node-2"]
 
 
+def test_a_host_that_is_no_kubernetes_node_is_patched_without_a_drain(systemd_lab: Lab, tmp_path: Path) -> None:
+    workspace = deployed(systemd_lab, tmp_path)
+    invalid = patch(workspace, "--drain", "--drain-timeout", "0", "--dry-run", code=3)
+    assert invalid.cluster["error"] == Mentions("timeout", "0", lines=1)
+    patched = patch(workspace, "--drain", "--hosts", "node-2")
+    of_nodes = [step for step in patched.cluster["plan"] if step["id"].endswith(("cordon", "drain"))]
+    assert [(step["id"], step["status"]) for step in of_nodes] == [("node-2/drain", "skipped")]
+    assert rebooted(patched) == ["node-2"]
+
+
 @runbook(options_of=nornir_etcd.deploy)
 def drained(run: Run, fail_on: str = "") -> None:
     for member in run.plan(nornir_etcd.deploy).one_at_a_time():

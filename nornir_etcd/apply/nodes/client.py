@@ -20,6 +20,7 @@ from nornir_etcd.model.node import (
     KubernetesNode,
     MachineIdentity,
     NodePod,
+    parse_answer,
     parse_budgets,
     parse_node,
     parse_pods,
@@ -140,8 +141,8 @@ class NodeClient:
     def _get(self, path: str, parse: Callable[[Any], _Parsed]) -> _Parsed:
         output = self._kubectl("get", f"--raw={path}")
         try:
-            return parse(json.loads(output))
-        except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
+            return parse_answer(output, parse)
+        except ValueError as error:
             problem = f"kubectl on {self._via} did not print a valid object for {path}"
             raise StepFailed(problem, host=self.host, remedy="check kubectl and its kubeconfig") from error
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import gzip
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.deployment.runtimes.systemd import Systemd
+from nornir_etcd.model.node import parse_answer, parse_budgets, parse_node, parse_pods
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput
 from nornir_etcd.observe.scripts.processes import parse_processes
+from nornir_etcd.plan.drain import pods_to_evict, why_not_back, why_not_drained
 from tests.unit.deployment.runtimes.samples import RUN
 from tests.unit.observe.scripts.hosts import TOKEN, answer, listing
 from tests.unit.parsers.mutations import as_text, of_text, rough
@@ -69,6 +71,23 @@ def crictl() -> list[Reader]:
 def docker() -> list[Reader]:
     samples = (_recorded("docker/containers-*"), _recorded("docker/images.txt"), _recorded("docker/version.json"))
     return _of_a_runtime(runtime("docker"), of_json(), *samples)
+
+
+def kubectl() -> list[Reader]:
+    def read(parse: Callable[[Any], Any], content: bytes) -> Any:
+        return parse_answer(as_text(content), parse)
+
+    def reader(name: str, parse: Callable[[Any], Any], use: Callable[[Any, Random], object]) -> Reader:
+        samples = _recorded(f"kubernetes/{name}.json")
+        return Reader(samples, of_json(), partial(read, parse), (ValueError,), use, memory_per_byte=_OF_JSON)
+
+    valid_pods = read(parse_pods, *_recorded("kubernetes/pods.json"))
+    valid_budgets = read(parse_budgets, *_recorded("kubernetes/budgets.json"))
+    return [
+        reader("node", parse_node, lambda node, _: (node.is_cordoned_by("patch"), why_not_back(node, ""))),
+        reader("pods", parse_pods, lambda pods, _: why_not_drained(pods_to_evict(pods), valid_budgets, "")),
+        reader("budgets", parse_budgets, lambda budgets, _: why_not_drained(valid_pods, budgets, "")),
+    ]
 
 
 def systemd() -> list[Reader]:

@@ -9,7 +9,7 @@ import pytest
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.outages import Outage, outage_refusal, outages
-from nornir_etcd.plan.turns import machine_refusal
+from nornir_etcd.plan.turns import machine_refusal, next_host
 from tests.mentions import Mentions
 from tests.unit.plan.apiservers import OWN
 from tests.unit.plan.gate.situations import FOLLOWER, OTHER, cluster, observed, with_apiserver
@@ -67,3 +67,9 @@ def test_an_api_server_counts_unless_its_readiness_is_unknown() -> None:
     unclear = replace(failing, unclear_apiservers={OTHER: "HTTP 401"})
     down = [list(outages([(cluster_state(world.cluster, case), [FOLLOWER])])) for case in (failing, unclear)]
     assert down == [[Outage(OTHER, Mentions("API server", OTHER, "not ready"))], []]
+
+
+def test_a_host_that_is_still_cordoned_only_waits_for_members_that_are_down() -> None:
+    hosts = sorted(state_of(3).healthy)
+    assert [next_host(state_of(3), hosts, {host}) for host in hosts] == hosts
+    assert next_host(state_of(3, OTHER), hosts, {FOLLOWER}) == OTHER
