@@ -1,12 +1,13 @@
 r"""Install updates and reboot, one host at a time. Your own runbook: change it as you need.
 
-python runbooks/patch.py --dry-run
-python runbooks/patch.py --output patch.html
-python runbooks/patch.py --drain --delete-emptydir-data
-python runbooks/patch.py --refresh "dnf -y --refresh '--setopt=*.skip_if_unavailable=0' makecache" \
+nornir-etcd run runbooks/patch.py --dry-run
+nornir-etcd run runbooks/patch.py --output patch.html
+nornir-etcd run runbooks/patch.py --drain --delete-emptydir-data
+nornir-etcd run runbooks/patch.py --refresh "dnf -y --refresh '--setopt=*.skip_if_unavailable=0' makecache" \
     --pending "dnf check-update" --install "dnf -y upgrade"
 """
 
+import logging
 import time
 from typing import Annotated
 
@@ -61,7 +62,10 @@ def patch(  # noqa: PLR0913 - one parameter for each option
     def is_patched(member: Member) -> bool:
         name = "look for updates (a dry run does not refresh the list)" if run.dry_run else "look for updates"
         command = f"({pending or PENDING}\n) || exit\ntest ! -e {UNFINISHED} && test ! -e {REBOOT_REQUIRED} || exit 100"
-        result = member.read(task=shell, name=name, command=command, accept=(0, 100), timeout=300)
+        # INFO shows this read without -v, because its output names the updates that are kept back.
+        result = member.read(
+            task=shell, name=name, command=command, accept=(0, 100), timeout=300, severity_level=logging.INFO
+        )
         return bool(result.exit_code == 0)
 
     run.backup()

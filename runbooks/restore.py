@@ -1,7 +1,7 @@
 """Replace all data of a cluster with a backup. The current data is renamed, not deleted.
 
-python runbooks/restore.py --dry-run
-python runbooks/restore.py --backup 20260102T030405Z
+nornir-etcd run runbooks/restore.py --dry-run
+nornir-etcd run runbooks/restore.py --backup 20260102T030405Z
 """
 
 from nornir_etcd import restore

@@ -7,6 +7,7 @@ from time import monotonic, sleep
 from nornir.core.task import AggregatedResult
 
 from nornir_etcd.apply.steps import step_report
+from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.changes import LOCK_RETRY_SECONDS, hold_locks, refusal_for_hold
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.reading import read_cluster
@@ -67,6 +68,8 @@ def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> G
     locks = Locks(etcd=keeps_its_lock)
     predicted = _predicted_refusals(session, situation, pending, is_done)
     if refusals := dict.fromkeys(filter(None, [refusal_for_hold(situation, locks), *predicted])):
+        if absence := read_absence(situation.state):
+            raise session.refuse(absence.refusal("quorum.none", session.cluster.name))
         raise session.refuse(*refusals)
     with_turns = frozenset(pending)
     with _hold_locks(session, situation, locks):

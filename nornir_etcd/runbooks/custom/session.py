@@ -128,7 +128,7 @@ class RunbookSession:
         self._step_ids.add(step_id)
         conditions = dict.fromkeys(("precondition", "proof", "undo"), "")
         fields = {"id": step_id, "host": host, "action": action, "reason": reason, "disruptive": disruptive}
-        return StepReport.model_validate(fields | conditions)
+        return StepReport.model_validate(fields | conditions | {"task_name": name if action == TASK else ""})
 
     def add_step(self, step: StepReport) -> None:
         """Add a step that has ended, or that a dry run lists."""

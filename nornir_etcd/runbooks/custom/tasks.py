@@ -100,7 +100,7 @@ def _new_step(session: RunbookSession, call: TaskCall, host: str) -> StepReport:
         return step
     default_level = logging.DEBUG if call.reads and not session.reads_only else logging.INFO
     is_quiet = call.arguments.get("severity_level", default_level) < logging.INFO
-    return step.model_copy(update={"task_name": call.short_name, "quiet": is_quiet})
+    return step.model_copy(update={"quiet": is_quiet})
 
 
 def _empty_results(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
