@@ -29,10 +29,6 @@ NornirEtcdError
 from nornir_etcd.earlier_names import accepts_earlier_keywords
 from nornir_etcd.spelling import current_options
 
-NEW_WORKSPACE_REMEDY = (
-    "create one with `nornir-etcd init DIR` (new cluster) or `nornir-etcd adopt HOST` (running cluster)"
-)
-
 
 class NornirEtcdError(Exception):
     """An error in one line: "HOST: THING: expected X, found Y; REMEDY", or "HOST: THING: CAUSE; REMEDY".

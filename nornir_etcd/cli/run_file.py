@@ -19,10 +19,10 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.cli.help import SCRIPT_NAME
 from nornir_etcd.cli.script_source import runbook_names, runs_nothing, stub_app
 from nornir_etcd.cli.wrong_usage import write_usage_error
-from nornir_etcd.exceptions import NEW_WORKSPACE_REMEDY, InventoryError, NornirEtcdError, one_line
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
 from nornir_etcd.util import textfile
-from nornir_etcd.util.installation import install_command
+from nornir_etcd.util.installation import NEW_WORKSPACE_REMEDY, install_command
 
 UNCAUGHT_EXCEPTION = 1
 """Python's exit code for a script that raises an exception."""

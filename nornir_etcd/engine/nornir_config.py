@@ -16,11 +16,12 @@ from nornir_etcd.engine import log
 from nornir_etcd.engine.groups import check_groups
 from nornir_etcd.engine.inventory import WholeInventory
 from nornir_etcd.engine.inventory_files import FILES, KINDS, check_files
-from nornir_etcd.exceptions import NEW_WORKSPACE_REMEDY, InventoryError, one_line
+from nornir_etcd.exceptions import InventoryError, one_line
 from nornir_etcd.settings.load import WORKSPACE
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.spelling import current_options
 from nornir_etcd.util import textfile, yaml_document
+from nornir_etcd.util.installation import NEW_WORKSPACE_REMEDY
 from nornir_etcd.util.quantities import int_if_whole, parse_number
 from nornir_etcd.workspace import change_directory
 

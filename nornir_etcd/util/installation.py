@@ -1,4 +1,4 @@
-"""Finds the command that adds a package to this program's environment.
+"""The commands with which users set up what is missing: a package beside this one, or a workspace.
 
 After an installation with pipx or uv, the `pip` on the user's PATH belongs to another Python.
 """
@@ -6,6 +6,10 @@ After an installation with pipx or uv, the `pip` on the user's PATH belongs to a
 import shlex
 import sys
 from pathlib import Path
+
+NEW_WORKSPACE_REMEDY = (
+    "create one with `nornir-etcd init DIR` (new cluster) or `nornir-etcd adopt HOST` (running cluster)"
+)
 
 
 def install_command(package: str) -> str:

@@ -183,11 +183,11 @@ def _check_backup(check: Check) -> Findings:
         value: serving for value in values if (serving := [server for server in servers if server.serves(value)])
     }
     if lost := [value for value, serving in readers.items() if all(server.lacks(value) for server in serving)]:
-        fault = f"the newest proven backup needs {_keys_text(lost)}, which no API server has any longer"
+        fault = f"the newest tested backup needs {_keys_text(lost)}, which no API server has any longer"
         return check.warning(fault, f"keep a copy of the key for the older backups, and {TEST_RESTORE_REMEDY}")
     if not readers or any(isinstance(server.config, Unknown) for server in servers):
         return ()
-    return check.ok("the API servers have the keys that the newest proven backup names")
+    return check.ok("the API servers have the keys that the newest tested backup names")
 
 
 @check.cluster("encryption.plain", BOTH, "advice", only=_has_secrets, rule=RULE)

@@ -65,11 +65,11 @@ def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> G
     if not pending:
         lock_and_uncordon(session)
         return
+    if absence := read_absence(situation.state):  # The turn would wait for a member that does not exist.
+        raise session.refuse(absence.refusal("quorum.none", session.cluster.name))
     locks = Locks(etcd=keeps_its_lock)
     predicted = _predicted_refusals(session, situation, pending, is_done)
     if refusals := dict.fromkeys(filter(None, [refusal_for_hold(situation, locks), *predicted])):
-        if absence := read_absence(situation.state):
-            raise session.refuse(absence.refusal("quorum.none", session.cluster.name))
         raise session.refuse(*refusals)
     with_turns = frozenset(pending)
     with _hold_locks(session, situation, locks):

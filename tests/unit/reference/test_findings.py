@@ -37,7 +37,7 @@ def test_no_finding_is_made_without_a_kind_on_the_page() -> None:
     makers = {
         path for path, source in sources().items() if re.search(r"(?m)^(?!class |>>> |\.\.\. ).*\bFinding\(", source)
     }
-    assert makers == {"checks/kinds.py", "checks/waivers.py"}
+    assert makers == {"checks/kinds.py", "checks/waivers.py", "checks/absence.py"}  # the last makes cluster.quorum
 
 
 def test_a_text_about_severities_names_the_worst() -> None:
