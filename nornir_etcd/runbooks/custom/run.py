@@ -24,6 +24,11 @@ if TYPE_CHECKING:
 NornirTask = Callable[..., object]
 
 
+def _check_timeout(timeout: object) -> None:
+    if not isinstance(timeout, int | float) or not timeout > 0:
+        raise InventoryError(f"timeout: expected seconds above 0, found {timeout!r}")
+
+
 class Member:
     """A member's host. In a loop of `one_at_a_time`, it is this member's turn.
 
@@ -85,8 +90,7 @@ class Member:
         """
         from nornir_etcd.plan.drain import DrainOptions
 
-        if not isinstance(timeout, int | float) or not timeout > 0:
-            raise InventoryError(f"drain: timeout: expected seconds above 0, found {timeout!r}")
+        _check_timeout(timeout)
         self._require_turn().drain(DrainOptions(timeout, delete_emptydir_data, delete_bare_pods))
 
     def reboot(self, *, timeout: float = 600) -> None:
