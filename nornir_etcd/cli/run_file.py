@@ -107,7 +107,7 @@ def _describe(error: Exception, script: Path) -> str:
     location = _location(error, script)
     # If the name has a dot, the package is installed and only lacks that submodule.
     if isinstance(error, ModuleNotFoundError) and error.name and "." not in error.name:
-        # The package's name is not guessed: a package with the module's name may be somebody else's.
+        # The package's name is not guessed: a package with the module's name may be an unrelated one.
         remedy = f"install its package with `{install_command('PACKAGE')}`"
         return f"{location}: the module {error.name} is missing; {remedy}"
     return f"{location}: {type(error).__name__}: {one_line(error)}; set PYTHONDEVMODE=1 to see the traceback"

@@ -47,7 +47,7 @@ def cordon(client: NodeClient, runbook: str) -> None:
 
 
 def uncordon(client: NodeClient, runbook: str) -> None:
-    """Remove a runbook's annotation from the node, and the cordon too unless it is somebody else's."""
+    """Remove a runbook's annotation from the node, and the cordon too if that runbook has set it."""
     node = client.read()
     if node.annotated_by == runbook:
         client.patch(node, is_cordoned=node.is_cordoned and not node.is_cordoned_by(runbook), annotation=None)
