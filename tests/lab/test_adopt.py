@@ -31,6 +31,7 @@ def test_a_cluster_of_kubeadm_is_verified_and_unchanged_after_adopt(fresh_lab: L
     assert done.code == 0, done.err
     assert "3 members, built by kubeadm" in done.out
     assert "PRIVATE KEY" not in done.out + done.err
+    assert "version.floor" in done.out, "the release of the lab lacks a security fix"
     made = tmp_path / "etcd"
     assert [
         path.name for path in made.rglob("*") if path.is_file() and path.stat().st_mode & 0o077 and "key" in path.name

@@ -4,6 +4,7 @@ from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, Mem
 from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.deployment.releases import has_older_binary, release_before_replacement, remedy_for, tag_of
 from nornir_etcd.unknown import Unknown
 
@@ -58,21 +59,28 @@ def _check_security_fixes(check: Check, member: MemberState) -> Finding:
     version at a time.
     """
     check, version = _require_version(check, member)
-    if versions.is_end_of_life(version):
-        remedy = f"upgrade to {versions.SECURITY_FLOOR[0]} or later, one minor version at a time"
-        return check.advice(f"runs {version}: {version.major}.{version.minor} has ended and gets no fixes", remedy)
     floor = versions.security_floor(version)
+    if floor is not None and not versions.is_end_of_life(version):
+        check = check.showing(floor=floor)
+    if fault := missing_fixes(version):
+        return check.advice(fault.problem, fault.remedy)
     if floor is None:
         return check.ok(f"runs {version}, for which no security fix is known")
-    check = check.showing(floor=floor)
-    if version < floor:
-        fault = f"runs {version}, in which a client can cause a denial of service during the TLS handshake"
-        bad = versions.find_bad_release(floor)
-        target = bad.fixed_in if bad else floor  # `upgrade` would refuse a release with a known bug.
-        return check.advice(
-            f"{fault}; {floor} fixes this", f"upgrade to {target} or later, which closes a security hole"
-        )
     return check.ok(f"runs {version}, which has the security fix of {floor}")
+
+
+def missing_fixes(version: versions.Version) -> Fault | None:
+    """Return why a release lacks security fixes, and to which one to upgrade; None if it has all known ones."""
+    if versions.is_end_of_life(version):
+        remedy = f"upgrade to {versions.SECURITY_FLOOR[0]} or later, one minor version at a time"
+        return Fault(f"runs {version}: {version.major}.{version.minor} has ended and gets no fixes", remedy)
+    floor = versions.security_floor(version)
+    if floor is None or version >= floor:
+        return None
+    problem = f"runs {version}, in which a client can cause a denial of service during the TLS handshake"
+    bad = versions.find_bad_release(floor)
+    target = bad.fixed_in if bad else floor  # `upgrade` would refuse a release with a known bug.
+    return Fault(f"{problem}; {floor} fixes this", f"upgrade to {target} or later, which closes a security hole")
 
 
 @check.member("version.bad", ENDPOINT, "critical", rule="; ".join(bad.source for bad in versions.KNOWN_BAD))

@@ -16,12 +16,14 @@ from nornir_etcd.adoption.adopt import Adopted, adopt, connections, discard_stag
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts
 from nornir_etcd.adoption.session import HOST_TIMEOUT_SECONDS, SshLogin
 from nornir_etcd.ansible.connection import Connection
+from nornir_etcd.checks.deployment.versions import missing_fixes
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import ADOPT_DIRECTORY
 from nornir_etcd.deployment.modes import DEPLOY_MODES
 from nornir_etcd.engine.inventory_files import FILES
 from nornir_etcd.engine.nornir_config import init_nornir, workspace_of
+from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.console import print_view
 from nornir_etcd.report.figures import plural
@@ -148,9 +150,17 @@ def _result_view(adopted: Adopted) -> RenderableType:
         ),
         TableView(["file", "content"], list(_file_rows(adopted))),
         *(Text(f"! {escape_controls(note)}", "yellow") for note in adopted.notes),
+        *_advice_lines(adopted),
         TableView(["next", ""], list(_next_command_rows(adopted))),
     ]
     return Group(heading, *(Padding(block, (1, 0, 0, 2)) for block in blocks))
+
+
+def _advice_lines(adopted: Adopted) -> Iterator[Text]:
+    """Yield the advice on the oldest release. All other advice needs the readings of `verify`, the next command."""
+    releases = [release for member in adopted.members.values() if (release := version_or_none(member.version))]
+    if releases and (fault := missing_fixes(min(releases))):
+        yield Text(f"advice: {fault.remedy} (check version.floor)", "dim")
 
 
 def _member_rows(adopted: Adopted) -> Iterator[list[str]]:
@@ -180,7 +190,6 @@ def _file_rows(adopted: Adopted) -> Iterator[list[str | Text]]:
 
 
 def _next_command_rows(adopted: Adopted) -> Iterator[list[str]]:
-
     yield [f"cd {shlex.quote(str(adopted.directory))}", ""]
     yield ["nornir-etcd verify", "check the cluster"]
     lacks_tls = any(member.tls_variables for member in adopted.members.values())
