@@ -86,5 +86,5 @@ def test_a_new_line_is_accepted_by_the_command_that_is_named(workspace: Workspac
     workspace.deploy("--accept-empty")
     _, accept = advised(workspace.run("verify"), "backup.line", "warning")
     newest = typed(workspace, accept).cluster["backup"]["id"]
-    assert f"backup {newest}: made" in typed(workspace, "restore --dry-run").out
+    assert typed(workspace, "restore --dry-run").cluster["restored_backup"] == newest
     assert is_one_line(workspace)

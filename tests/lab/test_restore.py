@@ -117,7 +117,7 @@ def test_all_members_get_the_backup_while_clients_are_stopped_and_revisions_only
 
     refused = workspace.run("restore")
     assert refused.code == 3
-    assert "example: not confirmed: " in refused.out
+    assert [refusal["code"] for refusal in refused.cluster["refused"]] == ["confirm.restore"]
     assert Mentions("(example)", "--confirm") in refused.out.splitlines()
     assert apiserver.restarts(lab, NODE) == 0
     run = workspace.run("restore", "--confirm", "example")
