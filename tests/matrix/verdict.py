@@ -54,7 +54,13 @@ def faults(run: Run, changed: list[str]) -> Iterator[str]:
     reasons = re.findall(r"^\s*(?:✗|error:|\S+ (?:REFUSED|FAILED):) (.+)$", told, re.MULTILINE)
     if not reasons and run.code not in TOLD_BY_FINDINGS:
         yield "no line says why"
-    subjects = Counter(reason.partition(": ")[0] for reason in reasons)
+    # The console omits the cluster's name at the start of a reason.
+    whole = {
+        line.removeprefix(f"{cluster['name']}: "): line
+        for cluster in run.report.get("clusters", ())
+        for line in (*cluster["refusals"], cluster["error"])
+    }
+    subjects = Counter(whole.get(reason, reason).partition(": ")[0] for reason in reasons)
     yield from (f"{count} lines about {subject}" for subject, count in subjects.items() if count > 1)
 
 
