@@ -46,7 +46,7 @@ def read_identity(nr: Nornir, cluster: Cluster, name: str) -> MachineIdentity | 
     folder = cluster.member(name).settings.kube_base_dir
     script = load_scripts(*IDENTITY, "apply/nodes/machine.sh", kube_base_dir=folder)
     host = nr.inventory.hosts[name]
-    output = run_script(host, nr.config, script, deadline=_SCRIPT_SECONDS, purpose="look for a kubelet").stdout
+    output = run_script(host, nr.config, script, deadline=_SCRIPT_SECONDS, purpose="check for a kubelet").stdout
     return _parse_identity(output.decode(errors="replace")) if output else None
 
 
