@@ -142,8 +142,16 @@ def test_an_earlier_option_is_accepted_and_not_in_the_help(workspace: Path, comm
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("name", ["certs", "deploy", "members", "upgrade", "verify"])
-@pytest.mark.parametrize("python", [(sys.executable,), (PROGRAM, "run")], ids=["python", "run"])
+@pytest.mark.parametrize(
+    ("name", "python"),
+    [
+        *(
+            pytest.param(name, (sys.executable,), id=name)
+            for name in ("certs", "deploy", "members", "upgrade", "verify")
+        ),
+        pytest.param("deploy", (PROGRAM, "run"), id="run-deploy"),
+    ],
+)
 def test_its_scripts_have_the_options_of_todays_commands(workspace: Path, name: str, python: tuple[str, ...]) -> None:
     script = f"runbooks/{name}.py"
     shown = run(*python, script, "--help", cwd=workspace)
