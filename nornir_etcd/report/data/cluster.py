@@ -11,6 +11,7 @@ from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
+from nornir_etcd.report.diagnosis.model import DiagnosisReport
 from nornir_etcd.report.exit_codes import CRITICAL_FINDINGS, FAILED_OR_REFUSED, NOT_CHECKED
 from nornir_etcd.report.part import Part, Time
 from nornir_etcd.report.refusal import RefusalReport
@@ -110,6 +111,7 @@ class ClusterData(Part):
     setbacks: Annotated[
         list[str], Field(description="What went wrong on hosts, disks and links while the run worked, for people")
     ] = []
+    diagnosis: Annotated[DiagnosisReport | None, Field(description="What diagnose has measured; otherwise null")] = None
 
     @property
     def stopped(self) -> bool:

@@ -1,0 +1,1 @@
+"""Watches members and hosts for a while, and reads their logs. Begin with `cluster.py`."""

@@ -1,0 +1,1 @@
+"""The result of `diagnose`: its fields in `model.py`, and how it is shown."""
