@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from nornir_etcd.runbooks.custom.decorator import runbook
     from nornir_etcd.runbooks.custom.run import Member, Plan, PlannedMember, Run
     from nornir_etcd.runbooks.deploy import deploy
+    from nornir_etcd.runbooks.diagnose import diagnose
     from nornir_etcd.runbooks.maintain import maintain
     from nornir_etcd.runbooks.members_apply import members_apply
     from nornir_etcd.runbooks.members_plan import members_plan
@@ -98,6 +99,7 @@ __all__ = [
     "check",
     "clusters_in",
     "deploy",
+    "diagnose",
     "interrupt",
     "load_workspace",
     "maintain",

@@ -24,6 +24,7 @@ SUBJECTS: Final = {
     "Encrypted Secrets": ("encryption",),
     "Backups": ("backup",),
     "Waivers": ("waiver",),
+    "Slowness": ("slow",),
     "Before a change": ("preflight",),
 }
 """The sections of the page, each with the first words of its codes."""
@@ -48,13 +49,15 @@ all codes. The remedy in a report fits your cluster and may be more exact than t
 | advice | Nothing is wrong, but something could be better. |
 | ok | The check has passed. |
 
-`verify` runs all checks except those [before a change](#before-a-change). Other commands, such as `certs status` and
-`members status`, run some of them. With `--no-ssh` or `--endpoints`, checks that need SSH are skipped.
+`verify` runs all checks except those [before a change](#before-a-change) and those for [slowness](#slowness). Other
+commands, such as `certs status` and `members status`, run some of them. With `--no-ssh` or `--endpoints`, checks that
+need SSH are skipped.
 
 See [Verify](../how-to/verify.md) to select checks or accept a finding, [Settings](settings.md) for the thresholds, and
 [Exit codes](exit-codes.md) for what each severity does to a run.
 """
 PREFACES: Final = {
+    "Slowness": "Only `diagnose` reports these: see [etcd is slow](../incidents/slow.md).",
     "Before a change": "Commands that change hosts run these checks first. A critical finding refuses the change.",
 }
 

@@ -19,8 +19,8 @@ from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
 from nornir_etcd.images.programs import KEPT_DAYS
 from nornir_etcd.model import paths
 from nornir_etcd.model.backup_manifest import Backup
-from nornir_etcd.model.lock import LOCK_KEY
 from nornir_etcd.model.node import CORDON_ANNOTATION
+from nornir_etcd.model.own_keys import DIAGNOSE_KEY, LOCK_KEY
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import transfer
 from nornir_etcd.ssh.push import STAGED_PREFIX
@@ -179,6 +179,11 @@ def _other() -> list[tuple[str, str, str]]:
             f"the key {code(LOCK_KEY.decode())} in etcd",
             "The lock of a run, or a hold of `safe-to-stop`.",
             "when the run ends, the hold is released, or its lease expires",
+        ),
+        (
+            f"the key {code(DIAGNOSE_KEY.decode())} in etcd",
+            "The load of `diagnose --write`.",
+            "when the run ends, or its lease expires",
         ),
         (
             f"the nftables table {code(f'inet {TABLE}')}",

@@ -21,6 +21,7 @@ from nornir_etcd.checks.data import backups, database, encryption
 from nornir_etcd.checks.deployment import apiserver, benchmark, drift, process, start, versions
 from nornir_etcd.checks.hosts import boot, clock_and_space
 from nornir_etcd.checks.members import consensus, data, membership, reachability
+from nornir_etcd.checks.slowness import codes as slowness
 
 if TYPE_CHECKING:
     from nornir_etcd.checks.kinds import Kind
@@ -50,5 +51,5 @@ SUBJECTS = (
 )
 VERIFY_KINDS: tuple[Kind, ...] = (*(kind for subject in SUBJECTS for kind in subject.kinds), waivers.KIND)
 """All kinds of findings that `verify` reports, except those of other packages (`plugins.check.kinds`)."""
-KINDS: tuple[Kind, ...] = (*VERIFY_KINDS, *preflight.KINDS)
-"""All kinds of findings of `verify` and of preflight, except those of other packages."""
+KINDS: tuple[Kind, ...] = (*VERIFY_KINDS, *preflight.KINDS, *slowness.KINDS)
+"""All kinds of findings of `verify`, preflight and `diagnose`, except those of other packages."""

@@ -30,6 +30,8 @@ LABELS = {action.value: action.value for action in Action} | {
     "observe_endpoint": "asking etcd",
     "observe_deeper": "reading its metrics",
     "read_crash_log": "reading the container's log",
+    "await_watch": "watching",
+    "digest_log": "reading its log",
     "check_v2store": "checking its v2 store",
     "container_log": "reading the container's log",
 }

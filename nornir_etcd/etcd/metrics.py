@@ -58,7 +58,7 @@ _RELEVANT = (*(f"{name}_bucket" for name in _HISTOGRAMS), *_SINGLES)
 _GAUGES = (WATCHERS, SLOW_WATCHERS, WATCH_STREAMS, MEMORY)
 _MEMBER_ID = r"[0-9a-f]{1,16}"
 _MINOR_VERSION = r"[0-9]{1,5}\.[0-9]{1,5}"
-_MAX_VALUE = 2.0**63
+MAX_VALUE = 2.0**63
 """The highest valid value of a sample. A quota may be the highest int64, which equals this as a float."""
 
 
@@ -85,8 +85,8 @@ def connected_peers(body: bytes) -> Maybe[frozenset[int]]:
 
 def _gauges(body: bytes) -> dict[str, int]:
     """Return the gauges for watchers and memory. No check needs them, so an impossible value such as -1 is skipped."""
-    values = {sample.name: sample.value for sample in _optional_samples(body, _GAUGES) if not sample.labels}
-    return {name: int(value) for name, value in values.items() if 0 <= value <= _MAX_VALUE}
+    values = {sample.name: sample.value for sample in optional_samples(body, _GAUGES) if not sample.labels}
+    return {name: int(value) for name, value in values.items() if 0 <= value <= MAX_VALUE}
 
 
 def cluster_version_in(body: bytes) -> str:
@@ -115,7 +115,7 @@ def _build_scrape(body: bytes) -> Scrape:
         bound = float(labels.get("le", "nan"))
         if math.isnan(bound) or bound in buckets:
             raise ValueError(f"a bucket of {name} without a bound of its own")
-        if bound != math.inf and abs(bound) > _MAX_VALUE:
+        if bound != math.inf and abs(bound) > MAX_VALUE:
             raise ValueError(f"a bucket of {name} with the bound {bound:g}")
         buckets[bound] = value
     return Scrape(dict(histograms), singles)
@@ -261,18 +261,18 @@ def _read_samples(body: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]
         raise ValueError(f"a line of more than {MAX_LINE_CHARACTERS} characters")
     for sample in map(_parse_line, lines):
         lowest = -1 if sample.name == QUOTA else 0
-        if not lowest <= sample.value <= _MAX_VALUE:
+        if not lowest <= sample.value <= MAX_VALUE:
             raise ValueError(f"{sample.name} is {sample.value:g}")
         yield sample.name, sample.labels, sample.value
 
 
 def _values_by_label(body: bytes, name: str, label: str, pattern: str) -> list[tuple[str, float]]:
     """Return (label value, sample value) for each sample of a metric whose label matches the pattern."""
-    pairs = [(sample.labels.get(label, ""), sample.value) for sample in _optional_samples(body, [name])]
-    return [(text, value) for text, value in pairs if re.fullmatch(pattern, text) and 0 <= value <= _MAX_VALUE]
+    pairs = [(sample.labels.get(label, ""), sample.value) for sample in optional_samples(body, [name])]
+    return [(text, value) for text, value in pairs if re.fullmatch(pattern, text) and 0 <= value <= MAX_VALUE]
 
 
-def _optional_samples(body: bytes, names: Sequence[str]) -> Iterator[Sample]:
+def optional_samples(body: bytes, names: Sequence[str]) -> Iterator[Sample]:
     """Yield the samples of these metrics. An invalid line is skipped, so that the valid lines can still be used."""
     for line in islice(_metric_lines(body, names), MAX_LINES):
         if len(line) <= MAX_LINE_CHARACTERS:

@@ -318,14 +318,14 @@ def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[A
     """
     import grpc  # noqa: PLC0415 - importing gRPC costs 0.1 s of CPU
 
-    stream = _start_call(client.channel.unary_stream, "Maintenance/Snapshot", timeout)
+    stream = start_call(client.channel.unary_stream, "Maintenance/Snapshot", timeout)
     remaining = None
     try:
         for answer in stream:
             remaining = answer.remaining_bytes
             yield answer
     except grpc.RpcError as error:
-        cause = _explain_error(client, error, timeout)
+        cause = explain_error(client, error, timeout)
         raise cause if remaining is None else _broken_snapshot_error(cause, remaining, timeout) from error
     finally:
         stream.cancel()
@@ -360,12 +360,12 @@ def call_etcd(client: MultiEndpointEtcd3Client, path: str, timeout: float, **fie
     import grpc  # noqa: PLC0415 - 0.1 s of CPU, only needed to open a connection (see etcd_client/connection.py)
 
     try:
-        return _start_call(client.channel.unary_unary, path, timeout, **fields)
+        return start_call(client.channel.unary_unary, path, timeout, **fields)
     except grpc.RpcError as error:
-        raise _explain_error(client, error, timeout) from error
+        raise explain_error(client, error, timeout) from error
 
 
-def _start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
+def start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
     """Start a gRPC call. `kind` is the channel's `unary_unary` or `unary_stream`.
 
     The classes of the request and the response are looked up by the method's name.
@@ -379,7 +379,8 @@ def _start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
     return method(request(**fields), timeout=timeout)
 
 
-def _explain_error(client: MultiEndpointEtcd3Client, error: Any, timeout: float) -> EtcdError:
+def explain_error(client: MultiEndpointEtcd3Client, error: Any, timeout: float) -> EtcdError:
+    """Return the error of this package for a failed gRPC call."""
     # `error` is Any because grpc.RpcError does not declare `code` and `details`, which every failed call has
     # (grpc.Call).
     endpoint = client.endpoint_in_use.netloc

@@ -22,7 +22,7 @@ class OldData(NamedTuple):
         cluster_id: the ID of its cluster, hexadecimal.
         revision: its newest revision.
         by_clients: the revisions after the backup that clients are known to have made.
-        by_lock: the revisions after the backup that are known to have only taken or released the lock.
+        by_program: the revisions after the backup that are known to have written only this program's own keys.
         compacted: the revision up to which it is compacted; 0 if it is not, or that is unknown.
         bumped_to: the revision at which a restore or recovery after the backup has started it; 0 if none was seen.
     """
@@ -30,7 +30,7 @@ class OldData(NamedTuple):
     cluster_id: str
     revision: int
     by_clients: tuple[int, ...] = ()
-    by_lock: tuple[int, ...] = ()
+    by_program: tuple[int, ...] = ()
     compacted: int = 0
     bumped_to: int = 0
 
@@ -75,7 +75,7 @@ def count_later_writes(backup: BackupManifest, history: BackupHistory, old: OldD
 def _count_after(first: int, last: int, old: OldData) -> WriteCount:
     """Count the writes after a backup that has every revision up to `first`, and none after `last`."""
     least = sum(revision > last for revision in old.by_clients)
-    most = old.revision - first - sum(revision > first for revision in old.by_lock)
+    most = old.revision - first - sum(revision > first for revision in old.by_program)
     if least == most:
         return WriteCount(least, most)
     if sum(revision > first for revision in old.by_clients) == most:

@@ -13,7 +13,7 @@ from nornir_etcd.exceptions import NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.later_writes import OldData
-from nornir_etcd.model.lock import LOCK_KEY
+from nornir_etcd.model.own_keys import OWN_KEYS
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.transfer import read_part
 from nornir_etcd.unknown import Maybe, Unknown
@@ -55,7 +55,7 @@ def old_data_in(read: Read, cluster_id: str, after: int) -> OldData:
     # An empty etcd is at revision 1, and a compaction may have removed the newest revisions.
     newest, _ = next(newest_revisions(read), (1, None))
     by_clients = []
-    by_lock = []
+    by_program = []
     bumped_to = 0
     with suppress(ValueError):  # Revisions that are not read only widen the bounds of the count.
         for revision, keys in newest_revisions(read):
@@ -64,11 +64,11 @@ def old_data_in(read: Read, cluster_id: str, after: int) -> OldData:
             if not keys:
                 bumped_to = revision
                 break
-            if keys == {LOCK_KEY}:
-                by_lock.append(revision)
+            if keys <= OWN_KEYS:
+                by_program.append(revision)
             else:
                 by_clients.append(revision)
-    return OldData(cluster_id, max(newest, compacted), tuple(by_clients), tuple(by_lock), compacted, bumped_to)
+    return OldData(cluster_id, max(newest, compacted), tuple(by_clients), tuple(by_program), compacted, bumped_to)
 
 
 def _in_blocks(read: Read) -> Read:

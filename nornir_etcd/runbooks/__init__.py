@@ -20,6 +20,7 @@ from nornir_etcd.runbooks.certs_renew import certs_renew
 from nornir_etcd.runbooks.certs_rotate_ca import certs_rotate_ca
 from nornir_etcd.runbooks.certs_status import certs_status
 from nornir_etcd.runbooks.deploy import deploy
+from nornir_etcd.runbooks.diagnose import diagnose
 from nornir_etcd.runbooks.maintain import maintain
 from nornir_etcd.runbooks.members_apply import members_apply
 from nornir_etcd.runbooks.members_plan import members_plan
@@ -41,6 +42,7 @@ __all__ = [
     "certs_rotate_ca",
     "certs_status",
     "deploy",
+    "diagnose",
     "maintain",
     "members_apply",
     "members_plan",

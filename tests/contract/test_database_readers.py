@@ -23,7 +23,7 @@ from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.etcd_client.membership_rpc import member_add, read_current_members
 from nornir_etcd.etcd_client.scan import KeyScan
 from nornir_etcd.exceptions import BackupDamaged
-from nornir_etcd.model.lock import LOCK_KEY
+from nornir_etcd.model.own_keys import LOCK_KEY
 from nornir_etcd.observe.old_data import BLOCK_BYTES, MAX_BLOCKS, old_data_in
 from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from tests.contract.backups import TIMEOUT, database
@@ -253,5 +253,5 @@ def test_the_newest_revisions_of_a_stopped_member_are_read_up_to_a_limit(tools: 
         complete = old_data_in(file_reader(file), "1", large[-1])
         limited = old_data_in(file_reader(file), "1", 1)
     assert complete.by_clients == tuple(range(newest, locked + 1, -1))
-    assert complete.by_lock == limited.by_lock == (locked + 1, locked)
+    assert complete.by_program == limited.by_program == (locked + 1, locked)
     assert (limited.revision, large[-1] in limited.by_clients, large[0] in limited.by_clients) == (newest, True, False)

@@ -16,7 +16,7 @@ from nornir_etcd.apply.locks.etcd import EtcdLock, WritesRefused, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder
 from nornir_etcd.etcd_client import lease
 from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable
-from nornir_etcd.model.lock import LOCK_KEY
+from nornir_etcd.model.own_keys import LOCK_KEY
 from tests.contract.clients import fill_up
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.mentions import Mentions

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.model.lock import LOCK_KEY
+from nornir_etcd.model.own_keys import LOCK_KEY
 from tests.faults.boundaries import Watched
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
 from tests.mentions import Mentions

@@ -31,6 +31,7 @@ COMMANDS = (
     "move-leader",
     "recover",
     "usage",
+    "diagnose",
     "undelete",
     "apiservers",
     "safe-to-stop node-1",

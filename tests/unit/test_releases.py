@@ -24,7 +24,7 @@ from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.locks.holder import Holder, read_holder
 from nornir_etcd.cli import last_run
 from nornir_etcd.exceptions import BackupError, NornirEtcdError, PkiError, SnapshotError
-from nornir_etcd.model.lock import LOCK_KEY
+from nornir_etcd.model.own_keys import LOCK_KEY
 from nornir_etcd.report.document import from_json
 from nornir_etcd.workspace import create_workspace
 from tests import public

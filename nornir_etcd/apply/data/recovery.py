@@ -23,9 +23,9 @@ from nornir_etcd.etcd_client import rpc, write_again
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.lock import uncommitted_writes
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, Disk
+from nornir_etcd.model.own_keys import uncommitted_writes
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import initial_cluster
 from nornir_etcd.plan.data.leftovers import room_remedy

@@ -36,7 +36,7 @@ from nornir_etcd.etcd_client.route import open_separate_client
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.lock import LOCK_KEY
+from nornir_etcd.model.own_keys import LOCK_KEY
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.util.threads import ThreadPool
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.apply.locks.holder import Holder, LockValidity, now, read_holder
 from nornir_etcd.etcd_client.lease import LeasedKey, grant, keep_alive, put_key, read_key, revoke
 from nornir_etcd.exceptions import EtcdRefused, NornirEtcdError
-from nornir_etcd.model.lock import LOCK_KEY
+from nornir_etcd.model.own_keys import LOCK_KEY
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client

@@ -23,9 +23,9 @@ from typing import NamedTuple
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.model.lock import uncommitted_writes
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Disk
+from nornir_etcd.model.own_keys import uncommitted_writes
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.pki.store_content import StoreContent

@@ -20,8 +20,8 @@ from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in, host_names, whole_inventory
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument
-from nornir_etcd.model.lock import LOCK_KEY
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.own_keys import LOCK_KEY
 from nornir_etcd.model.state import no_quorum_refusal
 from nornir_etcd.plan.gate.question import SEE_VERIFY
 from nornir_etcd.plan.safe_to_stop import StopVerdict, evaluate_stop

@@ -17,8 +17,8 @@ from tests.mentions import Mentions
 from tests.unit.builders import deployed
 from tests.unit.plan.restores import BACKUP, MANIFEST, planned
 
-TWO_WRITES = OldData("1", 104, by_clients=(104, 101), by_lock=(103, 102))
-COMPACTED = OldData("1", 900, by_clients=(900,), by_lock=(899,), compacted=898)
+TWO_WRITES = OldData("1", 104, by_clients=(104, 101), by_program=(103, 102))
+COMPACTED = OldData("1", 900, by_clients=(900,), by_program=(899,), compacted=898)
 BUMPED = 100 + REVISION_BUMP
 START = ClusterStartRecord(cluster_id="1", after=MANIFEST.backup.id, former_id="1")
 
@@ -34,8 +34,8 @@ def test_the_true_number_is_within_the_bounds(
     base = 100 + saved + start.bump
     revisions = list(enumerate(is_lock, base + 1))[unread:]
     by_clients = tuple(revision for revision, lock in revisions if not lock)
-    by_lock = tuple(revision for revision, lock in revisions if lock)
-    old = OldData("1", base + len(is_lock), by_clients, by_lock, bumped_to=base if bumps and not unread else 0)
+    by_program = tuple(revision for revision, lock in revisions if lock)
+    old = OldData("1", base + len(is_lock), by_clients, by_program, bumped_to=base if bumps and not unread else 0)
     count = count_later_writes(backup, BackupHistory(starts={"1": start} if bumps else {}), old)
     assert isinstance(count, WriteCount)
     assert count.most is not None
@@ -47,7 +47,7 @@ def test_the_true_number_is_within_the_bounds(
 @pytest.mark.parametrize(
     ("old", "has_quorum", "begins"),
     [
-        (OldData("1", 102, by_lock=(102, 101)), True, "no writes"),
+        (OldData("1", 102, by_program=(102, 101)), True, "no writes"),
         (TWO_WRITES, True, "2 later"),
         (TWO_WRITES, False, "at least 2 "),
         (COMPACTED, True, "at most 799 "),

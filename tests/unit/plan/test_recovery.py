@@ -10,8 +10,8 @@ import pytest
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.raft_log import KeyRange, RaftEntry, RaftLog, Write
 from nornir_etcd.model.ids import cluster_id, member_id
-from nornir_etcd.model.lock import LOCK_KEY
 from nornir_etcd.model.observation import DataDirectory, Disk, FileState
+from nornir_etcd.model.own_keys import LOCK_KEY
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.recovery import Recovery, disk_lines

@@ -8,6 +8,7 @@ import pytest
 from docs.generator import ROOT, findings
 from nornir_etcd.checks import KINDS
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, Finding, always
+from nornir_etcd.checks.slowness import codes
 from nornir_etcd.settings.defaults import Settings
 from tests.unit.advice import OWN, unknown_words
 
@@ -33,7 +34,7 @@ def test_every_code_has_one_heading() -> None:
 def test_no_finding_is_made_without_a_kind_on_the_page() -> None:
     declaration = r'\.(?:member|cluster)\(\s*"([a-z_]+\.[a-z_.]+)",'
     declared = {code for source in sources().values() for code in re.findall(declaration, source)}
-    assert declared == CODES - {"waiver.expired"}
+    assert declared == CODES - {"waiver.expired", *(kind.code for kind in codes.KINDS)}
     makers = {
         path for path, source in sources().items() if re.search(r"(?m)^(?!class |>>> |\.\.\. ).*\bFinding\(", source)
     }

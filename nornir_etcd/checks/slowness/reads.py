@@ -1,0 +1,109 @@
+"""Finds clients that read too much. The metrics show how much it is, and the log shows what and by whom."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from nornir_etcd.checks.slowness.keys import describe_keys, with_audit_hint
+from nornir_etcd.checks.slowness.maintenance import SNAPSHOT
+from nornir_etcd.checks.slowness.suspect import Figure, Suspect
+from nornir_etcd.model.activity.cluster import ClusterActivity
+from nornir_etcd.model.activity.log import LARGE_READ_BYTES, LogEvents
+from nornir_etcd.model.activity.member import MemberActivity
+from nornir_etcd.model.activity.series import integral
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.report.figures import duration, plural, size
+
+MIB = 1024 * 1024
+SENT = Figure(
+    "sent to clients", "bytes_per_second", 20 * MIB, lambda member: member.rate(lambda growth: growth.sent_bytes)
+)
+RANGES = Figure("reads", "per_second", 1000, lambda member: member.rate(lambda growth: growth.ranges - growth.puts))
+"""The reads beyond one for each write: a transaction's comparison counts as a read."""
+MIN_LISTED_BYTES = 50 * MIB
+MIN_LISTED_KEYS = 200_000
+"""Logged reads must add up to one of these. etcd also logs a harmless list if something else has delayed it."""
+MIN_REPEATS = 3
+"""Every controller lists its objects once when it starts."""
+REMEDY = "make this client watch the keys instead, or list fewer at a time"
+
+
+def read_suspects(activity: ClusterActivity, state: ClusterState) -> Iterator[Suspect]:
+    """Yield a suspect for each member that serves large reads, or very many."""
+    for member in activity.members:
+        sent = activity.excess(SENT.series(member), SENT.limit)
+        is_sent_for_reads = sent and not _has_other_traffic(member)
+        lists = heaviest_lists(member.logged("large_read"))
+        if lists and (is_sent_for_reads or is_expensive(lists)):
+            suspect = list_suspect(member.name, lists, state, _top_receiver(member))
+            yield suspect._replace(
+                message=f"{suspect.message} in {duration(activity.options.seconds)}",
+                evidence={**suspect.evidence, **SENT.comparison(activity)},
+                needs_symptom=not is_sent_for_reads and sum(events.occurrences for events in lists) < MIN_REPEATS,
+            )
+        elif sent and is_sent_for_reads:
+            client = _client_label(_top_receiver(member), state)
+            message = f"expensive reads on {member.name}: it sends {size(sent)}/s to {client}"
+            evidence = SENT.comparison(activity) | {"keys": "not known: only the log names them, for reads over 100 ms"}
+            yield Suspect("reads", (member.name,), message, REMEDY, SENT, sent, evidence)
+        elif count := activity.excess(RANGES.series(member), RANGES.limit):
+            client = _client_label(_top_receiver(member), state)
+            message = f"many reads on {member.name}: it serves {count:,.0f} a second to {client}"
+            evidence = RANGES.comparison(activity)
+            yield Suspect("many_reads", (member.name,), message, REMEDY, RANGES, count, evidence, needs_symptom=True)
+
+
+def heaviest_lists(large_reads: Sequence[LogEvents]) -> list[LogEvents]:
+    """Return the reads of the prefix on which a member has spent the most time."""
+    milliseconds = Counter[str]()
+    for events in large_reads:
+        milliseconds[events.key] += round(events.seconds * 1000)
+    return [events for key, _ in milliseconds.most_common(1) for events in large_reads if events.key == key]
+
+
+def is_expensive(lists: Sequence[LogEvents]) -> bool:
+    """Return whether reads are large enough together to be a cause."""
+    has_many_keys = sum(events.key_count for events in lists) >= MIN_LISTED_KEYS
+    return has_many_keys or sum(events.size_bytes for events in lists) >= MIN_LISTED_BYTES
+
+
+def list_suspect(name: str, lists: Sequence[LogEvents], state: ClusterState, receiver: str = "") -> Suspect:
+    """Return the suspect for the logged reads of one prefix. `receiver` stands in if the log names no client."""
+    count = sum(events.occurrences for events in lists)
+    each_bytes = sum(events.size_bytes for events in lists) / count
+    each_keys = f"{sum(events.key_count for events in lists) / count:,.0f} keys"
+    seconds = sum(events.seconds for events in lists)
+    clients = Counter[str]()
+    for events in lists:
+        if events.client:
+            clients[events.client] += events.occurrences
+    addresses = [address for address, _ in clients.most_common(5)] or [receiver]
+    prefix = lists[0].key.encode(errors="backslashreplace")
+    amount = size(each_bytes) if each_bytes >= LARGE_READ_BYTES else each_keys
+    listing = f"{_client_label(addresses[0], state)} listed {describe_keys(prefix)}, {amount}, {plural(count, 'time')}"
+    longest = max(events.longest_seconds for events in lists)
+    evidence = {"each read": f"{each_keys} in {duration(seconds / count)}, at worst {duration(longest)}"}
+    if addresses[1:]:
+        evidence["other clients"] = ", ".join(_client_label(address, state) for address in addresses[1:])
+    message = f"expensive reads on {name}: {listing}"
+    return Suspect("reads", (name,), message, with_audit_hint(REMEDY, prefix), SENT, each_bytes * count, evidence)
+
+
+def _has_other_traffic(member: MemberActivity) -> bool:
+    """Return whether snapshots or watch events may account for half of what a member has sent."""
+    growth = member.growth
+    # An event for an API server has the previous value too.
+    event_bytes = 2 * growth.watch_events * growth.put_bytes / max(1, growth.puts)
+    return integral(SNAPSHOT.series(member)) > 0 or event_bytes > growth.sent_bytes / 2
+
+
+def _top_receiver(member: MemberActivity) -> str:
+    """Return the client that was seen to receive by far the most; empty if there is none."""
+    clients = member.known_host.clients
+    # Short connections are missed, so the ones that were seen must account for a part of what etcd has counted.
+    least = max(sum(client.sent_bytes for client in clients) / 2, member.growth.sent_bytes / 50)
+    return next((client.address for client in clients if client.sent_bytes > least), "")
+
+
+def _client_label(address: str, state: ClusterState) -> str:
+    hosts = [member.name for member in state.members if member.address == address and state.cluster.declared]
+    return f"{address} ({hosts[0]})" if hosts else address or "clients"
