@@ -19,9 +19,11 @@ from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.diagnosis.console import diagnosis_blocks, evidence_lines
+from nornir_etcd.report.diagnosis.text import is_diagnosed, is_diagnosis_run, is_only_diagnosis
 from nornir_etcd.report.emphasis import counts_findings, lists_certificates
 from nornir_etcd.report.fleet import MAX_FULL_REPORTS, clusters_to_detail, without_ok_findings, worst_first
-from nornir_etcd.report.layout import STYLES, Indented, TableView
+from nornir_etcd.report.layout import STYLES, Indented, TableView, Uncropped, WholeLine
 from nornir_etcd.report.problems import (
     Problem,
     headline,
@@ -85,7 +87,7 @@ def print_view(view: RenderableType) -> None:
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")  # A locale that cannot encode arrows must not cause a traceback.
     console = Console()
-    crop = not isinstance(view, Narrow)  # A word of a command may be longer than a line, and must not be cut.
+    crop = not isinstance(view, Narrow | Uncropped)  # A command or a cause may be longer than a line.
     if sys.stdout.isatty():
         console.print(view, crop=crop)
         return
@@ -111,6 +113,8 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
     clusters = [_cluster_view(escaped, cluster, verbose=verbose) for cluster in escaped.clusters]
     omitted_lines = list(_omitted_cluster_lines(report, shown))
     total = _summary_text(report.model_copy(update={"runbook": escaped.runbook}), verbose=verbose)
+    if is_diagnosis_run(report):  # The cause is the first line, and one cluster needs no total.
+        return Uncropped(*clusters, *omitted_lines, *warnings, *([] if len(report.clusters) == 1 else [total]))
     parts = [
         *warnings,
         *([Text()] if warnings else []),
@@ -165,8 +169,11 @@ def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) ->
     reasons = (without_cluster_name(reason, cluster) for reason in wrong(cluster) if reason != cause)
     blocks.append([Text(f"✗ {reason}", style="red") for reason in reasons])
     blocks += [_problem_block(problem, now, verbose=verbose) for problem in urgent]
+    if cluster.diagnosis:
+        blocks += diagnosis_blocks(cluster, line, verbose=verbose)
     blocks.append([Text(work)] if (work := work_besides_problem(cluster)) else [])
-    blocks += _objects_and_members(report, cluster, verbose=verbose)
+    if not is_diagnosis_run(report):
+        blocks += _objects_and_members(report, cluster, verbose=verbose)
     if cluster.usage:
         blocks += _usage_blocks(
             cluster.usage, [cause, *cluster.notes], tables=verbose or report.runbook == "usage", full=verbose
@@ -178,11 +185,15 @@ def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) ->
         blocks += _verbose_blocks(cluster, now)
     elif relevant.omitted:
         blocks[-1].append(Text(f"· {relevant.omitted}", style="dim"))
-    blocks += _certificate_blocks(report, cluster, verbose=verbose)
+    if not is_diagnosis_run(report):
+        blocks += _certificate_blocks(report, cluster, verbose=verbose)
     if not verbose:
         blocks.append([_advice_line(problem) for problem in relevant.advice])
     heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {line}")
     parts = [part for block in blocks if block for part in (*block, Text())]
+    if is_diagnosis_run(report):
+        # The last part is an empty line, which only separates clusters.
+        return Group(WholeLine(heading), Indented(Group(*parts if len(report.clusters) > 1 else parts[:-1])))
     return Group(heading, Indented(Group(*parts if in_heading else (Text(), *parts))))
 
 
@@ -202,6 +213,8 @@ def _verbose_blocks(cluster: ClusterData, now: datetime) -> Iterator[list[Render
     yield from (_problem_block(problem, now, verbose=True) for problem in minor if problem.severity is not Severity.OK)
     if ok := [[", ".join(problem.codes), problem.text] for problem in minor if problem.severity is Severity.OK]:
         yield [TableView(["ok", "message"], ok)]
+    if is_only_diagnosis(cluster):
+        return
     if (watchers := member_section([member.usage for member in cluster.members if member.usage])).rows:
         yield [TableView(watchers.headings, watchers.rows, right=FIGURES)]
     if cluster.mesh:
@@ -260,7 +273,7 @@ def _problem_block(problem: Problem, now: datetime, *, verbose: bool) -> list[Re
 def _advice_line(problem: Problem) -> RenderableType:
     """Return one dim line for a problem that needs no action, because it is only advice or is waived."""
     text = f"{problem.waiver.words}: {problem.text}" if problem.waiver else f"advice: {'; '.join(problem.remedies)}"
-    return Text(f"{text} (check {', '.join(problem.codes)})", style="dim")
+    return Text(f"{text} ({problem.source})", style="dim")
 
 
 def _problem_details(problem: Problem, now: datetime, *, verbose: bool) -> list[RenderableType]:
@@ -268,8 +281,8 @@ def _problem_details(problem: Problem, now: datetime, *, verbose: bool) -> list[
     codes = ", ".join(problem.codes)
     remedies = [Text(f"→ {remedy} ", style="cyan") for remedy in problem.remedies]
     if remedies:
-        remedies[-1].append(f"(check {codes})", style="dim")
-    lines = [] if remedies else [f"found by the check {codes}"]
+        remedies[-1].append(f"({problem.source})", style="dim")
+    lines = [] if remedies or is_diagnosed(problem.findings[0]) else [f"found by the check {codes}"]
     if problem.follows:
         lines.append(f"{problem.consequences}{'' if verbose else ' (-v)'}")
     if problem.waiver:
@@ -279,7 +292,7 @@ def _problem_details(problem: Problem, now: datetime, *, verbose: bool) -> list[
             lines += [f"  {finding.subject}: {finding.message}" for finding in problem.findings]
         lines += [f"  {finding.subject} {finding.code}: {finding.message}" for finding in problem.follows]
     begun = [Text(figures.since(problem.since, now))] if problem.since else []
-    return [*begun, *remedies, *(Text(line, style="dim") for line in lines)]
+    return [*begun, *evidence_lines(problem.findings[0]), *remedies, *(Text(line, style="dim") for line in lines)]
 
 
 def table_view(table: Rows) -> RenderableType:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Literal, NamedTuple
 
 from nornir_etcd.report.aborted import NO_CLUSTER, abort_reason
+from nornir_etcd.report.diagnosis.text import is_diagnosed, is_only_diagnosis
 from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Outcome, Report
 from nornir_etcd.util.escape import escape_controls
 
@@ -93,8 +94,7 @@ def _cluster_differences(name: str, before: ClusterReport | None, after: Cluster
     yield from _outcome_differences(name, before, after)
     absent = ClusterReport(name=name, outcome=Outcome.CHECKED, members=[])
     clusters = (before or absent, after or absent)
-    # A finding that is caused by another finding is not compared.
-    findings = [[finding for finding in cluster.findings if not finding.cause] for cluster in clusters]
+    findings = [list(_compared_findings(cluster)) for cluster in clusters]
     # Compare messages too, because a code can occur several times: alarms, unexpected members.
     counts = [Counter((finding.subject, finding.code) for finding in group) for group in findings]
     repeated = {key for key, count in (counts[0] | counts[1]).items() if count > 1}
@@ -102,11 +102,31 @@ def _cluster_differences(name: str, before: ClusterReport | None, after: Cluster
     # A finding is not reported as gone if the later run could not check it.
     unchecked = {(finding.subject, finding.code) for finding in clusters[1].findings if finding.cause}
     for key in old | new:
-        if key in new or not (key[:2] in unchecked or clusters[1].error):
+        if key in new or not (key[:2] in unchecked or clusters[1].error or _is_out_of_scope(old[key], *clusters)):
             yield from _finding_differences(name, old.get(key), new.get(key))
     rows, later_rows = ({member.name: member for member in cluster.members} for cluster in clusters)
     for member in rows | later_rows:
         yield from _member_differences(name, member, rows.get(member), later_rows.get(member))
+
+
+def _compared_findings(cluster: ClusterReport) -> Iterator[Finding]:
+    """Yield the findings that no other finding causes. Of a diagnosis, each code and subject yields only its gravest.
+
+    The messages of `diagnose` have times, rates and clients, so they cannot identify a cause from run to run.
+    """
+    diagnosed = set()
+    for finding in cluster.findings:
+        if not finding.cause and (finding.subject, finding.code) not in diagnosed:
+            yield finding
+        if is_diagnosed(finding):
+            diagnosed.add((finding.subject, finding.code))
+
+
+def _is_out_of_scope(finding: Finding, before: ClusterReport, after: ClusterReport) -> bool:
+    """Return whether the later run could not have found a finding: `diagnose` and the checks look for other things."""
+    if before.diagnosis and is_diagnosed(finding):
+        return after.diagnosis is None or after.diagnosis.verdict == "unknown"
+    return is_only_diagnosis(after) and not is_only_diagnosis(before)
 
 
 def _finding_key(finding: Finding, repeated: set[tuple[str, str]]) -> tuple[str, str, str]:

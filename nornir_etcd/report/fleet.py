@@ -7,6 +7,7 @@ from typing import TypeVar
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.diagnosis.text import has_unread, is_slow
 from nornir_etcd.report.problems import URGENCY, headline
 from nornir_etcd.report.task_output import shortened
 from nornir_etcd.util.escape import escape_controls
@@ -30,7 +31,10 @@ def shorten_report(cluster: _Cluster) -> _Cluster:
     plan = [
         step.model_copy(update={"output": shortened(step.output)}) if step.output else step for step in cluster.plan
     ]
-    kept = {"members": members, "plan": plan}
+    kept: dict[str, object] = {"members": members, "plan": plan}
+    if cluster.diagnosis and not is_slow(cluster):
+        timeline = cluster.diagnosis.timeline.model_copy(update={"tracks": []})
+        kept["diagnosis"] = cluster.diagnosis.model_copy(update={"timeline": timeline})
     return without_ok_findings(cluster).model_copy(
         update=kept | {name: [] for name in ("hidden", "certificates", "mesh")}
     )
@@ -49,7 +53,9 @@ def clusters_to_detail(report: ReportData) -> Sequence[ClusterData]:
     if len(report.clusters) <= MAX_FULL_REPORTS or report.runbook.endswith((" status", "usage")):
         return report.clusters
     plain = {"ok", "unchanged", "changed", "skipped"}
-    return worst_first(cluster for cluster in report.clusters if headline(cluster)[0] not in plain)
+    return worst_first(
+        cluster for cluster in report.clusters if headline(cluster)[0] not in plain or has_unread(cluster)
+    )
 
 
 class FleetTotals:

@@ -1,12 +1,15 @@
 """The report as JUnit XML for CI systems, with a suite for each cluster and a case for each finding."""
 
 import re
+from collections import Counter
+from collections.abc import Iterator
 from xml.etree import ElementTree as ET
 
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
+from nornir_etcd.report.diagnosis.text import is_diagnosed, remarks
 from nornir_etcd.report.summary import finding_counts, summary_line
 from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.undelete.attention import attention_phrase
@@ -40,7 +43,7 @@ def to_junit(report: ReportData) -> str:
 def _suite(report: ReportData, cluster: ClusterData) -> ET.Element:
     cases = [_run_case(report, cluster)]
     cases += [_step_case(cluster, step) for step in cluster.plan if step.action in (TASK, REBOOT)]
-    cases += [_finding_case(cluster, finding) for finding in cluster.findings]
+    cases += _finding_cases(cluster)
     suite = ET.Element("testsuite", name=_xml_text(cluster.name), tests=str(len(cases)))
     for name, child in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         suite.set(name, str(sum(case.find(child) is not None for case in cases)))
@@ -58,8 +61,10 @@ def _seconds(report: ReportData) -> str:
 def _run_case(report: ReportData, cluster: ClusterData) -> ET.Element:
     """Return the test case for the run itself. It fails if the run stopped, or if objects need attention."""
     case = ET.Element("testcase", classname=_xml_text(cluster.name), name=_xml_text(report.runbook), time="0")
-    if cluster.usage:
-        ET.SubElement(case, "system-out").text = _xml_text(usage_sentence(cluster.usage))
+    lines = [usage_sentence(cluster.usage)] if cluster.usage else []
+    lines += [f"{label}: {text}" for label, text in remarks(cluster, "")]
+    if lines:
+        ET.SubElement(case, "system-out").text = _xml_text("\n".join(lines))
     if cluster.stopped:
         outcome = cluster.outcome.value
         errors = (step.error for step in cluster.plan if step.status is StepStatus.FAILED)
@@ -81,6 +86,17 @@ def _step_case(cluster: ClusterData, step: StepReport) -> ET.Element:
     parts = (f"{step.state}: {step.reason}", plain_lines(step.diff), plain_lines(step.output))
     ET.SubElement(case, "system-out").text = _xml_text("\n".join(filter(None, parts)))
     return case
+
+
+def _finding_cases(cluster: ClusterData) -> Iterator[ET.Element]:
+    """Yield a case for each finding. A repeated cause gets a number, because viewers show one case for each name."""
+    counts: Counter[tuple[str, str]] = Counter()
+    for finding in cluster.findings:
+        case = _finding_case(cluster, finding)
+        counts[finding.code, finding.subject] += 1
+        if is_diagnosed(finding) and (number := counts[finding.code, finding.subject]) > 1:
+            case.set("name", _xml_text(f"{finding.code} ({number})"))
+        yield case
 
 
 def _finding_case(cluster: ClusterData, finding: Finding) -> ET.Element:

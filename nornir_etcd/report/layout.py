@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from rich.cells import cell_len
-from rich.console import Console, ConsoleOptions, RenderableType, RenderResult
+from rich.console import Console, ConsoleOptions, Group, RenderableType, RenderResult
 from rich.segment import Segment
 from rich.table import Table
 from rich.text import Text
@@ -33,6 +33,19 @@ class Indented(NamedTuple):
             yield Segment(_INDENT)
             yield from line
             yield Segment.line()
+
+
+class WholeLine(NamedTuple):
+    """A line that is never wrapped, so that `head -1` gets all of it. A terminal continues it by itself."""
+
+    text: Text
+
+    def __rich_console__(self, console: Console, _options: ConsoleOptions) -> RenderResult:
+        yield from self.text.render(console, end="\n")
+
+
+class Uncropped(Group):
+    """A group that must be printed without cropping, because it has a `WholeLine`."""
 
 
 class _Column(NamedTuple):

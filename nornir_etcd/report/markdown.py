@@ -12,6 +12,14 @@ from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport
+from nornir_etcd.report.diagnosis.text import (
+    evidence_rows,
+    figure_table,
+    is_diagnosed,
+    is_only_diagnosis,
+    is_slow,
+    remarks,
+)
 from nornir_etcd.report.exit_codes import EXIT_CODES
 from nornir_etcd.report.figures import duration, since
 from nornir_etcd.report.problems import Problem, headline, main_line, problems, work_besides_problem
@@ -22,7 +30,7 @@ from nornir_etcd.report.undelete.attention import is_only_objects, shows_members
 from nornir_etcd.report.undelete.outline import Batch, Group, attention_groups, other_groups
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.text import usage_facts, usage_sections
-from nornir_etcd.util.escape import escape_controls
+from nornir_etcd.util.escape import escape_controls, printable
 
 _SPECIAL = r"[\\`*\[\]|~]|(?<![^\W_])_|_(?![^\W_])"
 """Markdown's special characters within a line. An underscore within a word has no effect."""
@@ -65,10 +73,14 @@ def _cluster_blocks(cluster: ClusterData, now: datetime) -> Iterator[str]:
     lines += [f"- {escape(note)}" for note in (work_besides_problem(cluster), *cluster.notes) if note]
     if lines:
         yield "\n".join(lines)
-    if shown := problems(cluster):
+    shown = [problem for problem in problems(cluster) if not (cluster.diagnosis and is_diagnosed(problem.findings[0]))]
+    if shown:
         yield markdown_table(["finding", "what", "what to do", "check"], map(_problem_row, shown))
     if ok := dict.fromkeys(finding.code for finding in cluster.findings if finding.severity is Severity.OK):
         yield f"ok: {', '.join(map(escape, ok))}"
+    yield from _diagnosis_blocks(cluster, "" if shown or lines else cause)
+    if is_only_diagnosis(cluster):
+        return
     yield from _object_blocks(
         "Needs attention", [group for groups in attention_groups(cluster, "all") for group in groups]
     )
@@ -86,6 +98,33 @@ def _cluster_blocks(cluster: ClusterData, now: datetime) -> Iterator[str]:
         yield from _output_blocks(cluster)
     if not is_only_objects(cluster):
         yield from _ports_and_certificates(cluster, now)
+
+
+def _diagnosis_blocks(cluster: ClusterData, above: str) -> Iterator[str]:
+    """Yield the causes, remarks and figures of a diagnosis. A cause that stands directly `above` is not repeated."""
+    if cluster.diagnosis is None:
+        return
+    causes = [problem for problem in problems(cluster) if is_diagnosed(problem.findings[0])]
+    for problem in causes:
+        if problem is not causes[0] or problem.text != above:
+            yield f"### {'WAIVED' if problem.waiver else problem.severity.value.upper()}: {escape(problem.text)}"
+        facts = [problem.waiver.words] if problem.waiver else []
+        facts += [since(problem.since)] if problem.since else []
+        rows = [*evidence_rows(problem.findings[0]), ("code", problem.source)]
+        yield "\n".join([*(f"- {escape(fact)}" for fact in facts), *_labelled_items(rows)])
+        for remedy in problem.remedies:
+            yield from _remedy_blocks(printable(remedy))
+    blocks = ["\n".join(_labelled_items(remarks(cluster, main_line(cluster)[1])))]
+    headings, figures = figure_table(cluster)
+    if figures and is_slow(cluster):
+        blocks.append(text_table(headings, figures))
+    if any(blocks):
+        yield "### Measurements"
+        yield from filter(None, blocks)
+
+
+def _labelled_items(rows: Iterable[tuple[str, str]]) -> Iterator[str]:
+    return (f"- **{escape(label)}:** {escape(text)}" for label, text in rows)
 
 
 def _ports_and_certificates(cluster: ClusterData, now: datetime) -> Iterator[str]:

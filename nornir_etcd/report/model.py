@@ -80,7 +80,9 @@ class Report(ReportData):
     def __repr__(self) -> str:
         return f"<Report {self.runbook}: {self.headline}>"
 
-    def table(self, name: Literal["members", "findings", "certificates", "plan", "usage", "objects"]) -> Table:
+    def table(
+        self, name: Literal["members", "findings", "certificates", "plan", "usage", "objects", "diagnosis"]
+    ) -> Table:
         """Return a part of the report as rows of plain values, for `pandas.DataFrame`, rich, `csv` or a notebook.
 
         Args:

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from nornir_etcd.report.data.step import TEST_RESTORE_ACTION
+from nornir_etcd.report.diagnosis.text import is_diagnosed
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, StepReport, StepStatus
 
 TEST_RESTORE_STEP = StepReport(
@@ -55,6 +56,7 @@ def _overall_outcome(reports: Sequence[ClusterReport]) -> Outcome:
 
 def merge_runbook_reports(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_only: bool) -> ClusterReport:
     """Merge the parts of a user's runbook into a report with the latest members and each check's latest findings."""
+    parts = _with_last_diagnosis(parts)
     state = next(part for part in reversed(parts) if part.members)
     report = merge_reports(parts, state, notes)
     changed = report.changed_hosts
@@ -71,9 +73,24 @@ def merge_runbook_reports(parts: Sequence[ClusterReport], notes: Sequence[str], 
         "members": [member.model_copy(update={"changed": member.name in changed}) for member in report.members],
         "findings": _latest_findings([part.findings for part in parts]),
         "hidden": _latest_findings([part.hidden for part in parts]),
+        "diagnosis": next((part.diagnosis for part in parts if part.diagnosis), None),
         "authority": next((part.authority for part in reversed(parts) if part.authority), None),
     }
     return report.model_copy(update=update)
+
+
+def _with_last_diagnosis(parts: Sequence[ClusterReport]) -> list[ClusterReport]:
+    """Return the parts without each diagnosis that a later diagnosis or a change has outdated, and without its causes.
+
+    A cause that is gone has no finding that is ok, so a later finding with the same code would not replace it.
+    """
+    kept = list(parts)
+    for index, part in enumerate(parts):
+        if part.diagnosis and any(later.diagnosis or later.changed for later in parts[index + 1 :]):
+            findings = [finding for finding in part.findings if not is_diagnosed(finding)]
+            hidden = [finding for finding in part.hidden if not is_diagnosed(finding)]
+            kept[index] = part.model_copy(update={"diagnosis": None, "findings": findings, "hidden": hidden})
+    return kept
 
 
 def _latest_findings(findings_of_parts: Sequence[Sequence[Finding]]) -> list[Finding]:

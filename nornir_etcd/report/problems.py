@@ -32,11 +32,13 @@ from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.finding import Cause, Finding, Severity, Waiver
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepStatus
+from nornir_etcd.report.diagnosis.text import diagnosis_headline, is_diagnosed, is_only_diagnosis
 from nornir_etcd.report.figures import epoch, plural, size
 from nornir_etcd.report.summary import health, quotes_finding, urgency, wrong
 from nornir_etcd.report.summary_phrases import work_summary
 from nornir_etcd.report.undelete.attention import attention_phrase, is_listing, is_only_objects, shows_members
 from nornir_etcd.report.usage.text import usage_sentence
+from nornir_etcd.util.escape import printable
 
 QUORUM_CODE = "cluster.quorum"
 """The code of the finding that says how many more members may fail. Its message joins the text of its cause."""
@@ -84,6 +86,12 @@ class Problem(NamedTuple):
         return self.codes == (QUORUM_CODE,) and EMPTY_HOSTS in self.findings[0].evidence
 
     @property
+    def source(self) -> str:
+        """The codes for a reader, such as "check member.lag". A cause that `diagnose` has found is not a check."""
+        codes = ", ".join(self.codes)
+        return codes if is_diagnosed(self.findings[0]) else f"check {codes}"
+
+    @property
     def since(self) -> datetime | None:
         """The earliest time at which one of the findings began; None if that is unknown."""
         return min((finding.since for finding in self.findings if finding.since), key=epoch, default=None)
@@ -117,12 +125,14 @@ def problems(cluster: ClusterData, *, include_ok: bool = False) -> list[Problem]
     findings = {_finding_key(finding): finding for finding in cluster.findings}
     follows: defaultdict[tuple[str, str], list[Finding]] = defaultdict(list)
     groups: defaultdict[tuple[object, ...], list[Finding]] = defaultdict(list)
-    for finding in cluster.findings:
+    for position, finding in enumerate(cluster.findings):
         root = finding
         while root.cause and _finding_key(root.cause) in findings:
             root = findings[_finding_key(root.cause)]
         if root is not finding:
             follows[_finding_key(root)].append(finding)
+        elif is_diagnosed(finding) and finding.severity is not Severity.OK:
+            groups[(position,)].append(finding)  # Each cause has its own evidence, and keeps its rank.
         elif include_ok or finding.severity is not Severity.OK:
             text = f"{finding.code} {finding.measure}" if finding.measure else _message_without_name(finding)
             is_of_cluster = finding.subject == cluster.name
@@ -221,6 +231,7 @@ def is_only_usage(cluster: ClusterData) -> bool:
     """Return whether the run only measured the database usage of this cluster, and ran no checks."""
     return (
         cluster.usage is not None
+        and cluster.diagnosis is None
         and cluster.outcome is Outcome.CHECKED
         and not (cluster.findings or cluster.hidden or cluster.omitted_ok)
     )
@@ -228,6 +239,8 @@ def is_only_usage(cluster: ClusterData) -> bool:
 
 def _headline_without_problems(clusters: Sequence[ClusterData]) -> str:
     """Return the headline for clusters without problems: what was done and how many members are healthy, or usage."""
+    if all(map(is_only_diagnosis, clusters)):
+        return diagnosis_headline(clusters)
     if all(map(is_only_usage, clusters)) and (usages := [cluster.usage for cluster in clusters if cluster.usage]):
         count = sum(usage.total.key_count for usage in usages)
         total = sum(usage.total.size for usage in usages)
@@ -335,6 +348,8 @@ def _similar_findings_phrase(subjects: Sequence[str], count: int, cluster: Clust
 
 def _group_sentence(findings: Sequence[Finding], cluster: ClusterData) -> str:
     """Return one sentence for a group of findings: the members that they are about, and the message."""
+    if is_diagnosed(findings[0]):
+        return printable(findings[0].message)
     message = _message_without_name(findings[0])
     subjects = list(dict.fromkeys(finding.subject for finding in findings))
     members = member_names(subjects, cluster)

@@ -14,6 +14,7 @@ from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import MemberReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepReport, StepStatus
+from nornir_etcd.report.diagnosis.text import remarks
 from nornir_etcd.report.problems import headline
 from nornir_etcd.report.summary import run_name, unreached, urgency
 from nornir_etcd.report.task_output import plain_lines
@@ -71,12 +72,14 @@ def _append_results(results: AggregatedResult, key: str, total: Result, parts: S
 
 
 def _cluster_results(cluster: ClusterData) -> Iterable[Result]:
-    """Yield the results for a cluster's error, refusals, steps on the controller, and notes."""
+    """Yield the results for a cluster's error, refusals, steps on the controller, notes and diagnosis."""
     if cluster.error:
         yield _result("error", cluster.error, logging.ERROR, failed=True)
     yield from (_result("refused", refusal, logging.ERROR, failed=True) for refusal in cluster.refusals)
     yield from (_step_result(step) for step in cluster.plan if not step.host)
     yield from (_result("note", note) for note in cluster.notes)
+    if cluster.diagnosis:
+        yield from (_result(label, text) for label, text in remarks(cluster, headline(cluster)[1]))
 
 
 def _member_state(member: MemberReport) -> str:

@@ -9,6 +9,13 @@ from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import MemberReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport, StepStatus
+from nornir_etcd.report.diagnosis.text import (
+    diagnosis_total,
+    has_unread,
+    is_diagnosed,
+    is_diagnosis_run,
+    is_only_diagnosis,
+)
 from nornir_etcd.report.exit_codes import NAGIOS_WORDS, USAGE, ExitStyle
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.undelete.attention import LABELS, attention_counts, is_listing, is_only_objects
@@ -25,7 +32,10 @@ def unreached(member: MemberReport) -> bool:
 
 def urgency(finding: Finding) -> tuple[bool, bool, int]:
     """Return a finding's sort key: the worst first, then waived ones, then those that are ok."""
-    return finding.severity is Severity.OK, finding.waiver is not None, WORST_FIRST.index(finding.severity)
+    severity = finding.severity
+    if severity is Severity.UNKNOWN and is_diagnosed(finding):
+        severity = Severity.WARNING  # `diagnose` has ranked its findings, and equal keys keep that order.
+    return severity is Severity.OK, finding.waiver is not None, WORST_FIRST.index(severity)
 
 
 def healthy(part: ReportData | ClusterData) -> int:
@@ -80,6 +90,8 @@ def quotes_finding(refusal: str, findings: Iterable[Finding]) -> bool:
 
 def _unreached_without_finding(cluster: ClusterData) -> list[MemberReport]:
     """Return the members whose host was unreachable, and that have no finding about it."""
+    if is_only_diagnosis(cluster) and has_unread(cluster):  # The diagnosis names these hosts itself.
+        return []
     explained = {finding.subject for finding in cluster.findings if finding.code == "host.unreachable"}
     return [member for member in cluster.members if unreached(member) and member.name not in explained]
 
@@ -147,6 +159,8 @@ def summary(report: ReportData, *, with_findings: bool = True) -> list[tuple[str
     started = [cluster for cluster in report.clusters if cluster.outcome is not Outcome.SKIPPED]
     members = [member for cluster in started for member in cluster.members]
     result = _object_total(report) if started and all(map(is_only_objects, started)) else health(members) + changed
+    if is_diagnosis_run(report):
+        result = diagnosis_total(started)
     result += f", {plural(skipped, 'cluster')} not started" if skipped else ""
     if abort_reason(report):
         result = "aborted"

@@ -11,6 +11,7 @@ from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
+from nornir_etcd.report.diagnosis.text import FIGURES
 from nornir_etcd.report.problems import ordered_problems
 from nornir_etcd.report.table import Table
 from nornir_etcd.report.undelete.attention import attention_label
@@ -68,6 +69,13 @@ def _usage_rows(report: ReportData) -> Iterator[dict[str, Any]]:
                 yield {**dict(share), **names, "namespace": "" if share is resource else share.name}
 
 
+def _diagnosis_rows(report: ReportData) -> Iterator[dict[str, Any]]:
+    for cluster in report.clusters:
+        roles = {member.name: member.role for member in cluster.members}
+        for member in cluster.diagnosis.members if cluster.diagnosis else ():
+            yield {"cluster": cluster.name, "role": roles.get(member.name, "unknown"), **dict(member)}
+
+
 class _Layout(NamedTuple):
     """The definition of a table: the function that yields its rows, its columns after `cluster`, and those shown."""
 
@@ -107,6 +115,7 @@ TABLES = {
         ("resource", "namespace", *list(Share.model_fields)[1:], "live"),
         ("resource", "namespace", "key_count", "size", "former_revisions"),
     ),
+    "diagnosis": _Layout(_diagnosis_rows, ("name", "role", *FIGURES), ("name", "role", *FIGURES)),
 }
 
 

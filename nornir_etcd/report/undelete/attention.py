@@ -54,7 +54,7 @@ def is_only_objects(cluster: ClusterData) -> bool:
     """Return whether a run did nothing but `undelete`. A user's runbook may combine it with other commands."""
     has_other_steps = any(step.action not in (Action.CREATE_OBJECTS, Action.WRITE_OBJECTS) for step in cluster.plan)
     has_checks = bool(cluster.count(Severity.OK))
-    return cluster.objects is not None and not (has_other_steps or has_checks or cluster.usage)
+    return cluster.objects is not None and not (has_other_steps or has_checks or cluster.usage or cluster.diagnosis)
 
 
 def shows_members(cluster: ClusterData) -> bool:
