@@ -11,6 +11,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from docs.generator.markdown import blocks, code, codes, table
 from nornir_etcd.report.aborted_metrics import RUN_ABORTED, aborted_metrics
+from nornir_etcd.report.diagnosis.model import MemberFigures
 from nornir_etcd.report.model import MemberReport, Report
 from nornir_etcd.report.prometheus import to_prometheus
 from nornir_etcd.report.usage.model import MemberUsage
@@ -36,8 +37,9 @@ No two commands write the same series. Give each command only one file for a clu
 
 | command | its series |
 | --- | --- |
-| `verify`, `nightly` | All but those of the database's content. Give both the same file. With two files, the command that came second adds the label `runbook`. |
+| `verify`, `nightly` | All but those of the database's content and of a diagnosis. Give both the same file. With two files, the command that came second adds the label `runbook`. |
 | `usage` | Only those of the [database's content](#content-of-the-database). |
+| `diagnose` | Those of the [run](#run), `nornir_etcd_finding` or `nornir_etcd_finding_waived` for each cause, and its [figures](#diagnosis), all with `runbook="diagnose"`. |
 | any other | The series for which the command has data, with the command's name as a label, such as `runbook="backup create"`. |
 """  # noqa: E501 - rows of tables
 USAGE: Final = f"""
@@ -53,12 +55,14 @@ SECTIONS: Final = {
     "Certificates": ("x509_",),
     "Backups": ("nornir_etcd_backup_",),
     "Content of the database": ("nornir_etcd_usage_",),
+    "Diagnosis": ("nornir_etcd_diagnosis_",),
 }
 """How the names of the metrics under each heading begin."""
 NOTES: Final = {
     "Certificates": "The names are those of x509-certificate-exporter. `place` is `client`, `peer` or `file`. The "
     'controller\'s own\ncertificates have `member="controller"`.',
     "Content of the database": USAGE,
+    "Diagnosis": "`diagnose` writes these. The figures of members cover the time in which it has watched them.",
 }
 _TIME: Final = datetime(2026, 1, 1, tzinfo=timezone.utc)
 
@@ -100,6 +104,17 @@ def _usage() -> dict[str, Any]:
     }
 
 
+def _diagnosis() -> dict[str, Any]:
+    return {
+        "verdict": "not_slow",
+        "summary": "a",
+        "watched_seconds": 1,
+        "logs_since": _TIME,
+        "members": [dict.fromkeys(MemberFigures.model_fields, 1) | {"name": "a"}],
+        "timeline": {"started_at": _TIME, "ended_at": _TIME, "tracks": []},
+    }
+
+
 def _report(runbook: str, cluster: dict[str, Any]) -> Report:
     run = {"tool": "a", "runbook": runbook, "dry_run": False, "started_at": _TIME, "finished_at": _TIME}
     return Report.model_validate(run | {"clusters": [cluster]})
@@ -107,7 +122,7 @@ def _report(runbook: str, cluster: dict[str, Any]) -> Report:
 
 def page() -> str:
     """Return the page."""
-    verified = _report("verify", _cluster())
+    verified = _report("verify", _cluster() | {"diagnosis": _diagnosis()})
     text = to_prometheus(verified) + to_prometheus(_report("usage", _cluster() | {"usage": _usage()}))
     aborted = aborted_metrics(verified, Path(os.devnull))
     text += aborted[aborted.index(f"# HELP {RUN_ABORTED}") :]

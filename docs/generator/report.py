@@ -110,7 +110,7 @@ TABLE: Final = """
 
 `report.table(name)` returns a `Table`: a list of dictionaries, whose keys are in `columns`. Lists are joined with
 commas. Terminals and notebooks display its `title` and the columns in `shown`. `findings` has the most urgent first,
-and the rows of `usage` add up to all keys.
+and the rows of `usage` add up to all keys. `diagnosis` has the figures that `diagnose` has measured on each member.
 """
 RESULTS: Final = """
 ## Nornir's results

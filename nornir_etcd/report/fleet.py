@@ -33,7 +33,7 @@ def shorten_report(cluster: _Cluster) -> _Cluster:
     ]
     kept: dict[str, object] = {"members": members, "plan": plan}
     if cluster.diagnosis and not is_slow(cluster):
-        timeline = cluster.diagnosis.timeline.model_copy(update={"tracks": []})
+        timeline = cluster.diagnosis.timeline.model_copy(update={"tracks": [], "elections": []})
         kept["diagnosis"] = cluster.diagnosis.model_copy(update={"timeline": timeline})
     return without_ok_findings(cluster).model_copy(
         update=kept | {name: [] for name in ("hidden", "certificates", "mesh")}

@@ -19,7 +19,9 @@ from nornir_etcd.report.data.finding import Finding
 from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepReport
-from nornir_etcd.report.fleet import worst_first
+from nornir_etcd.report.diagnosis import chart
+from nornir_etcd.report.diagnosis import text as diagnosis_text
+from nornir_etcd.report.fleet import MAX_FULL_REPORTS, worst_first
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.undelete import attention, outline
 from nornir_etcd.report.usage import text as usage_text
@@ -69,7 +71,7 @@ def to_html(report: ReportData) -> str:
     hashes. All text from the report is escaped. Control characters and characters that change the text direction are
     made visible.
     """
-    style = _read_asset("page.css") + _read_asset("usage.css") + _read_asset("objects.css")
+    style = _read_asset("page.css") + _shared_style(report)
     script = _read_asset("tables.js") + _read_asset("page.js")
     policy = (
         f"default-src 'none'; style-src '{_csp_hash(style)}'; script-src '{_csp_hash(script)}'; img-src data:; "
@@ -100,6 +102,8 @@ def page_environment() -> Environment:
         "task_output": task_output,
         "treemap": treemap,
         "usage_text": usage_text,
+        "chart": chart,
+        "diagnosis_text": diagnosis_text,
         "attention": attention,
         "outline": outline,
         "command_parts": command_parts,
@@ -110,6 +114,7 @@ def page_environment() -> Environment:
     templates.globals |= {"LOOKS": LOOKS, "SYMBOLS": SYMBOLS, "MANY": MANY, "LONG": LONG}
     templates.tests |= {"unreached": summary.unreached, "calm": is_calm, "only_usage": problems.is_only_usage}
     templates.tests |= {"only_objects": attention.is_only_objects, "with_work": emphasis.has_work}
+    templates.tests |= {"only_diagnosis": diagnosis_text.is_only_diagnosis}
     return templates
 
 
@@ -141,14 +146,21 @@ def is_calm(cluster: ClusterData) -> bool:
 def with_details(clusters: Sequence[ClusterData]) -> list[ClusterData]:
     """Return the clusters that get their own section of the page.
 
-    Skipped clusters get none. Neither does a cluster without problems whose full report went to a .jsonl file.
+    Skipped clusters get none. Neither does a cluster without problems whose full report went to a .jsonl file. In a
+    fleet, neither does a cluster in which `diagnose` has found nothing, because timelines would make the page huge.
     """
     started = (cluster for cluster in clusters if cluster.outcome is not Outcome.SKIPPED)
+    if len(clusters) > MAX_FULL_REPORTS:
+        started = (cluster for cluster in started if not _is_uneventful_diagnosis(cluster))
     return [
         cluster
         for cluster in started
         if not (cluster.omitted_ok and is_calm(cluster) and not (cluster.usage or cluster.objects))
     ]
+
+
+def _is_uneventful_diagnosis(cluster: ClusterData) -> bool:
+    return diagnosis_text.is_only_diagnosis(cluster) and not (cluster.findings or diagnosis_text.has_unread(cluster))
 
 
 class Bar(NamedTuple):
@@ -195,9 +207,16 @@ def to_cell(part: ReportData | ClusterData | StepReport | Finding | Rows) -> str
     """
     cell = page_environment().get_template("cell.html.j2")
     kind = next(name for model, name in CELL_KINDS.items() if isinstance(part, model))
-    shared = _read_asset("usage.css") + _read_asset("objects.css")
-    style = _read_asset("cell.css") + shared.replace("\n.", "\n.nornir-etcd .")
+    style = _read_asset("cell.css") + _shared_style(part).replace("\n.", "\n.nornir-etcd .")
     return cell.render(kind=kind, part=part, style=style, script=_read_asset("tables.js"))
+
+
+def _shared_style(part: object) -> str:
+    """Return the style that page and cell share. A notebook stores it in each cell, so only a diagnosis has its own."""
+    clusters = part.clusters if isinstance(part, ReportData) else [part]
+    has_diagnosis = any(isinstance(cluster, ClusterData) and cluster.diagnosis for cluster in clusters)
+    style = _read_asset("usage.css") + _read_asset("objects.css")
+    return style + _read_asset("diagnosis.css") if has_diagnosis else style
 
 
 def _finalize(value: object) -> object:

@@ -20,6 +20,8 @@ from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.diagnosis.metrics import diagnosis_samples
+from nornir_etcd.report.diagnosis.text import is_diagnosis_run
 from nornir_etcd.report.figures import epoch
 from nornir_etcd.report.summary import WORST_FIRST, healthy, summary_line, unreached
 from nornir_etcd.report.usage.model import UsageReport
@@ -84,8 +86,11 @@ def _is_owner(report: ReportData, owners: Collection[SeriesOwner]) -> bool:
 
 
 def _samples(report: ReportData, cluster: ClusterData, writer: dict[str, str]) -> Iterator[Sample]:
-    if report.runbook != "usage":
+    if is_diagnosis_run(report):  # Totals of findings would claim that checks have run.
+        yield from _add_labels((*_run_samples(report, cluster), *_severity_samples(cluster)), writer)
+    elif report.runbook != "usage":
         yield from _add_labels(_state_samples(report, cluster), writer)
+    yield from _add_labels(diagnosis_samples(cluster), {RUNBOOK_LABEL: report.runbook})
     if cluster.usage:
         counter = {} if report.runbook == "usage" else {RUNBOOK_LABEL: report.runbook}
         source = {} if cluster.usage.live else {"source": "backup"}
@@ -102,10 +107,7 @@ def _state_samples(report: ReportData, cluster: ClusterData) -> Iterator[Sample]
         count = cluster.count(severity)
         yield "nornir_etcd_findings", "Findings that are not waived.", count, {"severity": severity.value}
     yield "nornir_etcd_findings_waived", "Findings that are waived.", cluster.waived, {}
-    waived = [finding for finding in cluster.findings if finding.waiver]
-    not_waived = [finding for finding in cluster.findings if not finding.waiver]
-    yield from _finding_samples("nornir_etcd_finding", "a finding that is not waived", not_waived)
-    yield from _finding_samples("nornir_etcd_finding_waived", "a waived finding", waived)
+    yield from _severity_samples(cluster)
     yield "nornir_etcd_members", "Members of the inventory.", len(cluster.members), {}
     yield "nornir_etcd_members_healthy", "Members that are healthy.", healthy(cluster), {}
     for member in cluster.members:
@@ -132,6 +134,13 @@ def _run_samples(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
     reached_none = bool(cluster.exit_code and cluster.members) and all(map(unreached, cluster.members))
     yield "nornir_etcd_run_success", meaning, not (cluster.stopped or cluster.error or reached_none), {}
     yield "nornir_etcd_exit_code", "Exit code for the report of this cluster.", exit_code, {}
+
+
+def _severity_samples(cluster: ClusterData) -> Iterator[Sample]:
+    waived = [finding for finding in cluster.findings if finding.waiver]
+    not_waived = [finding for finding in cluster.findings if not finding.waiver]
+    yield from _finding_samples("nornir_etcd_finding", "a finding that is not waived", not_waived)
+    yield from _finding_samples("nornir_etcd_finding_waived", "a waived finding", waived)
 
 
 def _finding_samples(name: str, kind: str, findings: Iterable[Finding]) -> Iterator[Sample]:

@@ -28,6 +28,7 @@ def test_a_table_has_a_row_for_each_part_and_only_plain_values(sample: samples.M
     parts = {"members": report.members, "findings": report.findings, "certificates": certificates, "plan": report.plan}
     parts["usage"] = []  # test_usage.py has reports with one
     parts["objects"] = []  # and test_objects.py
+    parts["diagnosis"] = []  # and test_diagnosis.py
     assert parts.keys() == TABLES.keys()
     for name, listed in parts.items():
         table = report.table(name)
