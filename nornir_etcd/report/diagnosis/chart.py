@@ -16,10 +16,10 @@ from nornir_etcd.report.diagnosis.text import figure_text
 from nornir_etcd.report.figures import moment, plural
 from nornir_etcd.util.escape import printable
 
-HEADING_PIXELS = 56
+HEADING_PIXELS = 64
 PLOT_PIXELS = 116
 AXIS_PIXELS = 26
-MAX_MARKERS = 10
+MAX_MARKERS = 7
 """About how many points of a line get the member's shape. More would hide the line on a narrow screen."""
 MAX_LISTED_ELECTIONS = 3
 SHAPES = (
@@ -124,9 +124,9 @@ def _line(timeline: Timeline, track: Track, scale: ValueScale, name: str, look: 
     points = [point for segment in segments for point in segment]
     if not points:
         return Line(look, "", [])
-    stride = math.ceil(len(points) / MAX_MARKERS)
+    stride = max(len(track.points), math.ceil(len(points) / MAX_MARKERS))
     # Each member begins at another point, so that members with equal values do not hide each other's shapes.
-    regular = points[look % stride :: stride]
+    regular = points[list(track.points).index(name) * stride // len(track.points) :: stride]
     lone = [segment[0] for segment in segments if len(segment) == 1]
     peak = min(points, key=lambda point: point.y)
     path = "".join("M" + "L".join(f"{point.x} {point.y}" for point in segment) for segment in segments)
