@@ -146,7 +146,14 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
 
 
 def start_script(  # noqa: PLR0913 - all but the first three are keywords
-    host: Host, config: Config, script: str, *, deadline: float, purpose: str, payload: Iterable[bytes] = ()
+    host: Host,
+    config: Config,
+    script: str,
+    *,
+    deadline: float,
+    purpose: str,
+    payload: Iterable[bytes] = (),
+    as_root: bool = True,
 ) -> tuple[paramiko.Channel, bytes]:
     """Start a POSIX sh script that keeps running beside others. Works like `run_script`, but its stdin stays open.
 
@@ -160,6 +167,7 @@ def start_script(  # noqa: PLR0913 - all but the first three are keywords
         deadline: time limit in seconds until that line. The time to open a new session does not count.
         purpose: what it does, as the end of "failed to ...", such as "list the images".
         payload: pieces for its stdin, which it must read before it prints that line, unless it exits; never logged.
+        as_root: use sudo if necessary.
 
     Returns:
         Its channel, which the caller must close, and the line without its newline.
@@ -168,7 +176,7 @@ def start_script(  # noqa: PLR0913 - all but the first three are keywords
         NornirEtcdError: see `run_script`; also CommandFailed if the script ended without a line.
     """
     with add_host_to_errors(host.name):
-        run = _prepare_run(host, config, purpose, deadline)
+        run = _prepare_run(host, config, purpose, deadline, as_root=as_root)
         with _enforce_time_limit(run), ExitStack() as opened:
             channel = opened.enter_context(closing(run.transport.open_session(timeout=deadline)))
             unsent = _start_shell(run, channel, _build_stdin(script, b""))

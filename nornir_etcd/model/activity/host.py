@@ -22,6 +22,7 @@ class ProcessActivity(NamedTuple):
 
     name: str
     pid: int
+    """The busiest of them. For a series of short processes, it is the parent that starts them."""
     owner: str = ""
     """Such as "Pod shop/importer-0" or "backup.service"; empty if there is neither."""
     cores: float = 0.0
@@ -59,6 +60,7 @@ class HostInterval(NamedTuple):
     """The time between two readings. It is longer than requested if the whole host stood still."""
 
     ended_at: float
+    """In seconds since the epoch, by the controller's clock."""
     seconds: float
     etcd_cores: float | None = None
     waiting_seconds: float | None = None
