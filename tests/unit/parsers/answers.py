@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING, Any
 from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.deployment.runtimes.systemd import Systemd
 from nornir_etcd.model.node import parse_answer, parse_budgets, parse_node, parse_pods
+from nornir_etcd.observe.activity.host.answer import parse_activity
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput
 from nornir_etcd.observe.scripts.processes import parse_processes
 from nornir_etcd.plan.drain import pods_to_evict, why_not_back, why_not_drained
 from tests.unit.deployment.runtimes.samples import RUN
+from tests.unit.observe.kernel_files import MEMBER
 from tests.unit.observe.scripts.hosts import TOKEN, answer, listing
 from tests.unit.parsers.mutations import as_text, of_text, rough
 from tests.unit.parsers.reader import Reader
@@ -96,6 +98,14 @@ def systemd() -> list[Reader]:
     releases = [b"example.com/etcd:3.5.16-0 sha256:abc 111\netcd:3.5.30 222\n"]
     used = Systemd("etcd.service", runtime("containerd"))
     return _of_a_runtime(used, PART_MUTATIONS, runs, releases, [b"systemd 252 (252.36-1)\n"])
+
+
+def host_activity() -> list[Reader]:
+    def read(content: bytes) -> object:
+        return parse_activity(as_text(content), 0.0, MEMBER.peers)
+
+    mutations = of_text(("\t", "-", "/", "max"), ("tick\t1", "scan\t1", "block\tsys/block/sda/slaves/dm-0"))
+    return [Reader(_recorded("host-activity.txt"), mutations, read, memory_per_byte=_OF_JSON)]
 
 
 def processes() -> list[Reader]:

@@ -57,6 +57,7 @@ PARSERS = (
     Parser(SCRIPTS, "the survey of a host", 2000, "answers.surveys"),
     Parser(SCRIPTS, "a host's details for preflight", 1000, "answers.host_details"),
     Parser(SCRIPTS, "a host's etcd processes", 4000, "answers.processes"),
+    Parser(SCRIPTS, "what a host's kernel has counted", 1000, "answers.host_activity"),
     Parser(SCRIPTS, "a node, its Pods and disruption budgets from kubectl", 1000, "answers.kubectl"),
     Parser(SCRIPTS, "survey and details, into plans and checks", 400, "plans.surveys"),
     Parser(CERTIFICATES, "files with certificates and keys", 6000, "members.pem_files"),
