@@ -13,6 +13,7 @@ from nornir_etcd.etcd import log, log_entries, metrics
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.observe.activity.log.answer import parse_digest
 from nornir_etcd.observe.containers import MAX_LOG_LINES, truncated_lines
 from nornir_etcd.pki import certificate, keys
 from nornir_etcd.runbooks.commands.member_log import MemberLog
@@ -112,6 +113,19 @@ def logs() -> list[Reader]:
         assert "\x1b" not in (shown._repr_html_() if chance.randrange(4) else str(shown))
 
     return [Reader(_logs(), of_json(), read, use=use, memory_per_byte=100)]
+
+
+def log_digests() -> list[Reader]:
+    sample = (
+        b"events\t0\tlarge_read\t10.0.0.3\t/registry/\x01033/\t1700000001.5\t1700000002.5\t2\t0.9\t0.5\t4000000\t60\n"
+        b"gap\trotated\t1700000000\t1700000001\nnote\tfile\nsuppressed\t12\t1700000002\nend\tread\n"
+    )
+
+    def read(content: bytes) -> None:
+        digest = parse_digest(content, 1700000000, 0)
+        assert isinstance(digest, Unknown) or all((row.key + row.client).isprintable() for row in digest.events)
+
+    return [Reader([sample], of_text(), read)]
 
 
 def checked_logs() -> list[Reader]:

@@ -49,6 +49,7 @@ PARSERS = (
     Parser(METRICS, "a member's metrics, with percentiles", 10000, "members.scrapes"),
     Parser(METRICS, "a member's metrics, into checks", 250, "members.checked_scrapes"),
     Parser(LOGS, "etcd's log in each of its formats", 3000, "members.logs"),
+    Parser(LOGS, "a host's sums of etcd's log", 3000, "members.log_digests"),
     Parser(LOGS, "etcd's log, into checks", 150, "members.checked_logs"),
     Parser(RUNTIMES, "containers, images and name from crictl", 17000, "answers.crictl"),
     Parser(RUNTIMES, "containers, images and name from Docker", 12000, "answers.docker"),
