@@ -59,6 +59,9 @@ def _parse_rows(lines: list[str], since: float, offset: float) -> Maybe[LogDiges
             case ["note", code]:
                 unread.append(f"a part of the log: {NOTES[code]}")
                 reasons.append(NOTES[code])
+            case ["skipped", end]:
+                until = _time_text(_time(end, offset))
+                unread.append(f"most small slow requests in the log before {until}: too many for the time limit")
             case ["suppressed", count, end]:
                 until = _time_text(_time(end, offset))
                 unread.append(f"{int(count)} entries of the log before {until}: journald's rate limit suppressed them")
@@ -106,7 +109,7 @@ def _address(text: str) -> str:
 
 
 def _key_text(escaped: str) -> str:
-    """Return a key as printable text. requests.awk begins each escape with the character 1, and may cut the last one."""
+    """Return a key as printable text. requests.awk begins each escape with the character 1, and may cut the last."""
     key = re.sub(rb"\x01(?:([0-3][0-7]{2})|([nrt])|[0-7]*)", _unescape, escaped.encode())
     text = key.decode(errors="backslashreplace")
     return "".join(character if character.isprintable() else ascii(character)[1:-1] for character in text)

@@ -19,6 +19,7 @@ END {
     print_parts_from(0)
     if (is_gap_open) print_gap("rotated", since, oldest)
     else if (stop_reason != "") print_gap(stop_reason, since, oldest)
+    if (skipped_before > since) printf "skipped\t%.3f\n", skipped_before
     if (unknown_lines && !known_lines) note("format")
     if (suppressed) printf "suppressed\t%.0f\t%.3f\n", suppressed, suppressed_at
     print "end\t" (known_lines || stop_reason == "" ? "read" : "nothing")
@@ -34,6 +35,7 @@ function follow_mark() {
     else if ($2 == "note") note($3)
     else {
         release_held()
+        read_skipped()
         if ($2 == "older") stop("")
         if ($2 == "end") stop(is_first_start || oldest <= since ? "" : "begins")
         if ($2 == "begins" && known_lines && epoch($3) && epoch($3) <= since) stop("")
@@ -71,7 +73,7 @@ function clipped(text) {
 
 function unwrap(line,    space) {
     if (line == "") return
-    if (++line_count % 256 == 0) check_limits()
+    if (++line_count % 512 == 0) check_limits()
     if (format == "plain") return read_entry(line, "")
     if (format == "docker") return unwrap_docker(line)
     space = index(line, " ")
@@ -142,6 +144,7 @@ function check_limits(    uptime) {
     getline uptime < "/proc/uptime"
     close("/proc/uptime")
     if (uptime + 0 >= deadline + 0) stop("time")
+    if (uptime + 0 >= hurry_at + 0) is_hurried = 1
     if (printed_rows > MAX_PRINTED_ROWS) stop("rows")
 }
 

@@ -71,9 +71,11 @@ is_capnslog_in_journal() {
 }
 
 # `systemctl show` omits the path of StandardOutput.
+unit_setting() { systemctl cat "$unit" | sed -n "s/^$1 *= *//p" | tail -n 1; }
+
 stopped_unit_log() {
-    target=$(systemctl cat "$unit" | sed -n 's/^StandardError *= *//p' | tail -n 1)
-    case $target in '' | inherit) target=$(systemctl cat "$unit" | sed -n 's/^StandardOutput *= *//p' | tail -n 1) ;; esac
+    target=$(unit_setting StandardError)
+    case $target in '' | inherit) target=$(unit_setting StandardOutput) ;; esac
     case $target in *:/*) send_rotated plain "${target#*:}" ;; *) member_journal ;; esac
 }
 

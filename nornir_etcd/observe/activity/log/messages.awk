@@ -1,7 +1,33 @@
-# Recognizes the messages of etcd 3.4 to 3.6. A key can contain any text, so a message only counts at its place in a line.
+# Recognizes the messages of etcd 3.4 to 3.6. A key can contain any text, so a message only counts at its own place.
 
 # STAMP is the time at which a runtime or the journal received the line, if any.
-function read_entry(line, stamp,    columns, count, i) {
+# After half of the time, small requests are skipped, so that a flood of them does not hide what happened before it.
+# A few are still read, because their times show when the period ends.
+function read_entry(line, stamp) {
+    skipped_line = ""
+    if (!is_hurried || !known_lines || is_gap_open || line_count % 512 == 0 || !is_small_request(line))
+        return parse_entry(line, stamp)
+    if (!skipped_before) skipped_before = oldest
+    skipped_line = line
+    skipped_stamp = stamp
+}
+
+# The first line of a log shows when it begins.
+function read_skipped() {
+    if (skipped_line != "") parse_entry(skipped_line, skipped_stamp)
+    skipped_line = ""
+}
+
+# A key can only influence its own line. Any size of seven digits, or count of four, may be a large read.
+function is_small_request(line) {
+    if (index(line, "request took too long") || index(line, ") to execute"))
+        return !index(line, "error") && line !~ /size:[0-9][0-9][0-9][0-9][0-9][0-9][0-9]/ &&
+            line !~ /_count:[0-9][0-9][0-9][0-9]/
+    if (index(line, "request stats")) return !is_large(field(line, "response size"), field(line, "response count"))
+    return index(line, "trace[")
+}
+
+function parse_entry(line, stamp,    columns, count, i) {
     if (substr(line, 1, 2) == "{\"") {
         if (advance(epoch(field(line, "ts")))) read_zap(field(line, "msg"), line)
     } else if (line ~ /^[0-9-]+T[0-9:.Z+-]+\t/) {
@@ -43,7 +69,8 @@ function read_zap(message, fields,    request) {
     else if (substr(message, 1, 6) == "trace[") {
         if (index(message, "] put")) read_put_trace(fields)
     } else if (message == "slow fdatasync") add_event("slow_fsync", field(fields, "took"))
-    else if (message ~ /^leader failed to send out heartbeat/) add_event("late_heartbeat", field(fields, "exceeded-duration"))
+    else if (message ~ /^leader failed to send out heartbeat/)
+        add_event("late_heartbeat", field(fields, "exceeded-duration"))
     else if (message ~ /^peer became inactive/) add_event("peer_lost", "")
     else if (message == "finished scheduled compaction") add_event("compaction", field(fields, "took"))
     else if (message == "finished defragmenting directory" || message == "defragmented")
@@ -52,7 +79,7 @@ function read_zap(message, fields,    request) {
         add("snapshot", oldest, duration(field(fields, "took")), "", field(fields, "bytes"), 0, "")
     else if (message == "successfully sent database snapshot to client")
         end_work("snapshot", snapshot_seconds(field(fields, "took")), field(fields, "total-bytes"))
-    else if (index(fields, "\"etcdserver: request timed out") && field(fields, "error") ~ /^etcdserver: request timed out/)
+    else if (field(fields, "error") ~ /^etcdserver: request timed out/)
         add_timeout("error", 0)
     else read_shared(message, fields)
 }
@@ -63,7 +90,8 @@ function read_capnslog(message,    result) {
         result = substr(message, RSTART + 15)
         read_apply(after(message, "\""), duration(after(result, "\" took too long (")), result, after(result, "error:"))
     } else if (message ~ /^sync duration of /) add_event("slow_fsync", after(message, " of "))
-    else if (message ~ /^failed to send out heartbeat on time/) add_event("late_heartbeat", after(message, " timeout for "))
+    else if (message ~ /^failed to send out heartbeat on time/)
+        add_event("late_heartbeat", after(message, " timeout for "))
     else if (message ~ /^peer [0-9a-f]+ became inactive/) add_event("peer_lost", "")
     else if (message ~ /^finished scheduled compaction/) add_event("compaction", after(message, "(took "))
     else if (message ~ /^finished defragmenting the storage/) end_work("defragmentation", 0, 0)
@@ -71,7 +99,8 @@ function read_capnslog(message,    result) {
     else if (message ~ /^successfully sent database snapshot to client/) end_work("snapshot", 0, after(message, "["))
     else if (message ~ /^wrote database snapshot out/) end_work("snapshot", 0, after(message, "bytes: "))
     else if (message ~ /^start to send database snapshot/) begin_work("snapshot")
-    else if (message ~ /^(failed to revoke [0-9a-f]+ [(]"|publish error: )etcdserver: request timed out/) add_timeout("error", 0)
+    else if (message ~ /^(failed to revoke [0-9a-f]+ [(]"|publish error: )etcdserver: request timed out/)
+        add_timeout("error", 0)
     else read_shared(message, "")
 }
 

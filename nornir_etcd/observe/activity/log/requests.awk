@@ -57,7 +57,8 @@ function read_put_trace(fields,    detail, key, bytes) {
     key = substr(detail, 6, RSTART - 6)
     bytes = substr(detail, RSTART + 11) - length(key)
     key = substr(key, 1, MAX_KEY_BYTES)
-    if (is_uncounted("write " key, "trace")) add("slow_write", oldest, duration(field(fields, "duration")), key, bytes, 0, "")
+    if (is_uncounted("write " key, "trace"))
+        add("slow_write", oldest, duration(field(fields, "duration")), key, bytes, 0, "")
 }
 
 function add_timeout(source, seconds) {
@@ -92,7 +93,7 @@ function parse_request(text,    pieces, count, i, first, quote, is_other_branch)
     # Requests about users have a name without quotes, which could make the token after it look like a key.
     if (index(pieces[1] pieces[3], "> auth")) return
     for (i = 1; i <= count; i += 2) {
-        if (i > 1 && pieces[i] ~ /^ value_size:/ && (i == 3 && first == 1 || pieces[i - 2] ~ /put:<key:$/) && !is_other_branch)
+        if (i > 1 && !is_other_branch && pieces[i] ~ /^ value_size:/ && pieces[i - 2] ~ /^key:$|put:<key:$/)
             value_bytes += substr(pieces[i], 13)
         # Only one branch of a transaction is carried out.
         if (value_bytes && index(pieces[i], "failure:<")) is_other_branch = 1
@@ -129,7 +130,9 @@ function is_uncounted(signature, source) {
     return 1
 }
 
-function is_recent(signature) { return (signature in counted_at) && counted_at[signature] - oldest < SAME_REQUEST_SECONDS }
+function is_recent(signature) {
+    return (signature in counted_at) && counted_at[signature] - oldest < SAME_REQUEST_SECONDS
+}
 
 function remember(signature, source, client,    slot) {
     if (!is_recent(signature)) {
@@ -153,5 +156,6 @@ function forget(signature) {
     delete client_of[signature]
     delete matched[signature, "apply"]
     delete matched[signature, "trace"]
-    if (signature == "timeout") matched[signature, "error"] = matched[signature, "index"] = matched[signature, "retry"] = 0
+    if (signature == "timeout")
+        matched[signature, "error"] = matched[signature, "index"] = matched[signature, "retry"] = 0
 }

@@ -14,7 +14,7 @@ digest() {
     { "$@"; mark end; } 2>/dev/null </dev/null |
         awk -v since="$since" -v part_seconds="$part_seconds" -v deadline="$deadline" \
             -v latest="$(($(date +%s) + limit_seconds + 2))" -v large_bytes="$large_bytes" -v large_keys="$large_keys" \
-            "$program"
+            -v hurry_at="$((deadline - limit_seconds / 2))" "$program"
 }
 
 # in_time COMMAND...: runs a command until the deadline at most.
@@ -78,7 +78,7 @@ send_files() {
 }
 
 # send_pod PATH: sends the logs of all containers of a Pod, given one as .../NAMESPACE_POD_UID/CONTAINER/ATTEMPT.log.
-# A static Pod gets a new UID when its manifest changes. The kubelet compresses files late, so only names show the order.
+# A static Pod gets a new UID when its manifest changes. The kubelet compresses files late, so names show the order.
 send_pod() {
     [ -n "$1" ] || { mark note runtime; return; }
     folder=${1%/*}
@@ -101,7 +101,7 @@ send_docker() {
         ;;
     *)
         mark file stamped
-        { in_time docker logs --timestamps --tail "$docker_lines" "$1" 2>&1; } | as_data | tail -c "$((block_bytes * 32))"
+        in_time docker logs --timestamps --tail "$docker_lines" "$1" 2>&1 | as_data | tail -c "$((block_bytes * 32))"
         mark tail "$docker_lines" "$((block_bytes * 32))"
         ;;
     esac

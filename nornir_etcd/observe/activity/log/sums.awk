@@ -51,7 +51,8 @@ function print_parts_from(part,    group, finished) {
 }
 
 function print_group(group,    level, rows, row) {
-    for (level = 1; level <= LEVELS && group_rows[group] > PRINTED_ROWS_PER_GROUP; level++) merge_minor_rows(group, level)
+    for (level = 1; level <= LEVELS && group_rows[group] > PRINTED_ROWS_PER_GROUP; level++)
+        merge_minor_rows(group, level)
     split("", rows)
     for (row in group_of) if (group_of[row] == group) rows[row] = 1
     for (row in rows) {
