@@ -1,0 +1,44 @@
+"""Clients on another host that list too much, write too much, or read their watches too slowly."""
+
+from __future__ import annotations
+
+import re
+
+from tests.lab.slowness.programs.load import Load
+from tests.lab.slowness.scene import Expected, Scene
+from tests.lab.slowness.stage import patiently
+
+
+def lister(scene: Scene) -> Expected:
+    prefix = scene.draw_prefix()
+    source = scene.draw_peer()
+    scene.stage.fill(prefix, scene.random.randint(2000, 3000), 20_000)
+    load = Load("list", prefix, threads=scene.random.randint(3, 4))
+    scene.keep(scene.stage.load(load, scene.victim, source=source))
+    return Expected("slow.reads", (scene.victim, prefix, scene.stage.lab.node(source).address))
+
+
+def writer(scene: Scene) -> Expected:
+    """Every member applies each write, so the first line need not name one."""
+    prefix = scene.draw_prefix()
+    if scene.random.random() < 0.5:
+        load = Load("write", prefix, keys=scene.random.randint(300, 600), size=scene.random.randint(200, 1000))
+    else:
+        load = Load("write", prefix, keys=scene.random.randint(15, 25), size=500_000, interval=1)
+    scene.keep(scene.stage.load(load, scene.victim, source=scene.draw_peer()))
+    return Expected("slow.writes", (prefix,))
+
+
+def slow_watcher(scene: Scene) -> Expected:
+    prefix = scene.draw_prefix()
+    watches = Load("watch-slowly", prefix, keys=scene.random.randint(100, 300), pause=0.1)
+    writes = Load("write", prefix, keys=3, size=scene.random.randint(2000, 4000), interval=0.1)
+    scene.keep(scene.stage.load(watches, scene.victim, source=scene.draw_peer()))
+    scene.keep(scene.stage.load(writes, scene.victim))
+
+    def has_fallen_behind() -> None:
+        metrics = scene.node.run("curl --silent http://127.0.0.1:2381/metrics").stdout
+        assert re.search(r"\netcd_debugging_mvcc_slow_watcher_total [1-9]", metrics), "no watcher is slow"
+
+    patiently(has_fallen_behind)
+    return Expected("slow.watchers", (scene.victim, prefix))
