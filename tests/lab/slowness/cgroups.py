@@ -77,7 +77,7 @@ def moved(pid: int, controller: str, cgroup: Path) -> Iterator[None]:
 
 @contextmanager
 def own_cgroup(pid: int, controller: str) -> Iterator[Path]:
-    """Yield a cgroup with only this process. With v1, systemd gives a service none for controllers that it does not use."""
+    """Yield a cgroup with only this process. With v1, systemd gives a service none for unused controllers."""
     cgroup = cgroup_of(pid, controller)
     if IS_V2 and controller != "freezer":
         enable(cgroup, controller)

@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 DATA = "/var/lib/etcd"
 SHARED = "/srv/shared"
 """Another folder of the same file system, for neighbours."""
-DISK_BYTES = 16 * 2**30
-"""Only what is written takes memory."""
+DISK_BYTES = 3 * 2**30
+"""A block takes memory from its first write until the disk is removed."""
 V1_LIMITS = {"wiops": "write_iops", "wbps": "write_bps", "riops": "read_iops"}
 
 

@@ -19,7 +19,7 @@ VALUE_BYTES = 200_000
 
 
 def memory_limit(scene: Scene) -> Expected:
-    """A client reads single keys, from a disk with the speed of a small cloud volume. Both are harmless with a cache."""
+    """A client reads single keys, from a disk as fast as a small cloud volume. Both are harmless with a cache."""
     cache_bytes = scene.random.randint(16, 28) * 2**20
     prefix = scene.draw_prefix()
     scene.stage.fill(prefix, KEYS, VALUE_BYTES)

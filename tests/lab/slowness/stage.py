@@ -17,7 +17,7 @@ from etcd3.etcdrpc import rpc_pb2
 from tests import proc
 from tests.lab.slowness.background import program
 from tests.lab.slowness.client import Client, key_name, key_range
-from tests.lab.slowness.devices import SHARED, Disk, data_disk
+from tests.lab.slowness.devices import Disk, data_disk
 from tests.lab.slowness.programs.load import Load
 from tests.lab.workspace import MANIFEST
 
@@ -124,10 +124,9 @@ class Stage:
             for _ in range(RAFT_LOG_ENTRIES // 500):
                 leader.put_each([key_name(ORDINARY_LOAD.prefix, 0)] * 500, 1)
             self._raft_log_bytes = 0
-        for name, client in self.clients.items():
+        for client in self.clients.values():
             client.compact()  # Only the member that is asked waits for its own compaction.
             client.defragment()
-            self.lab.run(name, f"sync -f {SHARED} && fstrim {SHARED}")
 
 
 @contextmanager

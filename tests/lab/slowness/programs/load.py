@@ -1,4 +1,4 @@
-"""Repeats one kind of request until it is killed, and ignores errors. Its argument is a `Load` and its target in JSON."""
+"""Repeats one kind of request until it is killed, and ignores errors. `Stage.load` starts it."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from tests.lab.slowness.client import Client, key_name, key_range
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-MAX_DATABASE_BYTES = 2**30
-"""Half of the default quota."""
+MAX_DATABASE_BYTES = 600 * 2**20
+"""Beyond this, a writer compacts, and writes many small values: only their number makes etcd shorten its WAL."""
 
 
 class Load(NamedTuple):
@@ -45,9 +45,11 @@ def _write_or_read(client: Client, load: Load, number: int) -> None:
 
 
 def _write(client: Client, load: Load, number: int) -> None:
+    if client.status().dbSize > MAX_DATABASE_BYTES:
+        load = load._replace(keys=2000, size=200)
+        if number % 60 == 0:
+            client.compact()
     client.put_each((key_name(load.prefix, index) for index in range(load.keys)), load.size)
-    if number % 10 == 0 and client.status().dbSize > MAX_DATABASE_BYTES:
-        client.compact()
 
 
 def _read(client: Client, load: Load, number: int) -> None:
