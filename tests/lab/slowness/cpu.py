@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import signal
+import statistics
+import time
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING
@@ -21,8 +23,9 @@ if TYPE_CHECKING:
 
 
 def cpu_quota(scene: Scene) -> Expected:
-    """The limit is about what a member needs for the ordinary load."""
-    microseconds = scene.random.randint(1000, 1500)  # Of the default period, 100 ms.
+    """The limit is about half of what the member uses now, which depends on the machine and on who leads."""
+    cores = _used_cores(scene.pid) * scene.random.uniform(0.45, 0.65)
+    microseconds = max(1000, round(cores * 100_000))  # The default period is 100 ms, and the least quota 1 ms.
     cgroup = scene.keep(own_cgroup(scene.pid, "cpu"))
     scene.keep(setting(cgroup / ("cpu.max" if IS_V2 else "cpu.cfs_quota_us"), microseconds))
     return Expected("slow.cpu", (scene.victim,))
@@ -38,7 +41,8 @@ def cpu_hog(scene: Scene) -> Expected:
     sibling = scene.keep(created(cgroup.with_name(name)))
     weight = "cpu.weight" if IS_V2 else "cpu.shares"
     scene.keep(setting(cgroup / weight, 10))
-    scene.keep(setting(sibling / weight, scene.random.randint(800, 1400)))
+    share = max(0.005, _used_cores(pid) * scene.random.uniform(0.5, 0.7))
+    scene.keep(setting(sibling / weight, round(10 / share)))
     scene.undo.callback(_pin, pid, cores)
     _pin(pid, {core})
     path = scene.keep(installed(scene.node, "/bin/sh", name))
@@ -63,6 +67,17 @@ def stall(scene: Scene) -> Expected:
 
     scene.keep(repeated(stop_once))
     return Expected("slow.stall", (scene.victim,))
+
+
+def _used_cores(pid: int) -> float:
+    """Return the median of some samples, so that a garbage collection does not count."""
+    clock = (~pid << 3) | 2  # This is what clock_getcpuclockid(3) returns on Linux.
+    samples = []
+    for _ in range(5):
+        before = time.clock_gettime(clock)
+        time.sleep(0.3)
+        samples.append((time.clock_gettime(clock) - before) / 0.3)
+    return statistics.median(samples)
 
 
 def _pin(pid: int, cores: set[int]) -> None:
