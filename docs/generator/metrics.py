@@ -11,7 +11,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from docs.generator.markdown import blocks, code, codes, table
 from nornir_etcd.report.aborted_metrics import RUN_ABORTED, aborted_metrics
-from nornir_etcd.report.diagnosis.model import MemberFigures
+from nornir_etcd.report.data.diagnosis import MemberFigures
 from nornir_etcd.report.model import MemberReport, Report
 from nornir_etcd.report.prometheus import to_prometheus
 from nornir_etcd.report.usage.model import MemberUsage

@@ -23,7 +23,7 @@ from nornir_etcd.checks.slowness.writes import watcher_suspects, write_suspects
 from nornir_etcd.checks.waivers import waive
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.activity.cluster import ClusterActivity
-from nornir_etcd.report.diagnosis.model import DiagnosisReport
+from nornir_etcd.report.data.diagnosis import DiagnosisReport
 from nornir_etcd.report.figures import duration
 from nornir_etcd.report.model import Finding
 from nornir_etcd.unknown import Unknown

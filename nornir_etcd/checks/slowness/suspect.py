@@ -7,7 +7,7 @@ from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.host import ProcessActivity
 from nornir_etcd.model.activity.member import MemberActivity
 from nornir_etcd.model.activity.series import Series, mean
-from nornir_etcd.report.diagnosis.model import Unit
+from nornir_etcd.report.data.diagnosis import Unit
 from nornir_etcd.report.figures import duration, size
 
 GUIDE = "docs/incidents/slow.md"

@@ -13,7 +13,7 @@ from nornir_etcd.checks.slowness.writes import WRITES
 from nornir_etcd.model.activity.cluster import ClusterActivity, interval_seconds
 from nornir_etcd.model.activity.member import MemberActivity
 from nornir_etcd.model.activity.series import Series, mean
-from nornir_etcd.report.diagnosis.model import Election, MemberFigures, Point, Timeline, Track
+from nornir_etcd.report.data.diagnosis import Election, MemberFigures, Point, Timeline, Track
 
 _LATENCY = Figure(
     "slowest request", "seconds", SLOW_SECONDS, lambda member: member.latency([*member.reads, *member.writes])

@@ -7,11 +7,11 @@ from pydantic import ConfigDict, Field
 
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.data.diagnosis import DiagnosisReport
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
-from nornir_etcd.report.diagnosis.model import DiagnosisReport
 from nornir_etcd.report.exit_codes import CRITICAL_FINDINGS, FAILED_OR_REFUSED, NOT_CHECKED
 from nornir_etcd.report.part import Part, Time
 from nornir_etcd.report.refusal import RefusalReport

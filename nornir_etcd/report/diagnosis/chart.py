@@ -10,7 +10,7 @@ from datetime import datetime, timezone
 from itertools import groupby
 from typing import NamedTuple
 
-from nornir_etcd.report.diagnosis.model import Election, Point, Timeline, Track
+from nornir_etcd.report.data.diagnosis import Election, Point, Timeline, Track
 from nornir_etcd.report.diagnosis.scales import ValueScale, time_percent, time_ticks, value_scale
 from nornir_etcd.report.diagnosis.text import figure_text
 from nornir_etcd.report.figures import moment, plural

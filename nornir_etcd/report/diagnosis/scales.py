@@ -4,7 +4,7 @@ import math
 from datetime import datetime, timedelta, timezone
 from typing import NamedTuple
 
-from nornir_etcd.report.diagnosis.model import Timeline, Track
+from nornir_etcd.report.data.diagnosis import Timeline, Track
 from nornir_etcd.report.figures import DAY, HOUR, MINUTE
 
 MAX_LINEAR_RATIO = 100

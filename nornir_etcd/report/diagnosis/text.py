@@ -8,9 +8,9 @@ from collections.abc import Sequence
 
 from nornir_etcd.report import figures
 from nornir_etcd.report.data.cluster import ClusterData, Outcome
+from nornir_etcd.report.data.diagnosis import CAUSE_PREFIX, Unit
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.run import ReportData
-from nornir_etcd.report.diagnosis.model import CAUSE_PREFIX, Unit
 from nornir_etcd.util.escape import printable
 
 DIAGNOSE = "diagnose"

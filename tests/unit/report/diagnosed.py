@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
-from nornir_etcd.report.diagnosis.model import DiagnosisReport, Election, MemberFigures, Point, Timeline, Track, Unit
+from nornir_etcd.report.data.diagnosis import DiagnosisReport, Election, MemberFigures, Point, Timeline, Track, Unit
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Report, Severity
 from tests.unit.report import samples
 

@@ -10,8 +10,8 @@ from xml.etree import ElementTree as ET
 import jsonschema
 import pytest
 
+from nornir_etcd.report.data.diagnosis import MemberFigures
 from nornir_etcd.report.diagnosis.metrics import MEANINGS
-from nornir_etcd.report.diagnosis.model import MemberFigures
 from nornir_etcd.report.diagnosis.text import FIGURES
 from nornir_etcd.report.diff import differences
 from nornir_etcd.report.document import from_json, report_schema, to_json

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.report.data.diagnosis import Track, Unit
 from nornir_etcd.report.diagnosis.chart import PLOT_PIXELS, Chart, lay_out
-from nornir_etcd.report.diagnosis.model import Track, Unit
 from nornir_etcd.report.diagnosis.scales import MAX_TIME_STEPS, time_ticks, value_scale
 from nornir_etcd.report.figures import DAY
 from tests.unit.report.diagnosed import timeline, track

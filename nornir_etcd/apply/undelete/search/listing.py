@@ -8,7 +8,7 @@ from typing import NamedTuple
 from nornir_etcd.apply.undelete.search.clock import RevisionClock
 from nornir_etcd.apply.undelete.search.outline import Outline, is_routine, outline_of_value
 from nornir_etcd.apply.undelete.search.source import ObjectSource
-from nornir_etcd.apply.undelete.search.timeline import Coverage, Opener, Timeline
+from nornir_etcd.apply.undelete.search.timeline import Coverage, Opener, RevisionTimeline
 from nornir_etcd.exceptions import BackupError, argument
 from nornir_etcd.model.objects import NAMESPACES, ObjectId
 from nornir_etcd.plan.undelete.accident import LOOK_BACK, DeletionTimes
@@ -87,7 +87,7 @@ def list_deleted(
     return listing.still_missing, [f"compared with {coverage}", *notes]
 
 
-def missing_objects(timeline: Timeline, namespace: str = "") -> Iterator[ListedDeletion]:
+def missing_objects(timeline: RevisionTimeline, namespace: str = "") -> Iterator[ListedDeletion]:
     """Yield the objects of a source that were deleted, except those that controllers delete by themselves.
 
     Namespaces come first. Of several objects with one name, the newest comes last.

@@ -12,7 +12,7 @@ from nornir_etcd.apply.undelete.search.listing import missing_objects
 from nornir_etcd.apply.undelete.search.outline import Outline, is_routine
 from nornir_etcd.apply.undelete.search.reader import ObjectReader
 from nornir_etcd.apply.undelete.search.source import Lifetime
-from nornir_etcd.apply.undelete.search.timeline import Timeline
+from nornir_etcd.apply.undelete.search.timeline import RevisionTimeline
 from nornir_etcd.etcd.encryption import ENCRYPTED
 from nornir_etcd.exceptions import StepFailed, argument
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, ObjectId
@@ -57,7 +57,7 @@ class SourceSearch:
         StepFailed: the source shows no times, but `at` needs them.
     """
 
-    def __init__(self, timeline: Timeline, reader: ObjectReader, at: datetime | None) -> None:
+    def __init__(self, timeline: RevisionTimeline, reader: ObjectReader, at: datetime | None) -> None:
         self._timeline = timeline
         self._source = timeline.source
         self._cluster = timeline.cluster

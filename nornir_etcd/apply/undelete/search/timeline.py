@@ -15,7 +15,7 @@ Opener = Callable[[], AbstractContextManager[ObjectSource]]
 """A function that opens a backup or a snapshot file as a source."""
 
 
-class Timeline(NamedTuple):
+class RevisionTimeline(NamedTuple):
     """A source, with the context that tells whether and when its objects were deleted.
 
     Attributes:
@@ -73,9 +73,9 @@ class Coverage:
         sources = f"{first} and {len(backups)} backups" if backups[1:] else " and ".join(self.names)
         return f"{sources}, back to {moment(self.reach)}" if self.reach else sources
 
-    def extend(self, source: ObjectSource, clock: RevisionClock) -> Timeline:
+    def extend(self, source: ObjectSource, clock: RevisionClock) -> RevisionTimeline:
         """Add the next older source, and return its timeline."""
-        timeline = Timeline(source, clock, self.cluster, self.reach)
+        timeline = RevisionTimeline(source, clock, self.cluster, self.reach)
         self.names.append(source.name)
         self.reach = timeline.begins_at
         return timeline

@@ -27,7 +27,7 @@ class Track(Part):
     limit: Annotated[float | None, Field(description="From which value it counts as slow; null if there is none")] = (
         None
     )
-    points: Annotated[dict[str, list[Point]], Field(description="The values, by member")]
+    points: Annotated[dict[str, list[Point]], Field(description="The values, by member", repr=False)]
 
 
 class Election(Part):
