@@ -108,7 +108,7 @@ def host_files(step: int) -> dict[str, str]:
         "proc/50/status": "Name:\tetcd\nVmSwap:\t      12 kB",
         # A shell has reaped a dd that had written 500 MB before the watch, and has started another.
         **process(60, "sh", IMPORTER, child_faults=1 + step, child_written=590 * MB * step),
-        **process(61 + step, "dd", IMPORTER, parent=60, start=100500 * step, written=(500 - 490 * step) * MB),
+        **process(61 + step, "dd", IMPORTER, "D", parent=60, start=100500 * step, written=(500 - 490 * step) * MB),
         "proc/60/task/60/children": f"{61 + step} ",
         **open_file(61 + step, 1, mount=1, position=10 * MB),
         # This one writes to another disk, and only logs to the member's.

@@ -47,8 +47,9 @@ function uptime(    words) {
 }
 
 # Sleeps in steps of a second, and exits if the script has ended. Some versions of `sleep` take no fractions.
-function sleep_until(moment,    left) {
-    if (moment > deadline - interval / 2) moment = deadline
+function sleep_after(moment, pause,    left) {
+    moment += pause
+    if (moment > deadline - pause / 2) moment = deadline
     while ((left = moment - uptime()) > 0)
         if (system(sprintf("kill -0 $script_pid && { sleep %.2f || sleep 1; }", min(left, 100) / 100))) exit 1
 }
@@ -88,7 +89,8 @@ function split_stat(text, fields,    opening) {
 function follow_member() {
     if (member && read_member()) return
     member_start = ""
-    member = within("member", 1, "eval \"$find_member\"") + 0
+    # Before the first reading, a wait distorts no interval.
+    member = within("member", now ? 1 : 4, "eval \"$find_member\"") + 0
     if (!read_member()) member = 0
 }
 

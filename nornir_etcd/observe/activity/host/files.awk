@@ -41,7 +41,8 @@ function show_member_mounts(    command, line, kind, mounts, paths) {
 }
 
 # Reads the processes that a command leaves in $pids into `facts`, at once, because they may be about to end.
-# Of a process with very many open files, the first thousand are read.
+# Of a process with very many open files, the first thousand are read. Mount IDs are unique on a host, so the mounts
+# of a parent also serve for a child that has ended.
 function read_details(command, pids,    line, words) {
     split("", facts)
     split("", pids)
@@ -54,8 +55,8 @@ function read_details(command, pids,    line, words) {
         pids[line_pid] = 1
         if (line_file == "stat") facts[line_pid, "stat"] = facts[line_pid, "stat"] line_text
         else if (line_file == "cgroup") facts[line_pid, "cgroup"] = facts[line_pid, "cgroup"] line_text "\n"
-        else if (line_file == "mountinfo") facts[line_pid, "mount", words[1]] = line_text
-        else if (line_file ~ /^fd\//) facts[line_pid, line_file] = line_text
+        else if (line_file == "mountinfo") facts["mount", words[1]] = facts[line_pid, "has_mounts"] = line_text
+        else if (line_file ~ /^(fd\/|first_stat)/) facts[line_pid, line_file] = line_text
         else facts[line_pid, line_file, words[1]] = words[2]
     }
     close(command)
@@ -68,24 +69,28 @@ function inspect_process(group, pid, bytes,    pids) {
 }
 
 # Looks for a young descendant at work, as an example of the children that have ended. It may take several attempts.
-function inspect_children(group, parent, is_writing,    command, attempt, pids, pid, fields, bytes, cgroup, has_example) {
-    command = "below() { children=; read -r children <proc/$1/task/$1/children; "
-    command = command "for child in $children; do pids=\"$child $pids\"; below $child; done; }; "
-    command = command "pids=; below " parent "; set -- $pids; pids=\"$1 $2 $3 $4\""
-    for (attempt = 0; attempt < 4 && !has_example; attempt++) {
-        read_details((attempt ? "sleep 0.03; " : "") command, pids)
+function inspect_children(group, parent, is_writing,    is_patient, command,
+                          attempt, pids, pid, fields, bytes, source, cgroup, has_example) {
+    for (attempt = 0; attempt < 3 && !has_example; attempt++) {
+        # Waiting costs a process for each try, so it is limited.
+        is_patient = is_writing && now < deadline && waits[group]++ < 6
+        command = "await_children " parent (is_writing ? " has_used_disk " : " true ") (is_patient ? 20 : 1)
+        read_details(ENVIRON["children_functions"] "\n" command, pids)
         for (pid in pids) {
+            if (pid + 0 == parent + 0) continue
+            if (facts[pid, "stat"] == "") facts[pid, "stat"] = facts[pid, "first_stat"]
             if (!split_stat(facts[pid, "stat"], fields) || fields[22] + 0 < scanned_at || pid + 0 == member) continue
             # init and container runtimes have children that have nothing to do with each other.
-            cgroup = owning_cgroup(facts[pid, "cgroup"])
+            source = ((pid, "has_mounts") in facts) ? pid : parent
+            cgroup = owning_cgroup(facts[source, "cgroup"])
             if (cgroup != owner_of[current[parent]] || parent + 0 == 1) continue
             bytes = facts[pid, "io", "read_bytes:"] + facts[pid, "io", "write_bytes:"]
-            if (is_writing ? !bytes : fields[3] != "R") continue
+            if (is_writing && !bytes) continue
             emit("child\t" group "\t" plain(fields[2]) "\t" (is_writing ? bytes : fields[14] + fields[15] + 1))
             has_example = 1
             if (!is_writing) continue
             show_files(group, pid, bytes)
-            show_cgroup_bytes(group, facts[pid, "cgroup"])
+            show_cgroup_bytes(group, facts[source, "cgroup"])
         }
     }
 }
@@ -105,7 +110,7 @@ function show_files(group, pid, bytes,    fields, is_reader, fd, info, flags, is
     is_reader = facts[pid, "io", "read_bytes:"] + 0 > facts[pid, "io", "write_bytes:"] + 0
     for (fd = 0; fd < 1000; fd++) {
         info = "fdinfo/" fd
-        if (!((pid, info, "mnt_id:") in facts) || !((pid, "mount", facts[pid, info, "mnt_id:"]) in facts)) continue
+        if (!((pid, info, "mnt_id:") in facts) || !(("mount", facts[pid, info, "mnt_id:"]) in facts)) continue
         flags = facts[pid, info, "flags:"]
         is_log = digit(flags, 4) % 4 >= 2 || (fd <= 2 && open_file(pid, fd) == open_file(pid, 2))
         file = pid " " fields[22] " " fd " " open_file(pid, fd)
@@ -115,7 +120,7 @@ function show_files(group, pid, bytes,    fields, is_reader, fd, info, flags, is
         positions[file] = position
         # What a writer reads may come from the page cache.
         if (digit(flags, 1) == 0 && !is_reader) continue
-        place = file_system(facts[pid, "mount", facts[pid, info, "mnt_id:"]])
+        place = file_system(facts["mount", facts[pid, info, "mnt_id:"]])
         if ((pid, "fd/" fd) in facts) place = "\tdevtmpfs\t" plain(substr(facts[pid, "fd/" fd], 1, 200))
         if (moved >= min(bytes / 10, 1000000)) show_file(group, "used\t" place)
         else if (!is_log) show_file(group, "open\t" place)

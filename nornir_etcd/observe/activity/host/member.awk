@@ -24,8 +24,9 @@ BEGIN {
         emit("tick\t" now)
         if (now >= deadline) exit
         # Small delays must not add up, but after a standstill the missed ticks are not made up for.
-        due = (now - due > interval / 2 ? now : due) + interval
-        sleep_until(due)
+        if (now - due > interval / 2) due = now
+        sleep_after(due, interval)
+        due += interval
     }
 }
 

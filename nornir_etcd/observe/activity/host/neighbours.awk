@@ -5,7 +5,7 @@ BEGIN {
     MAX_GROUPS = 8
     MAX_INSPECTED = 3
     # A scan is followed by a pause of this many times its CPU time.
-    PAUSE_FACTOR = 33
+    PAUSE_FACTOR = 50
     read_host_mounts()
     while (1) {
         spent = own_cpu()
@@ -17,7 +17,7 @@ BEGIN {
         emit("scan\t" now)
         scanned_at = now
         if (now >= deadline) exit
-        sleep_until(now + max(interval, PAUSE_FACTOR * (own_cpu() - spent)))
+        sleep_after(now, max(interval, PAUSE_FACTOR * (own_cpu() - spent)))
     }
 }
 

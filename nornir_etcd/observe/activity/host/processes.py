@@ -71,7 +71,7 @@ def other_processes(
 def _collect_usage(
     records: Records, scans: Mapping[int, Records], devices: BlockDevices
 ) -> dict[tuple[str, str], _Usage]:
-    pods = dict(records["pod"])
+    pods: dict[str, str] = dict(records["pod"])
     member_pids = {pid for pid, *_ in records["member"]}
     children = defaultdict[int, Counter[str]](Counter)
     for _, _, parent, child, weight in records["child"]:

@@ -21,7 +21,7 @@ _FOLDER = "observe/activity/host"
 class WatchedMember(NamedTuple):
     """What the script must know about a member. Paths are the host's, and a socket is a host and a port."""
 
-    pid: int  # 0: unknown
+    pid: int  # 0: the script asks identity.sh, as for our own static Pods, whose process is not observed
     database: str
     wal: str
     peer_sockets: frozenset[tuple[str, int]]
@@ -55,6 +55,7 @@ def watch_script(member: WatchedMember, seconds: float, interval: float, root: s
         interval=round(interval * TICKS_PER_SECOND),
         member_pid=member.pid,
         find_member=f"{load_scripts(*IDENTITY)}\n{shell_call('member_etcd', member.database)}",
+        children_functions=load_scripts(f"{_FOLDER}/children.sh"),
         database=member.database,
         wal=member.wal,
         peer_sockets=_socket_list(member.peer_sockets),

@@ -21,7 +21,8 @@ read -r uptime _ <proc/uptime || exit
 printf 'begin\t%s\t%s\t%s\n' "$uptime" "$(getconf PAGESIZE 2>/dev/null || echo 4096)" "$(id -u)"
 read -r _ || exit
 exec 2>/dev/null
-export script_pid=$$ duration interval member_pid find_member database wal peer_sockets peer_targets client_sockets
+export script_pid=$$ duration interval member_pid database wal peer_sockets peer_targets client_sockets
+export find_member children_functions
 
 sample member "$member_program" &
 sample neighbours "$neighbours_program" &
