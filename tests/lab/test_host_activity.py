@@ -9,15 +9,20 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import clusters_in
+from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.model.activity.host import HostActivity
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.activity.host.watch import watch_host
 from nornir_etcd.observe.cluster import observe
+from tests.lab.services import write_inventory
 from tests.lab.users import NODES, PASSWORD
+from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
+    from nornir_etcd.lab import Lab
     from tests.lab.users import Users
-    from tests.lab.workspace import Workspace
 
 pytestmark = pytest.mark.lab
 
@@ -26,12 +31,11 @@ WRITER = "while :; do dd if=/dev/zero of=/var/lib/neighbour bs=64k count=16 ofla
 
 
 def watch(workspace: Workspace, seconds: float, meanwhile: str = ":", stop_after: float = 600) -> HostActivity:
-    """Watch the host while a command runs on it, with the member's process in $pid."""
+    """Watch the host while a command runs on it."""
     with workspace.nornir() as nr, ThreadPoolExecutor() as pool:
         (cluster,), _ = clusters_in(nr.inventory)
         state = cluster_state(cluster, observe(nr, cluster, host_details=True))
-        process = state.member(NODE).host.process
-        command = pool.submit(workspace.lab.run, NODE, f"pid={process.pid if process else ''}; {meanwhile}")
+        command = pool.submit(workspace.lab.run, NODE, meanwhile)
         stop = time.monotonic() + stop_after
         host = nr.inventory.hosts[NODE]
         activity = watch_host(
@@ -70,9 +74,20 @@ def test_a_static_pod_with_a_neighbour_a_standstill_and_a_restart(users: Users) 
     assert without_root.intervals[-1].links
 
     users.inventory(secret=PASSWORD)
-    restarted = watch(workspace, 3600, "sleep 1; kill -STOP $pid; sleep 3; kill -KILL $pid", stop_after=20)
+    pid = activity.etcd.pid
+    restarted = watch(workspace, 3600, f"sleep 2; kill -STOP {pid}; sleep 4; kill -KILL {pid}", stop_after=25)
     assert any(interval.is_stopped for interval in restarted.intervals)
     assert any(interval.etcd_cores is None for interval in restarted.intervals)
     assert restarted.etcd
     assert restarted.etcd.pid != activity.etcd.pid
     assert "etcd" not in {process.name for process in restarted.others}
+
+
+def test_a_service_in_a_cgroup_namespace(systemd_lab: Lab, tmp_path: Path) -> None:
+    workspace = Workspace(systemd_lab, tmp_path)
+    write_inventory(workspace, DEFAULT_VERSION, **dict.fromkeys(NODES[1:]))
+    workspace.deploy()
+    activity = watch(workspace, 3)
+    assert activity.unread == ()
+    assert activity.etcd
+    assert activity.etcd.owner == "etcd.service"
