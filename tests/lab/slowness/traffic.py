@@ -12,7 +12,7 @@ from tests.lab.slowness.stage import patiently
 def lister(scene: Scene) -> Expected:
     prefix = scene.draw_prefix()
     source = scene.draw_peer()
-    scene.stage.fill(prefix, scene.random.randint(2000, 3000), 20_000)
+    scene.stage.fill(prefix, scene.random.randint(12_000, 16_000), 5000)
     load = Load("list", prefix, threads=scene.random.randint(3, 4))
     scene.keep(scene.stage.load(load, scene.victim, source=source))
     return Expected("slow.reads", (scene.victim, prefix, scene.stage.lab.node(source).address))
