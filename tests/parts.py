@@ -45,6 +45,7 @@ FOLDERS = {
     "tests/steps": Folder(9, BY_TEST),
     "tests/kubernetes": Folder(5, ALONE),
     "tests/versions": Folder(1, ALONE),
+    "tests/slowness": Folder(2, ALONE),
 }
 """A part has one folder only: the labs of two folders have the same name, and replace each other in a process."""
 

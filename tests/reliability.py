@@ -32,6 +32,7 @@ def with_figures(page: str, results: Sequence[Result]) -> str:
         "summary": _summary(results, cases),
         "cases": f"{_cases(cases)}\n\n{answered} The linearizability checker found {totals['violations']} violations.",
         "pauses": _pauses(cases),
+        "slowness": slowness_table(results),
         "parsers": _parsers([result.figures for result in results if "examples" in result.figures]),
         "tests": f"{_folders(results)}\n\n{_not_passed(results)}\n\n{ran_with}",
     }
@@ -96,6 +97,15 @@ def _pauses(cases: Sequence[Figures]) -> str:
     faults = sorted({case["fault"] for case in cases}, key=str.lower)
     rows = [(fault, spread(fault, False), spread(fault, True)) for fault in faults]
     return _table(("fault", "with a member to spare", "without"), rows)
+
+
+def slowness_table(results: Iterable[Result]) -> str:
+    causes = [result.figures for result in results if "slowness" in result.figures]
+    rows = [
+        (cause["slowness"].replace("_", " "), cause["runs"], cause.get("on_leader", "-"), cause["right"])
+        for cause in causes
+    ]
+    return _table(("cause", "runs", "on the leader", "first line right"), rows)
 
 
 def _parsers(parsers: Sequence[Figures]) -> str:

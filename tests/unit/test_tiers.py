@@ -82,7 +82,7 @@ def test_a_forgotten_mark_does_not_let_a_test_on_hosts_in() -> None:
 
 @pytest.mark.costly
 def test_ci_collects_exactly_the_listed_tests_on_hosts() -> None:
-    folders = [f"tests/{name}" for name in ("lab", "faults", "steps", "matrix", "kubernetes", "versions")]
+    folders = [f"tests/{name}" for name in ("lab", "faults", "steps", "matrix", "kubernetes", "versions", "slowness")]
     collected = [line for line in pytest_output("--collect-only", *folders, TRIES="some") if "::" in line]
     assert sorted(collected) == sorted(set(tiers.listed("some")) - tiers.FILES.seconds.keys())
 

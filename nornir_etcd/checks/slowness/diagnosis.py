@@ -81,12 +81,15 @@ def diagnose_activity(activity: ClusterActivity, facts: ClusterFacts) -> tuple[l
 def _present_findings(
     activity: ClusterActivity, facts: ClusterFacts, causes: Sequence[Suspect], symptom: str
 ) -> Iterator[Finding]:
-    for cause in causes:
-        yield _finding(cause, facts, symptom if cause is causes[0] else "")
+    findings = [_finding(cause, facts, symptom if cause is causes[0] else "") for cause in causes]
+    # A member that does not answer matters more than what all members share, such as a busy machine.
+    local_count = sum(cause.stands_out for cause in causes)
+    yield from findings[:local_count]
     stopped = {name for cause in causes if cause.mechanism == "stopped" for name in cause.members}
     if reasons := {name: reason for name, reason in _unmeasured_members(activity) if name not in stopped}:
         check = Check(codes.UNMEASURED.code, facts.state.name, facts, reasons)
         yield check.unknown(f"{', '.join(reasons)} could not be measured", "find out why with `nornir-etcd verify`")
+    yield from findings[local_count:]
     if symptom and not causes:
         remedy = f"watch for longer with {argument('duration')}"
         if not has_measured_disks(activity) and not activity.options.write:

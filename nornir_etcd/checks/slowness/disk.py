@@ -2,11 +2,12 @@
 
 from collections.abc import Iterator
 
-from nornir_etcd.checks.slowness.suspect import GUIDE, Figure, Suspect, process_label
+from nornir_etcd.checks.slowness.suspect import GUIDE, Figure, Mechanism, Suspect, process_label
 from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.host import DiskActivity, HostActivity, ProcessActivity
 from nornir_etcd.model.activity.member import MemberActivity, MemberInterval
-from nornir_etcd.model.activity.series import Measurement, Series
+from nornir_etcd.model.activity.series import Measurement, Series, integral
+from nornir_etcd.checks.slowness.cpu import WAITING
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.figures import duration, size
 
@@ -15,6 +16,8 @@ COMMIT_FACTOR = 4
 """A disk is a cause from these multiples of the limits of `verify`, which warns long before clients notice anything."""
 MIN_NEIGHBOUR_BYTES_PER_SECOND = 512 * 1024
 """Other processes keep a disk busy if they move at least this much, and more than etcd. Logging stays far below it."""
+LARGE_FSYNC_BYTES = 256 * 1024
+"""An fsync of less takes no longer because of its size: a disk of 100 MiB/s writes this much in 2.5 ms."""
 MOVE_DATA = f'move the data to a fast disk of its own: see "Move the data to its own disk" in {GUIDE}'
 
 
@@ -62,6 +65,7 @@ def _suspect(
         weight=figure.means(activity)[member.name] / figure.limit,
         evidence=figure.comparison(activity) | _disk_evidence(host, disk),
         stands_out=figure.stands_out(activity, member),
+        not_caused_by=tuple(_too_weak_causes(member)),
     )
     if disk and (neighbour := _neighbour(host, disk)):
         load = f"{process_label(neighbour)} reads and writes {size(neighbour.disk_bytes_per_second)}/s"
@@ -73,6 +77,16 @@ def _suspect(
     if disk is None or not _is_only_used_by_etcd(host, disk):
         return suspect._replace(message=f"slow or busy {place}: {measured}")
     return suspect
+
+
+def _too_weak_causes(member: MemberActivity) -> Iterator[Mechanism]:
+    """Yield the mechanisms that cannot account for the time of the member's fsyncs."""
+    growth = member.growth
+    if growth.put_bytes < LARGE_FSYNC_BYTES * growth.fsyncs:
+        yield "writes"
+    # The thread that waits for an fsync is only one of several that wait for a CPU.
+    if integral(WAITING.series(member)) < 2 * growth.fsync_seconds:
+        yield from ("busy_cpu", "cpu_neighbour")
 
 
 def _noticeable_bytes_per_second(host: HostActivity) -> float:

@@ -18,6 +18,8 @@ MIN_DELAY_SECONDS = 0.02
 """A request through a follower needs two round trips. Within a region, each takes a few milliseconds."""
 MIN_LOSS_SHARE = 0.01
 MIN_LOST_SEGMENTS = 5
+MAX_KERNEL_LAG = 8
+"""Each acknowledgement moves the kernel's average by an eighth of the change (RFC 6298)."""
 MIN_READS = 10
 """With fewer reads, even the quickest may have waited for something other than the network."""
 
@@ -54,13 +56,16 @@ def network_suspects(activity: ClusterActivity, _state: ClusterState) -> Iterato
         "network loss between {place}: {value} of the packets are lost",
         "check the path between these hosts: errors and drops in `ip -s link`, firewalls, and the MTU",
     )
-    yield from _link_suspect(
+    delayed = _link_suspect(
         "delay",
         DELAY,
         delays,
         "network delay between {place}: a round trip takes {value}",
         "check the path between these hosts for congestion or a detour, or place the members closer together",
     )
+    is_confirmed = any((_round_trip_of_kernel(*pair) or 0) >= MIN_DELAY_SECONDS for pair in pairs.values())
+    for suspect in delayed:
+        yield suspect._replace(not_caused_by=("slow_disk", "busy_disk") if is_confirmed else ())
 
 
 def _link_suspect(
@@ -95,18 +100,29 @@ def _loss(one: MemberActivity, other: MemberActivity) -> float | None:
 
 
 def _round_trip(one: MemberActivity, other: MemberActivity) -> float | None:
-    """Return the round trip between two members. Every estimate can only be too high, so the lowest counts."""
-    estimates = []
-    for member, peer in ((one, other), (other, one)):
-        if smoothed := [link.round_trip_seconds for link in _links(member, peer) if link.round_trip_seconds]:
-            estimates.append(median(smoothed))
-    if estimates:
-        return min(estimates)
-    return _round_trip_of_reads(one, other) or _round_trip_of_reads(other, one)
+    """Return the round trip between two members.
+
+    The kernel's average needs half a minute to follow a change on a quiet connection. So it decides whether the
+    network has a delay at all, and the reads give the figure if one of the two members leads.
+    """
+    of_reads = _round_trip_of_reads(one, other) or _round_trip_of_reads(other, one)
+    of_kernel = _round_trip_of_kernel(one, other)
+    if of_reads is None or (of_kernel is not None and of_kernel < of_reads / MAX_KERNEL_LAG):
+        return of_kernel
+    return of_reads
+
+
+def _round_trip_of_kernel(one: MemberActivity, other: MemberActivity) -> float | None:
+    """Return the lower figure of both ends. A member that reads late makes its kernel acknowledge late."""
+    ends = [
+        [link.round_trip_seconds for link in links if link.round_trip_seconds]
+        for links in (_links(one, other), _links(other, one))
+    ]
+    return min(map(median, filter(None, ends)), default=None)
 
 
 def _round_trip_of_reads(follower: MemberActivity, leader: MemberActivity) -> float | None:
-    """Estimate the round trip without SSH. A follower asks the leader, so its reads take that much longer."""
+    """Estimate the round trip. A follower asks the leader, so its reads take that much longer."""
     has_led = leader.intervals and all(interval.end.gauges.is_leader for interval in leader.intervals)
     quickest = []
     for member in (follower, leader):

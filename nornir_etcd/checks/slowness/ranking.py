@@ -42,7 +42,7 @@ def find_causes(suspects: Sequence[Suspect]) -> list[Suspect]:
 
 def explains(cause: Suspect, effect: Suspect) -> bool:
     """Return whether one suspect can be the reason for another."""
-    is_possible = cause.mechanism in POSSIBLE_CAUSES.get(effect.mechanism, ())
+    is_possible = cause.mechanism in set(POSSIBLE_CAUSES.get(effect.mechanism, ())) - set(effect.not_caused_by)
     is_same_place = not set(cause.members).isdisjoint(effect.members)
     return is_possible and is_same_place and (cause.stands_out or not effect.stands_out)
 

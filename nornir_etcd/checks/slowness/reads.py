@@ -79,7 +79,8 @@ def list_suspect(name: str, lists: Sequence[LogEvents], state: ClusterState, rec
     addresses = [address for address, _ in clients.most_common(5)] or [receiver]
     prefix = lists[0].key.encode(errors="backslashreplace")
     amount = size(each_bytes) if each_bytes >= LARGE_READ_BYTES else each_keys
-    listing = f"{_client_label(addresses[0], state)} listed {describe_keys(prefix)}, {amount}, {plural(count, 'time')}"
+    repeats = f"at least {plural(count, 'time')}"  # The quicker reads are not in the log.
+    listing = f"{_client_label(addresses[0], state)} listed {describe_keys(prefix)}, {amount}, {repeats}"
     longest = max(events.longest_seconds for events in lists)
     evidence = {"each read": f"{each_keys} in {duration(seconds / count)}, at worst {duration(longest)}"}
     if addresses[1:]:

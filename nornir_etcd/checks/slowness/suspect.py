@@ -80,6 +80,7 @@ class Suspect(NamedTuple):
         evidence: further figures, by their labels.
         stands_out: whether another member is free of it. Something that all members share cannot explain it then.
         needs_symptom: whether it is normal work, and so only a cause if the cluster is slow.
+        not_caused_by: the mechanisms that could explain it in general, but not with these figures.
     """
 
     mechanism: Mechanism
@@ -91,6 +92,7 @@ class Suspect(NamedTuple):
     evidence: Mapping[str, str] = {}
     stands_out: bool = True
     needs_symptom: bool = False
+    not_caused_by: tuple[Mechanism, ...] = ()
 
 
 def quantity(value: float, unit: Unit) -> str:

@@ -45,8 +45,8 @@ class Stage:
         self.junk: set[str] = set()
         """The prefixes that `settle` deletes."""
         self._raft_log_bytes = 0
-        self._files = self._peer_files(self.names[0])
-        self.clients = {name: Client(self.lab.node(name).address, self._files) for name in disks}
+        self.files = self._peer_files(self.names[0])
+        self.clients = {name: Client(self.lab.node(name).address, self.files) for name in disks}
 
     def pid(self, name: str) -> int:
         """Return the process ID that a member has on this machine."""
@@ -80,7 +80,7 @@ class Stage:
         """Send requests to members, from the address of the host `source` or else of the controller."""
         addresses = [self.lab.node(name).address for name in members]
         network = self.lab.node(source) if source else None
-        return program("load", json.dumps([load, addresses, self._files]), network=network)
+        return program("load", json.dumps([load, addresses, self.files]), network=network)
 
     def fill(self, prefix: str, count: int, size: int) -> None:
         """Write keys, and wait until all members have them."""

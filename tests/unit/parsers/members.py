@@ -18,6 +18,7 @@ from nornir_etcd.observe.containers import MAX_LOG_LINES, truncated_lines
 from nornir_etcd.pki import certificate, keys
 from nornir_etcd.runbooks.commands.member_log import MemberLog
 from nornir_etcd.ssh.result import CompletedScript
+from nornir_etcd.etcd.counters import parse_counters
 from nornir_etcd.unknown import Unknown
 from tests.unit.etcd import log_samples, metric_samples
 from tests.unit.parsers.disks import as_path
@@ -31,7 +32,8 @@ if TYPE_CHECKING:
     from random import Random
 
     from nornir_etcd.etcd.answers import Metrics
-    from nornir_etcd.unknown import Maybe
+    from nornir_etcd.etcd.counters import parse_counters
+from nornir_etcd.unknown import Maybe
 
 _FIGURES = (b"0", b"-1", b"5e-324", b"0.5", b"1e-300", b"9e18", b"9.223372036854775807e18", b"3e11", b"1e308", b"-Inf")
 _RELEASED = DATA / "releases/aa3f642/workspace/certs/example"
@@ -57,6 +59,7 @@ def scrapes() -> list[Reader]:
 
     def read(content: bytes) -> Maybe[Metrics]:
         metrics.server_id(content)
+        parse_counters(content)
         metrics.cluster_version_in(content)
         scrape = metrics.parse_metrics(content, 3.0)
         if isinstance(scrape, Unknown):

@@ -1,0 +1,16 @@
+"""Judges a run of `diagnose` by its first line."""
+
+
+def first_code(run):
+    return next((finding["code"] for finding in run.cluster["findings"]), None)
+
+
+def names_cause(run, expected):
+    first_line = run.out.partition("\n")[0]
+    return first_code(run) == expected.code and all(fact in first_line for fact in expected.mentions)
+
+
+def is_calm(run):
+    """Return whether a run names no cause, or only the busy machine whose cores all hosts share."""
+    findings = run.cluster["findings"]
+    return run.code == 0 and all("the machine is busy" in finding["message"] for finding in findings)

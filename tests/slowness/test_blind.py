@@ -1,0 +1,62 @@
+"""`diagnose` names cause and place in its first line, without being told either. These tests need a quiet machine.
+
+FAULT_SEED draws other members, strengths and names. STAGE_RELEASE chooses another release of etcd, such as 3.4.23-0.
+"""
+
+import os
+from contextlib import nullcontext
+from random import Random
+
+import pytest
+
+from tests.lab.conftest import lab_of
+from tests.lab.slowness.causes import CAUSES
+from tests.lab.slowness.stage import stage
+from tests.lab.slowness.verdicts import first_code, is_calm, names_cause
+from tests.lab.workspace import Workspace
+
+pytestmark = pytest.mark.lab
+
+SEED = os.environ.get("FAULT_SEED", "1")
+RUNS = 10
+WATCH = "--duration=10s"
+"""Half of the default leaves less evidence, and saves half an hour."""
+
+
+@pytest.fixture(scope="module")
+def staged(tmp_path_factory):
+    release = os.environ.get("STAGE_RELEASE")
+    with lab_of("-blind") as lab:
+        workspace = Workspace(lab, tmp_path_factory.mktemp("blind"))
+        workspace.inventory(data={"etcd_version": release} if release else {})
+        with stage(workspace) as ready:
+            yield ready
+
+
+@pytest.mark.parametrize("cause", CAUSES)
+def test_the_first_line_names_cause_and_place_in_nine_of_ten_runs(staged, cause, request):
+    misses = []
+    on_leader = 0
+    for number in range(RUNS):
+        random = Random(f"{SEED} {cause} {number}")  # noqa: S311 - a seed must give the same cases
+        leader = staged.leader()
+        victim = random.choice([leader, random.choice(staged.peers(leader))])
+        on_leader += victim == leader
+        with staged.ordinary_load(), CAUSES[cause](staged, victim, random) as expected:
+            run = staged.workspace.run("diagnose", WATCH)
+        staged.settle()
+        if not names_cause(run, expected):
+            misses.append(f"run {number}: {expected}\n{run.out}{run.err}")
+    figures = {"slowness": cause, "runs": RUNS, "on_leader": on_leader, "right": RUNS - len(misses), "misses": misses}
+    request.node.user_properties += figures.items()
+    assert len(misses) <= RUNS // 10, "\n".join(misses)
+
+
+def test_no_cause_is_named_on_a_cluster_that_is_left_alone(staged, request):
+    runs = []
+    for number in range(12):
+        with staged.ordinary_load() if number % 2 else nullcontext():
+            runs.append(staged.workspace.run("diagnose", WATCH, *(["--write"] if number % 3 == 0 else [])))
+    figures = {"slowness": "none", "runs": len(runs), "right": sum(map(is_calm, runs))}
+    request.node.user_properties += (figures | {"codes": list(map(first_code, runs))}).items()
+    assert [run.out for run in runs if not is_calm(run)] == []
