@@ -14,7 +14,7 @@ from nornir_etcd.model.activity.member import TimedRequest, WrittenKey
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 from tests.mentions import Mentions
-from tests.unit.builders import World
+from tests.unit.builders import deployed
 from tests.unit.checks.seen import evidence
 from tests.unit.checks.slowness.watched import DISK, MIB, NIGHT, START, causes, diagnosed
 
@@ -127,7 +127,7 @@ def test_a_member_that_never_answers_is_unknown_and_no_lossy_link():
 
 
 def test_a_waived_cause_leaves_the_first_line_to_the_next():
-    cluster = evidence(World(etcd_waivers=[{"code": "slow.cpu", "reason": "a test cluster"}]))
+    cluster = evidence(deployed(etcd_waivers='[{"code": "slow.cpu", "reason": "a test cluster"}]'))
     _, diagnosis = diagnosed(SLOW_FSYNC, first={"throttled_share": 0.9}, cluster=cluster)
     assert diagnosis.summary == Mentions("/dev/sdb")
 
