@@ -103,7 +103,8 @@ CODES: Final = {
         "data.unmounted": "The data directory belongs on a disk that is not mounted.",
         "data.corrupt": "A member's data is corrupt.",
         "data.unreadable": "A member's data cannot be read.",
-        "data.elsewhere": "The member's data is not in `etcd_data_dir`.",
+        "data.elsewhere": "The member's data is not in `etcd_data_dir`. See "
+        "[Move the data to its own disk](../incidents/slow.md#move-the-data-to-its-own-disk).",
         "data.unclaimed": "The data may belong to another tool's etcd, which does not run.",
         "data.owner": "Another user owns the data, so etcd could not read it.",
     },

@@ -2,11 +2,11 @@
 
 import re
 
-from nornir_etcd.model.commands import quote_word
+from nornir_etcd.model.commands import command_line, quote_word
 from nornir_etcd.model.state import ClusterState, outsiders
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.deployment import flag_instructions
-from nornir_etcd.plan.instructions.etcdctl import etcdctl_on_controller
+from nornir_etcd.plan.instructions.etcdctl import ControllerFiles, etcdctl_on_controller
 from nornir_etcd.plan.instructions.members import membership_instructions, replacement_instructions, with_move_commands
 from nornir_etcd.report.model import Finding
 
@@ -54,6 +54,7 @@ def _remedy_for_endpoints(finding: Finding, desired: DesiredState, state: Cluste
         lambda match: _with_connection_options(match[0], finding, desired, state),
         finding.remedy,
     )
+    remedy = re.sub(r"(?<=`)nornir-etcd diagnose[^`]*", lambda match: _with_endpoints(match[0], desired, state), remedy)
     match = re.match(_MEMBERS_REMEDY, remedy)
     if match and (named := state.on([match[2]])) and (steps := replacement_instructions(named[0], desired, state)):
         return steps
@@ -61,6 +62,17 @@ def _remedy_for_endpoints(finding: Finding, desired: DesiredState, state: Cluste
         member = (state.on(state.healthy) or state.members)[0]
         return f"{remedy}; that needs a workspace, which `nornir-etcd adopt {quote_word(member.address)}` writes"
     return remedy
+
+
+def _with_endpoints(command: str, desired: DesiredState, state: ClusterState) -> str:
+    """Return a command of this program with the options that reach all members without a workspace."""
+    first = state.members[0]
+    files = desired.get(ControllerFiles).paths.get(first.name, {})
+    words = [f"--endpoints={','.join(member.client_url for member in state.members)}"]
+    words += [f"--{name}={path}" for name, path in files.items()]
+    if first.tls("client") == "auto":
+        words.append("--set=etcd_client_tls=auto")
+    return f"{command} {command_line(*words)}"
 
 
 def _with_connection_options(commands: str, finding: Finding, desired: DesiredState, state: ClusterState) -> str:

@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice, pairwise
+from typing import NamedTuple
 
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
@@ -181,6 +182,26 @@ def may_be_slow(name: str, limit: float, last: Scrape, first: Scrape | None) -> 
         return False
     overall = _percentile(name, last, None, 0)
     return isinstance(overall, Quantile) and overall.samples >= MIN_SUSPECT_SAMPLES and overall.seconds > limit
+
+
+class SlowSamples(NamedTuple):
+    """A number of samples that all took more than `seconds`."""
+
+    samples: int
+    seconds: float
+
+
+def slow_majority(buckets: Buckets, limit: float) -> SlowSamples | None:
+    """Return the highest bound that most samples exceed; None if it is below `limit`, which is in seconds.
+
+    Unlike a percentile, this does not interpolate within a bucket, so it is certain even with few samples.
+    """
+    total = buckets.get(math.inf, 0)
+    exceeded = [bound for bound, count in buckets.items() if bound >= limit and count < total / 2]
+    if not exceeded:
+        return None
+    highest = max(exceeded)
+    return SlowSamples(int(total - buckets[highest]), highest)
 
 
 def _was_reset(name: str, last: Scrape, first: Scrape) -> bool:

@@ -34,14 +34,15 @@ _REFUSALS: dict[str, Cause] = {
 }
 """etcd's error messages that concern the client's rights or the load, rather than the member's health."""
 
-QUORUM_REMEDY = "check that a majority of the members is running, and check their load and disks"
+QUORUM_REMEDY = "check that a majority of the members is running; if so, run `nornir-etcd diagnose`"
 ADDRESS_REMEDY = "check that address and port are those of etcd's client URL"
 NOT_RUNNING_REMEDY = "check that etcd runs and listens there"
 _CREATE_USER = "create an etcd user with the client certificate's common name and the role root"
 _NAME_USER = "use a client certificate whose common name is an etcd user"
 
 REMEDIES = {
-    LEARNER_NOT_READY: "see the learner's log: it must run, and leader and learner must reach each other's peer port",
+    LEARNER_NOT_READY: "see the learner's log: it must run, and leader and learner must reach each other's peer port; "
+    "if it is only slow, run `nornir-etcd diagnose`",
     NOT_A_LEARNER: "it votes already; read the member list again",
     TOO_MANY_LEARNERS: "promote or remove the existing learner, then add this one",
     MEMBER_NOT_FOUND: "read the member list again; an ID that was removed never comes back",
@@ -62,7 +63,7 @@ REMEDIES = {
     "etcdserver: user name not found": _CREATE_USER,
     "auth: user name is empty": _NAME_USER,
     "etcdserver: user name is empty": _NAME_USER,
-    "etcdserver: too many requests": "etcd is overloaded; run the same command again later",
+    "etcdserver: too many requests": "etcd is overloaded; see why with `nornir-etcd diagnose`, or try again later",
 }
 """The remedy for each of etcd's error messages. Callers add the remedy for errors that are not listed."""
 

@@ -56,7 +56,7 @@ class Denial(NamedTuple):
         if self.cause == "scheme":
             return Fault(self.error, self.remedy)
         if self.cause == "busy":
-            remedy = "find the clients that load it, or a slow disk; then run the same command again"
+            remedy = "find the cause with `nornir-etcd diagnose`; then run the same command again"
             return Fault("etcd is overloaded: it refuses with 'too many requests'", remedy)
         named = "a client certificate whose common name is a user of etcd with the role root"
         if self.user is None:

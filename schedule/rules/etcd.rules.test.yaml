@@ -153,7 +153,7 @@ tests:
             exp_annotations:
               summary: An etcd cluster changes its leader too often.
               description: 'etcd cluster blue: 5 leader changes within 15 minutes.'
-              runbook: Slow disks, a slow network or busy CPUs cause elections. See https://etcd.io/docs/v3.5/tuning/.
+              runbook: Run nornir-etcd diagnose --since 1h to find the cause of the elections.
 
   - name: 'requests that fail: 1.3 %, 4 %, 6 %, and 0.8 %; a missing key is no failure'
     interval: 1m
@@ -250,7 +250,7 @@ tests:
             exp_annotations:
               summary: The connection between two etcd members is slow.
               description: 'etcd cluster blue: 99 % of round trips from blue-1 to 2 take up to 199ms.'
-              runbook: Set etcd_heartbeat_interval to the round-trip time. See https://etcd.io/docs/v3.5/tuning/.
+              runbook: Run nornir-etcd diagnose. For distant members, see https://etcd.io/docs/v3.5/tuning/.
 
   - name: proposals that fail
     interval: 1m
@@ -272,7 +272,7 @@ tests:
             exp_annotations:
               summary: Proposals to an etcd cluster fail.
               description: 'etcd cluster blue: 6 proposals a second fail on blue-1.'
-              runbook: Elections or a lost quorum cause this. See member.elections in nornir-etcd verify.
+              runbook: Elections or a lost quorum cause this. Run nornir-etcd verify, then nornir-etcd diagnose.
 
   - name: fsync of 0.6 s, 0.8 s, 1.3 s, and 0.4 s
     interval: 1m
@@ -319,28 +319,28 @@ tests:
               summary: The disk of an etcd member writes the WAL slowly.
               description: 'etcd cluster blue: the 99th percentile of the WAL''s fsync on blue-1 is 596.6ms.'
               runbook: >-
-                Give etcd its own disk. At most 10 ms is recommended. See
+                Run nornir-etcd diagnose to see whether the disk is slow or busy. At most 10 ms is recommended. See
                 https://etcd.io/docs/v3.5/op-guide/hardware/#disks.
           - exp_labels: {job: etcd, cluster: white, instance: white-1, severity: warning}
             exp_annotations:
               summary: The disk of an etcd member writes the WAL slowly.
               description: 'etcd cluster white: the 99th percentile of the WAL''s fsync on white-1 is 798ms.'
               runbook: >-
-                Give etcd its own disk. At most 10 ms is recommended. See
+                Run nornir-etcd diagnose to see whether the disk is slow or busy. At most 10 ms is recommended. See
                 https://etcd.io/docs/v3.5/op-guide/hardware/#disks.
           - exp_labels: {job: etcd, cluster: red, instance: red-1, severity: warning}
             exp_annotations:
               summary: The disk of an etcd member writes the WAL slowly.
               description: 'etcd cluster red: the 99th percentile of the WAL''s fsync on red-1 is 1.297s.'
               runbook: >-
-                Give etcd its own disk. At most 10 ms is recommended. See
+                Run nornir-etcd diagnose to see whether the disk is slow or busy. At most 10 ms is recommended. See
                 https://etcd.io/docs/v3.5/op-guide/hardware/#disks.
           - exp_labels: {job: etcd, cluster: red, instance: red-1, severity: critical}
             exp_annotations:
               summary: The disk of an etcd member writes the WAL slowly.
               description: 'etcd cluster red: the 99th percentile of the WAL''s fsync on red-1 is 1.297s.'
               runbook: >-
-                Give etcd its own disk. At most 10 ms is recommended. See
+                Run nornir-etcd diagnose to see whether the disk is slow or busy. At most 10 ms is recommended. See
                 https://etcd.io/docs/v3.5/op-guide/hardware/#disks.
 
   - name: commits above 250 ms
@@ -376,7 +376,7 @@ tests:
               summary: The disk of an etcd member commits slowly.
               description: 'etcd cluster blue: the 99th percentile of the backend''s commits on blue-1 is 298.3ms.'
               runbook: >-
-                Give etcd its own disk. At most 25 ms is recommended. See
+                Run nornir-etcd diagnose to see whether the disk is slow or busy. At most 25 ms is recommended. See
                 https://etcd.io/docs/v3.5/op-guide/hardware/#disks.
 
   - name: 96 % of the quota, and 94 %

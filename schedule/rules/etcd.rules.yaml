@@ -63,7 +63,7 @@ groups:
           summary: An etcd cluster changes its leader too often.
           description: >-
             etcd cluster {{ $labels.cluster }}: {{ $value | humanize }} leader changes within 15 minutes.
-          runbook: Slow disks, a slow network or busy CPUs cause elections. See https://etcd.io/docs/v3.5/tuning/.
+          runbook: Run nornir-etcd diagnose --since 1h to find the cause of the elections.
 
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: |
@@ -117,7 +117,7 @@ groups:
           description: >-
             etcd cluster {{ $labels.cluster }}: 99 % of round trips from {{ $labels.instance }} to {{ $labels.To }} take
             up to {{ $value | humanizeDuration }}.
-          runbook: Set etcd_heartbeat_interval to the round-trip time. See https://etcd.io/docs/v3.5/tuning/.
+          runbook: Run nornir-etcd diagnose. For distant members, see https://etcd.io/docs/v3.5/tuning/.
 
       - alert: etcdHighNumberOfFailedProposals
         expr: rate(etcd_server_proposals_failed_total{job=~".*etcd.*"}[15m]) > 5
@@ -129,7 +129,7 @@ groups:
           description: >-
             etcd cluster {{ $labels.cluster }}: {{ $value | humanize }} proposals a second fail on
             {{ $labels.instance }}.
-          runbook: Elections or a lost quorum cause this. See member.elections in nornir-etcd verify.
+          runbook: Elections or a lost quorum cause this. Run nornir-etcd verify, then nornir-etcd diagnose.
 
       - alert: etcdHighFsyncDurations
         expr: |
@@ -146,7 +146,7 @@ groups:
             etcd cluster {{ $labels.cluster }}: the 99th percentile of the WAL's fsync on {{ $labels.instance }} is
             {{ $value | humanizeDuration }}.
           runbook: >-
-            Give etcd its own disk. At most 10 ms is recommended. See
+            Run nornir-etcd diagnose to see whether the disk is slow or busy. At most 10 ms is recommended. See
             https://etcd.io/docs/v3.5/op-guide/hardware/#disks.
 
       - alert: etcdHighFsyncDurations
@@ -177,7 +177,7 @@ groups:
             etcd cluster {{ $labels.cluster }}: the 99th percentile of the backend's commits on {{ $labels.instance }}
             is {{ $value | humanizeDuration }}.
           runbook: >-
-            Give etcd its own disk. At most 25 ms is recommended. See
+            Run nornir-etcd diagnose to see whether the disk is slow or busy. At most 25 ms is recommended. See
             https://etcd.io/docs/v3.5/op-guide/hardware/#disks.
 
       - alert: etcdDatabaseQuotaLowSpace

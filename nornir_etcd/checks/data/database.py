@@ -6,6 +6,7 @@ from nornir_etcd.checks.data.maintenance import GUIDE, alarm_remedy, compaction_
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, has_metrics
 from nornir_etcd.etcd.answers import IGNORED_SLOWEST_SAMPLES, Quantile
+from nornir_etcd.etcd.metrics import WAL_FSYNC, SlowSamples, slow_majority
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.plan.data import space
@@ -30,10 +31,11 @@ QUOTA_SETTINGS = ("etcd_quota_warning_percent", "etcd_quota_backend_bytes")
 FREE_SPACE_SETTINGS = ("etcd_fragmentation_warning_bytes", "etcd_fragmentation_warning_percent")
 FSYNC_SETTINGS = ("etcd_wal_fsync_warning_ms", "etcd_metrics_window")
 COMMIT_SETTINGS = ("etcd_backend_commit_warning_ms", "etcd_metrics_window")
-SLOW_DISK = (
-    "give etcd a fast disk of its own (SSD), or reduce the load on this one; while it is slow, expect elections "
-    "(https://etcd.io/docs/v3.5/tuning/, Disk)"
-)
+SLOW_DISK = "run `nornir-etcd diagnose` to see whether the disk is slow, or what keeps it busy"
+NEW_CLUSTER_WRITES = 100
+"""The log index and revision below which a cluster counts as new. Its bootstrap and our own runs write a few entries."""
+MIN_SLOW_FSYNCS = 3
+"""The number of slow fsyncs from which a new cluster's disk is suspect. One or two may have waited for an image pull."""
 
 
 def _with_quota(facts: ClusterFacts, member: str) -> bool:
@@ -116,14 +118,37 @@ def _check_fsync(check: Check, member: MemberState) -> Finding:
     """Does the disk sync the WAL fast enough?
 
     Severity: warning if the 99th percentile between two readings of the member's metrics is above the limit. The three
-    slowest samples never count. If there is only the figure since the member's start, the finding is ok.
+    slowest samples never count. If there is only the figure since the member's start, the finding is ok. The
+    exception is a new cluster with fewer than 100 writes, as after the first `deploy`: it gets a warning if most fsyncs
+    so far, and at least three, were above the limit.
 
     Cause: The disk is too slow for etcd, or other programs keep it busy.
 
-    Remedy: Give etcd an SSD of its own, or reduce the other load on the disk.
+    Remedy: Run `nornir-etcd diagnose`, which shows whether the disk is slow, or what keeps it busy. On an idle
+    cluster, add `--write`.
     """
-    latency = check.require(member.endpoint.metrics).wal_fsync
-    return _evaluate_latency(check, "a WAL fsync", latency, member.settings.etcd_wal_fsync_warning_ms)
+    metrics = check.require(member.endpoint.metrics)
+    latency = check.require(metrics.wal_fsync)
+    limit = member.settings.etcd_wal_fsync_warning_ms
+    if metrics.scrape and not latency.window and _is_in_new_cluster(member):
+        slow = slow_majority(metrics.scrape.histograms.get((WAL_FSYNC, ""), {}), limit / 1000)
+        if slow and slow.samples >= MIN_SLOW_FSYNCS:
+            return _slow_start_finding(check, slow, latency.samples, limit)
+    return _evaluate_latency(check, "a WAL fsync", latency, limit)
+
+
+def _is_in_new_cluster(member: MemberState) -> bool:
+    """Whether hardly anything was written yet. A restored cluster also has a short log, but keeps its revision."""
+    status = member.status
+    return status is not None and max(status.raft_index, status.revision) < NEW_CLUSTER_WRITES
+
+
+def _slow_start_finding(check: Check, slow: SlowSamples, samples: int, limit: int) -> Finding:
+    """Return the warning about a new cluster's disk. So few samples only justify a measurement, not another disk."""
+    check = check.measuring("first fsyncs").showing(samples=samples, slow=slow.samples, above_seconds=slow.seconds)
+    figures = f"{slow.samples} of its first {samples} WAL fsyncs took more than {duration(slow.seconds)}"
+    remedy = "measure it with `nornir-etcd diagnose --write` before you put data on this cluster"
+    return check.at_most(f"{limit} ms", f"the disk looks too slow for etcd: {figures}", remedy, exceeded=True)
 
 
 @check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK, only=has_metrics)
@@ -134,7 +159,7 @@ def _check_commit(check: Check, member: MemberState) -> Finding:
 
     Cause: The disk is too slow for etcd, or other programs keep it busy.
 
-    Remedy: Give etcd an SSD of its own, or reduce the other load on the disk.
+    Remedy: Run `nornir-etcd diagnose`, which shows whether the disk is slow, or what keeps it busy.
     """
     latency = check.require(member.endpoint.metrics).backend_commit
     return _evaluate_latency(check, "a database commit", latency, member.settings.etcd_backend_commit_warning_ms)

@@ -175,7 +175,8 @@ def _check_restarts(check: Check, member: MemberState) -> Finding:
 
     Cause: etcd crashes, runs out of memory, or fails its liveness probe, often because of a slow disk.
 
-    Remedy: Read the log of the previous start with the command in the finding, and correct what it shows.
+    Remedy: Read the log of the previous start with the command in the finding, and correct what it shows. If etcd
+    was slow, run `nornir-etcd diagnose --since 24h`.
     """
     container = _require_container(check, member)
     if container is None:
@@ -214,7 +215,8 @@ def _check_probes(check: Check, member: MemberState) -> Finding:
 
     Cause: The member has no leader, is overloaded, or the cluster has an alarm.
 
-    Remedy: See `member.unhealthy` and `cluster.alarm` first. The member's log shows why a probe has failed.
+    Remedy: See `member.unhealthy` and `cluster.alarm` first. The member's log shows why a probe has failed. If probes
+    only time out, run `nornir-etcd diagnose`.
     """
     if isinstance(member.endpoint.probes, NoHttp):
         return _no_http_finding(check, member, member.endpoint.probes)
@@ -237,6 +239,8 @@ def _check_probes(check: Check, member: MemberState) -> Finding:
     kubelet_paths = {live_path(version), ready_path(version)} if version else {"/health"}
     # If the release has better probes, no kubelet restarts the member because of /health, which also fails for alarms.
     report = check.critical if kubelet_paths & set(failed) else check.warning
+    if not any(failed.values()):
+        return report(message, "run `nornir-etcd diagnose` to see why the member is slow")
     return report(message, "see the findings member.unhealthy and cluster.alarm, and the reason in the member's log")
 
 

@@ -16,6 +16,7 @@ from nornir_etcd.unknown import Unknown
 TUNING = "https://etcd.io/docs/v3.5/tuning/: Time parameters"
 TIMEOUTS = ("etcd_heartbeat_interval", "etcd_election_timeout")
 ELECTIONS = "https://etcd.io/docs/v3.5/metrics/: frequent leader changes mean network or disk trouble, or overload"
+DIAGNOSE = "run `nornir-etcd diagnose` to find the cause"
 check = Checks()
 clusters = Checks()
 """The check `cluster.split`. It runs after every command, so that a second cluster on the hosts is always reported."""
@@ -50,7 +51,8 @@ def _check_health(check: Check, member: MemberState) -> Finding:
     Cause: The member is down, cut off from the others or overloaded, or the cluster has no quorum.
 
     Remedy: See `container.down`, `peer.mesh` and `cluster.quorum`, and the member's log. If the controller's
-    certificate has expired, run `nornir-etcd certs renew`.
+    certificate has expired, run `nornir-etcd certs renew`. If the member runs and knows a leader, run
+    `nornir-etcd diagnose`.
     """
     endpoint = member.endpoint
     if endpoint.blind is not None and endpoint.refusal is not None and endpoint.refusal.cause != "tls":
@@ -61,6 +63,8 @@ def _check_health(check: Check, member: MemberState) -> Finding:
         return check.unknown(fault, f"correct that; {certs}")
     if isinstance(endpoint.read_seconds, Unknown):
         remedy = "look at its container and at the quorum of the cluster"
+        if member.status is not None and member.status.leader and not member.status.is_learner:
+            remedy = f"it runs and knows a leader, so it may be slow: {DIAGNOSE}"
         fault = f"does not answer a linearizable read: {endpoint.read_seconds.reason}"
         return check.plural("do").critical(fault, remedy)
     return check.ok("answers a linearizable read", milliseconds=f"{endpoint.read_seconds * 1000:.1f}")
@@ -73,14 +77,14 @@ def _check_speed(check: Check, member: MemberState) -> Finding:
     Cause: The member, its disk or the controller is overloaded, or the network between them is slow. The time is
     measured on the controller.
 
-    Remedy: See `member.disk.fsync` and `member.round_trip`, and check the load. If the controller is far away, raise
+    Remedy: Run `nornir-etcd diagnose` to find the cause. If the controller is far away, raise
     `etcd_read_warning_ms`.
     """
     seconds = check.require(member.endpoint.read_seconds)
     limit = member.settings.etcd_read_warning_ms
     check = check.showing(seconds=f"{seconds:.6f}")
     message = f"a linearizable read took {duration(seconds)}"
-    remedy = "look at the member's load and disk, at the network to it, and at the controller's own load"
+    remedy = f"{DIAGNOSE}; if the controller is far away, raise etcd_read_warning_ms"
     return check.at_most(f"{limit} ms", message, remedy, exceeded=seconds * 1000 > limit)
 
 
@@ -92,7 +96,7 @@ def _check_lag(check: Check, member: MemberState) -> Finding:
 
     Cause: The member has just started, or its disk, CPU or network is too slow for the writes.
 
-    Remedy: Run `nornir-etcd verify` again. If the member does not catch up, check its disk, its load and the network.
+    Remedy: Run `nornir-etcd verify` again. If the member does not catch up, run `nornir-etcd diagnose`.
     """
     status = check.status(member)
     limit = member.settings.etcd_index_lag_warning
@@ -101,8 +105,7 @@ def _check_lag(check: Check, member: MemberState) -> Finding:
     behind = max(other.raft_index for other in statuses) - status.raft_index
     unapplied = status.raft_index - status.raft_applied_index
     check = check.showing(index=status.raft_index, applied=status.raft_applied_index, behind=behind)
-    look = "if it does not, look at its disk, its load and the network"
-    remedy = f"run `nornir-etcd verify` again: it should catch up; {look}"
+    remedy = f"run `nornir-etcd verify` again: it should catch up; if it does not, {DIAGNOSE}"
     if behind > limit:
         fault = f"is {behind} entries behind the others' log; expected at most {limit}"
         return check.plural("are").warning(fault, remedy)
@@ -132,7 +135,7 @@ def _check_elections(check: Check, member: MemberState) -> Finding:
     Cause: Heartbeats arrive late because of a slow disk, a slow network or busy CPUs. Restarts and
     `nornir-etcd move-leader` also change the leader.
 
-    Remedy: See `member.disk.fsync` and `member.round_trip`, and check the members' load.
+    Remedy: Run `nornir-etcd diagnose --since 24h`, which also looks for the cause in the members' logs.
     """
     metrics = check.require(member.endpoint.metrics)
     limit = member.settings.etcd_leader_changes_warning
@@ -143,7 +146,7 @@ def _check_elections(check: Check, member: MemberState) -> Finding:
     span = f"{days:.1f} days since its start" if days > 1 else "its first day"
     check = check.showing(changes=changes, days=f"{days:.1f}")
     message = f"{plural(changes, 'leader change')} in {span}"
-    remedy = "look at disks, load and network of the members (member.disk.fsync, member.round_trip)"
+    remedy = "run `nornir-etcd diagnose --since 24h` to find the cause"
     return check.at_most(f"{limit} a day", message, remedy, exceeded=changes / days > limit)
 
 
@@ -161,7 +164,7 @@ def _check_round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
 
     Cause: The members are far apart, or the network or a member is overloaded.
 
-    Remedy: Check the network and the load. If distance is the cause, set `etcd_heartbeat_interval` to the round-trip
+    Remedy: Run `nornir-etcd diagnose`. If distance is the cause, set `etcd_heartbeat_interval` to the round-trip
     time and `etcd_election_timeout` to ten times that for all members, and run `nornir-etcd deploy`.
     """
     metrics = check.require(member.endpoint.metrics)
@@ -201,7 +204,7 @@ def _evaluate_round_trips(check: Check, trips: Mapping[str, Median], member: Mem
     check = check.measuring(f"round trip to {slowest}")
     check = check.showing(**{peer: duration(median.seconds) for peer, median in sorted(trips.items())})
     remedy = (
-        "look at the network between the members and at their load; if the distance is the cause, set "
+        f"{DIAGNOSE}; if it is the distance, set "
         "etcd_heartbeat_interval to the round-trip time and etcd_election_timeout to ten times that, on every member"
     )
     if worst <= limit:

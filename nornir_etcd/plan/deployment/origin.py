@@ -250,7 +250,8 @@ def data_elsewhere(member: MemberState) -> Fault | None:
             f"the data directory in {member.starting_file} is not on the host, so the data is lost with the container",
             REPLACE_MEMBERS_REMEDY,
         )
-    return Fault(f"etcd_data_dir is {expected}, but etcd keeps its data in {directory}", "correct the inventory")
+    remedy = 'correct the inventory; for another disk, see "Move the data to its own disk" in docs/incidents/slow.md'
+    return Fault(f"etcd_data_dir is {expected}, but etcd keeps its data in {directory}", remedy)
 
 
 def log_elsewhere(member: MemberState) -> Fault | None:

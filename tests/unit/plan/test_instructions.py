@@ -75,6 +75,9 @@ def test_commands_for_endpoints_have_their_urls_and_files() -> None:
     assert advice("run `etcdctl defrag`", state) == f"run `etcdctl defrag {options}`"
     assert f"etcdctl member remove {state.listed[0].id:x} " in advice(rejoin_remedy("master-1"), state)
     assert "`nornir-etcd adopt " in advice("run `nornir-etcd deploy`", state)
+    urls = ",".join(member.client_url for member in state.members)
+    diagnose = "nornir-etcd diagnose --write"
+    assert advice(f"run `{diagnose}`", state) == f"run `{diagnose} --endpoints={urls} '--cacert=/my ca.pem'`"
 
 
 @pytest.mark.parametrize("word", ["a b", "it's", "$(echo a)", "-`echo a`%s", "a\nb", "http://[::1]:2380"])

@@ -86,7 +86,7 @@ def test_data_of_another_volume_is_not_looked_for_at_its_former_path(command: Co
     world = deployed()
     assert world[2].manifest is not None
     world[2].manifest = re.sub(r"(\n +path: .?)/var/lib/etcd", r"\1/data/etcd", world[2].manifest)
-    expected = Refused("data.elsewhere", "master-2", "/var/lib/etcd", "in /data/etcd", "inventory")
+    expected = Refused("data.elsewhere", "master-2", "/var/lib/etcd", "in /data/etcd", "inventory", "slow.md")
     assert world.plan(command=command).refusals == (expected,)
     assert list(data_directory.data_refusals(world.state.member("master-2"), world.state)) == [expected]
     assert not world.plan(command=CERTS).refusals  # they must not expire meanwhile
