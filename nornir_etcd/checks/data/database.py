@@ -6,7 +6,7 @@ from nornir_etcd.checks.data.maintenance import GUIDE, alarm_remedy, compaction_
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, has_metrics
 from nornir_etcd.etcd.answers import IGNORED_SLOWEST_SAMPLES, Quantile
-from nornir_etcd.etcd.metrics import WAL_FSYNC, SlowSamples, slow_majority
+from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, slow_majority
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.plan.data import space
@@ -33,9 +33,9 @@ FSYNC_SETTINGS = ("etcd_wal_fsync_warning_ms", "etcd_metrics_window")
 COMMIT_SETTINGS = ("etcd_backend_commit_warning_ms", "etcd_metrics_window")
 SLOW_DISK = "run `nornir-etcd diagnose` to see whether the disk is slow, or what keeps it busy"
 NEW_CLUSTER_WRITES = 100
-"""The log index and revision below which a cluster counts as new. Its bootstrap and our own runs write a few entries."""
-MIN_SLOW_FSYNCS = 3
-"""The number of slow fsyncs from which a new cluster's disk is suspect. One or two may have waited for an image pull."""
+"""The log index and revision below which a cluster counts as new. Its bootstrap and each run write a few entries."""
+MIN_SLOW_SAMPLES = 3
+"""The number of slow samples from which a new cluster's disk is suspect. One or two may wait for an image pull."""
 
 
 def _with_quota(facts: ClusterFacts, member: str) -> bool:
@@ -127,28 +127,10 @@ def _check_fsync(check: Check, member: MemberState) -> Finding:
     Remedy: Run `nornir-etcd diagnose`, which shows whether the disk is slow, or what keeps it busy. On an idle
     cluster, add `--write`.
     """
-    metrics = check.require(member.endpoint.metrics)
-    latency = check.require(metrics.wal_fsync)
+    latency = check.require(member.endpoint.metrics).wal_fsync
     limit = member.settings.etcd_wal_fsync_warning_ms
-    if metrics.scrape and not latency.window and _is_in_new_cluster(member):
-        slow = slow_majority(metrics.scrape.histograms.get((WAL_FSYNC, ""), {}), limit / 1000)
-        if slow and slow.samples >= MIN_SLOW_FSYNCS:
-            return _slow_start_finding(check, slow, latency.samples, limit)
-    return _evaluate_latency(check, "a WAL fsync", latency, limit)
-
-
-def _is_in_new_cluster(member: MemberState) -> bool:
-    """Whether hardly anything was written yet. A restored cluster also has a short log, but keeps its revision."""
-    status = member.status
-    return status is not None and max(status.raft_index, status.revision) < NEW_CLUSTER_WRITES
-
-
-def _slow_start_finding(check: Check, slow: SlowSamples, samples: int, limit: int) -> Finding:
-    """Return the warning about a new cluster's disk. So few samples only justify a measurement, not another disk."""
-    check = check.measuring("first fsyncs").showing(samples=samples, slow=slow.samples, above_seconds=slow.seconds)
-    figures = f"{slow.samples} of its first {samples} WAL fsyncs took more than {duration(slow.seconds)}"
-    remedy = "measure it with `nornir-etcd diagnose --write` before you put data on this cluster"
-    return check.at_most(f"{limit} ms", f"the disk looks too slow for etcd: {figures}", remedy, exceeded=True)
+    warning = _new_disk_warning(check, member, WAL_FSYNC, latency, limit)
+    return warning or _evaluate_latency(check, "a WAL fsync", latency, limit)
 
 
 @check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK, only=has_metrics)
@@ -162,11 +144,41 @@ def _check_commit(check: Check, member: MemberState) -> Finding:
     Remedy: Run `nornir-etcd diagnose`, which shows whether the disk is slow, or what keeps it busy.
     """
     latency = check.require(member.endpoint.metrics).backend_commit
-    return _evaluate_latency(check, "a database commit", latency, member.settings.etcd_backend_commit_warning_ms)
+    limit = member.settings.etcd_backend_commit_warning_ms
+    warning = _new_disk_warning(check, member, BACKEND_COMMIT, latency, limit)
+    return warning or _evaluate_latency(check, "a database commit", latency, limit)
+
+
+def _new_disk_warning(
+    check: Check, member: MemberState, histogram: str, latency: Maybe[Quantile], limit: int
+) -> Finding | None:
+    """Return a warning if most samples of a new cluster were slow, unless the disk was measured; otherwise None.
+
+    So few samples only justify a measurement, not another disk. Both histograms matter: a disk with an IOPS limit lets
+    single fsyncs pass, but delays a commit, which needs several writes.
+    """
+    p99 = check.require(latency)
+    scrape = check.require(member.endpoint.metrics).scrape
+    if p99.window or scrape is None or not _is_in_new_cluster(member):
+        return None
+    slow = slow_majority(scrape.histograms.get((histogram, ""), {}), limit / 1000)
+    if slow is None or slow.samples < MIN_SLOW_SAMPLES:
+        return None
+    operations = "WAL fsyncs" if histogram == WAL_FSYNC else "database commits"
+    check = check.measuring(f"first {operations}").showing(samples=p99.samples, slow=slow.samples)
+    figures = f"{slow.samples} of its first {p99.samples} {operations} took more than {duration(slow.seconds)}"
+    remedy = "measure it with `nornir-etcd diagnose --write` before you put data on this cluster"
+    return check.at_most(f"{limit} ms", f"the disk looks too slow for etcd: {figures}", remedy, exceeded=True)
+
+
+def _is_in_new_cluster(member: MemberState) -> bool:
+    """Whether hardly anything was written yet. A restored cluster also has a short log, but keeps its revision."""
+    status = member.status
+    return status is not None and max(status.raft_index, status.revision) < NEW_CLUSTER_WRITES
 
 
 def _evaluate_latency(check: Check, operation: str, latency: Maybe[Quantile], limit: int) -> Finding:
-    """Return the finding about a disk latency. Only a latency measured between two scrapes can be a warning.
+    """Return the finding about a disk latency. It only warns about a latency measured between two scrapes.
 
     The figure since the member's start says nothing about the present: it includes the start and every past incident.
     """

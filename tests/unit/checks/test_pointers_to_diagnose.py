@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.etcd.answers import Buckets, Median, Probes, Quantile, Scrape
-from nornir_etcd.etcd.metrics import WAL_FSYNC, read_metrics, slow_majority
+from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, read_metrics, slow_majority
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import World, deployed
@@ -66,6 +66,13 @@ def test_a_higher_limit_or_a_measurement_overrules_the_first_fsyncs() -> None:
     world = new_cluster([0.06] * 12)
     metrics(world, "master-1", wal_fsync=Quantile(0.001, 10, 2))
     assert found(world, "member.disk.fsync").severity is OK
+
+
+def test_the_first_commits_show_a_disk_whose_iops_limit_lets_single_fsyncs_pass() -> None:
+    world = new_cluster([0.001] * 7)
+    scrape = Scrape({(BACKEND_COMMIT, ""): histogram([0.001, *[0.09] * 5])}, {})
+    metrics(world, "master-1", scrape=scrape, backend_commit=read_metrics(scrape).backend_commit)
+    assert "`nornir-etcd diagnose --write`" in found(world, "member.disk.commit").remedy
 
 
 @given(st.lists(st.floats(0, 20)), st.floats(0.001, 4))
