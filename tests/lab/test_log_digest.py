@@ -11,6 +11,7 @@ import pytest
 from nornir.core import Nornir
 
 from nornir_etcd import clusters_in
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.model.activity.log import LogDigest
 from nornir_etcd.model.member_state import MemberState
@@ -20,6 +21,7 @@ from nornir_etcd.observe.activity.log.read import digest_functions, read_log_dig
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.unknown import Maybe, Unknown
 from tests.contract.releases import older_minor
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.lab.conftest import lab_of
 from tests.lab.services import write_inventory
 from tests.lab.workspace import ETCDCTL, Workspace
@@ -95,8 +97,7 @@ def test_the_log_of_a_pod_is_read_across_a_restart(tmp_path: Path, runtime: str,
         workspace.deploy()
         assert assert_work_is_read(workspace).unread == ()
         with observed(workspace) as (_, member):
-            pid = member.host.process.pid
-        lab.run(NODE, f"kill -KILL {pid}; sleep 1")
+            lab.run(NODE, f"{load_scripts(*IDENTITY)}\nkill -KILL $({member.paths.find_member}) && sleep 1")
         lab.run(NODE, f"{CLIENT}ctl get a", timeout=90)
         digest = read(workspace, time.time() - 86400)
         assert [kinds(digest)[kind] for kind in ("start", "election", "large_read")] == [2, 2, 1]

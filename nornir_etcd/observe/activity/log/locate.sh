@@ -3,10 +3,13 @@
 # `output` is one of etcd's --log-outputs, and `host_file` its path on the host, if that is known.
 : "${output?}" "${host_file?}" "${unit?}" "${container?}" "${runtime?}" "${is_capnslog?}"
 
-# use_zone_of PID: takes over the time zone of a process, because the times of capnslog have none.
+# use_zone_of PID: takes over the time zone of a process or else of the unit, because the times of capnslog have none.
 use_zone_of() {
-    [ -n "$1" ] || return 0
-    if zone=$(tr '\0' '\n' <"/proc/$1/environ" | grep '^TZ='); then
+    if [ -z "$1" ]; then
+        [ -n "$unit" ] || return 0
+        zone=$(systemctl show --property=Environment "$unit" | sed -n 's/.*[= ]TZ=\([^ ]*\).*/\1/p')
+        [ -z "$zone" ] || export TZ="$zone"
+    elif zone=$(tr '\0' '\n' <"/proc/$1/environ" | grep '^TZ='); then
         export TZ="${zone#TZ=}"
     elif has_host_files "$1"; then
         unset TZ
