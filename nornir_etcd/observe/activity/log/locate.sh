@@ -1,7 +1,7 @@
 # shellcheck shell=sh
-# Finds out where a member's log is. It needs identity.sh and sources.sh.
+# Finds out where a member's log is. It needs identity.sh, rights.sh and sources.sh.
 # `output` is one of etcd's --log-outputs, and `host_file` its path on the host, if that is known.
-: "${output?}" "${host_file?}" "${unit?}" "${container?}" "${runtime?}" "${is_capnslog?}"
+: "${output?}" "${host_file?}" "${unit?}" "${container?}" "${runtime?}" "${logger?}"
 
 # use_zone_of PID: takes over the time zone of a process or else of the unit, because the times of capnslog have none.
 use_zone_of() {
@@ -50,8 +50,8 @@ stream_log() {
     # The host may itself be a container, whose ID is then in all cgroups.
     [ -n "$container" ] || [ -z "$pid" ] || has_host_files "$pid" ||
         container=$(grep -oE '[0-9a-f]{64}' "/proc/$pid/cgroup" | tail -n 1)
-    if is_capnslog_in_journal; then
-        [ -S "$stream" ] || mark note elections
+    if [ ! -S "$stream" ] && is_capnslog_in_journal; then
+        mark note elections
         member_journal
     elif [ -f "$stream" ]; then
         path=$(readlink "$stream")
@@ -69,8 +69,9 @@ stream_log() {
 
 # In a child of systemd, capnslog writes to the journal wherever stderr leads. Only raft's messages go to stderr.
 is_capnslog_in_journal() {
-    [ "$is_capnslog:$output" = True:default ] && [ -n "$unit" ] && [ -n "$pid" ] &&
-        [ "$(systemctl show --property=MainPID "$unit")" = "MainPID=$pid" ]
+    [ "$logger" != zap ] && [ "$output" = default ] && [ -n "$unit" ] && [ -n "$pid" ] &&
+        [ "$(systemctl show --property=MainPID "$unit")" = "MainPID=$pid" ] &&
+        release_of "$pid" | grep -q 'Version: 3[.]4[.]'
 }
 
 # `systemctl show` omits the path of StandardOutput.

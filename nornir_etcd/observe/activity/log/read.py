@@ -80,7 +80,6 @@ def _member_script(member: MemberState) -> str:
     runtime = member.deploy_mode.runtime
     container = member.host.container
     output = _log_output(member)
-    is_3_4 = member.status is not None and member.status.version.startswith("3.4.")
     functions = load_scripts(
         *IDENTITY,
         f"{_FOLDER}/locate.sh",
@@ -89,7 +88,7 @@ def _member_script(member: MemberState) -> str:
         unit=runtime.unit if isinstance(runtime, Systemd) else "",
         container=container.id if container and container.pod else "",
         runtime=runtime.name,
-        is_capnslog=is_3_4 and _running_flag(member, "logger") != "zap",
+        logger=_running_flag(member, "logger"),
     )
     return f'{functions}\netcd=$({member.paths.find_member})\nuse_zone_of "$etcd"\ndigest member_log "$etcd"'
 
