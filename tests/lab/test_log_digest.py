@@ -20,8 +20,8 @@ from nornir_etcd.observe.activity.log.answer import parse_digest
 from nornir_etcd.observe.activity.log.read import digest_functions, read_log_digest
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.unknown import Maybe, Unknown
-from tests.contract.releases import older_minor
 from nornir_etcd.util.shell_scripts import load_scripts
+from tests.contract.releases import older_minor
 from tests.lab.conftest import lab_of
 from tests.lab.services import write_inventory
 from tests.lab.workspace import ETCDCTL, Workspace
