@@ -15,9 +15,13 @@ from nornir_etcd.deployment.files import config_file, pod, unit
 from nornir_etcd.deployment.files.pod import _MAX_BRACKETS
 from nornir_etcd.engine import groups
 from nornir_etcd.etcd import database
+from nornir_etcd.etcd_client import watch
 from nornir_etcd.images import archive, blob
 from nornir_etcd.model import encryption_config
+from nornir_etcd.observe.activity.log.read import MAX_DOCKER_LINES, MAX_LOG_SECONDS, MIN_LOG_SECONDS
+from nornir_etcd.observe.activity.member import MAX_WRITES
 from nornir_etcd.report import document
+from nornir_etcd.runbooks.commands import diagnose
 from nornir_etcd.settings import values
 from nornir_etcd.settings.layers import _MAX_REFERENCES
 from nornir_etcd.settings.values import _MAX_PATH_LENGTH
@@ -110,6 +114,18 @@ def _objects() -> dict[str, str]:
     }
 
 
+def _diagnosis() -> dict[str, str]:
+    return {
+        "`--duration`": f"{diagnose.MIN_WATCH_SECONDS} to {diagnose.MAX_WATCH_SECONDS} s",
+        "`--since`": f"{diagnose.MAX_LOG_DAYS} days",
+        "the time that a host spends on its log": f"{MIN_LOG_SECONDS} to {MAX_LOG_SECONDS} s, by the length of the "
+        "period; small requests are skipped after half of it",
+        "a log that only the Docker daemon can read": f"the last {MAX_DOCKER_LINES:,} lines",
+        "the sample of the clients' writes": f"{watch.MAX_SAMPLED_WRITES:,} writes or {_size(watch.MAX_SAMPLED_BYTES)}",
+        "the writes of `--write`": f"{MAX_WRITES} through each member",
+    }
+
+
 def page() -> str:
     """Return the page."""
     return blocks(
@@ -126,4 +142,7 @@ def page() -> str:
         "A database has its size in its first page, so one that is too large is refused before it is unpacked.",
         "## undelete",
         table(HEADER, _objects().items()),
+        "## diagnose",
+        table(HEADER, _diagnosis().items()),
+        "A longer log is not refused. The report names the part that was not read.",
     )

@@ -6,19 +6,24 @@ tests/slowness/ tries each cause ten times.
 import json
 import signal
 import time
+from collections.abc import Iterator
+from contextlib import AbstractContextManager
 from datetime import datetime, timezone
 from random import Random
+from typing import Any
 
 import pytest
 from etcd3.etcdrpc import rpc_pb2
 from nornir.plugins.runners import SerialRunner
 
 import nornir_etcd
+from nornir_etcd.lab import Lab
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY
 from tests.faults.faults import wait_for
 from tests.lab.conftest import fresh
 from tests.lab.slowness.causes import CAUSES
-from tests.lab.slowness.stage import stage
+from tests.lab.slowness.scene import Expected
+from tests.lab.slowness.stage import Stage, stage
 from tests.lab.slowness.verdicts import first_code, names_cause
 from tests.lab.workspace import MANIFEST, Workspace
 from tests.mentions import Mentions
@@ -29,28 +34,28 @@ SHORT = "--duration=5s"
 
 
 @pytest.fixture(scope="module")
-def staged(lab, tmp_path_factory):
+def staged(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
     workspace = Workspace(fresh(lab), tmp_path_factory.mktemp("diagnose"))
     workspace.inventory()
     with stage(workspace) as ready:
         yield ready
 
 
-def cause(staged, name):
+def cause(staged: Stage, name: str) -> AbstractContextManager[Expected]:
     return CAUSES[name](staged, "node-2", Random(1))  # noqa: S311 - the same case in each run
 
 
-def revision(staged):
+def revision(staged: Stage) -> int:
     staged.clients["node-1"].get(b"health")
     return staged.clients["node-1"].status().header.revision
 
 
-def own_key(staged):
+def own_key(staged: Stage) -> list[Any]:
     answer = staged.clients["node-1"].call("KV/Range", rpc_pb2.RangeRequest(key=DIAGNOSE_KEY))
     return list(rpc_pb2.RangeResponse.FromString(answer).kvs)
 
 
-def test_write_finds_the_slow_disk_of_an_idle_cluster_and_leaves_no_key(staged):
+def test_write_finds_the_slow_disk_of_an_idle_cluster_and_leaves_no_key(staged: Stage) -> None:
     before = revision(staged)
     with cause(staged, "slow_disk") as expected:
         run = staged.workspace.run("diagnose", "--write", "--duration=8s")
@@ -60,9 +65,9 @@ def test_write_finds_the_slow_disk_of_an_idle_cluster_and_leaves_no_key(staged):
     assert own_key(staged) == []
 
 
-def test_nothing_is_written_without_the_option_or_in_a_dry_run(staged):
+def test_nothing_is_written_without_the_option_or_in_a_dry_run(staged: Stage) -> None:
     @nornir_etcd.runbook
-    def measure(run):
+    def measure(run: Any) -> None:
         run.command(nornir_etcd.diagnose, write=True, duration=5)
 
     before = revision(staged)
@@ -74,7 +79,7 @@ def test_nothing_is_written_without_the_option_or_in_a_dry_run(staged):
     assert revision(staged) == before
 
 
-def test_the_key_of_a_killed_run_expires(staged):
+def test_the_key_of_a_killed_run_expires(staged: Stage) -> None:
     process = staged.workspace.start("diagnose", "--write", SHORT)
     wait_for(lambda: own_key(staged), "the key is not written")
     process.send_signal(signal.SIGKILL)
@@ -82,7 +87,7 @@ def test_the_key_of_a_killed_run_expires(staged):
     wait_for(lambda: not own_key(staged), "the key stays", seconds=60)
 
 
-def test_all_members_are_watched_together_through_tunnels_and_with_a_serial_runner(staged):
+def test_all_members_are_watched_together_through_tunnels_and_with_a_serial_runner(staged: Stage) -> None:
     nr = staged.workspace.nornir().with_runner(SerialRunner())
     report = nornir_etcd.diagnose(nr, duration="5s", write=True, overrides={"etcd_via": "ssh"})
     diagnosis = report.clusters[0].diagnosis
@@ -91,13 +96,13 @@ def test_all_members_are_watched_together_through_tunnels_and_with_a_serial_runn
     assert "<svg" in report._repr_html_()
 
 
-def test_a_worker_process_returns_the_diagnosis(staged):
+def test_a_worker_process_returns_the_diagnosis(staged: Stage) -> None:
     run = staged.workspace.run("diagnose", SHORT, "--processes=2")
     assert len(run.cluster["diagnosis"]["members"]) == 3
 
 
 @pytest.mark.parametrize("name", ["slow_disk", "delay", "stall", "lister"])
-def test_endpoints_alone_show_the_cause_and_what_needs_ssh(staged, name):
+def test_endpoints_alone_show_the_cause_and_what_needs_ssh(staged: Stage, name: str) -> None:
     addresses = [node.address for node in staged.lab.nodes]
     files = [f"--{option}={path}" for option, path in zip(("cacert", "key", "cert"), staged.files, strict=True)]
     with staged.ordinary_load(), cause(staged, name) as expected:
@@ -107,7 +112,7 @@ def test_endpoints_alone_show_the_cause_and_what_needs_ssh(staged, name):
     assert run.cluster["diagnosis"]["unread"] == [Mentions("SSH", "log")]
 
 
-def test_since_finds_a_lister_that_has_ended(staged):
+def test_since_finds_a_lister_that_has_ended(staged: Stage) -> None:
     with cause(staged, "lister") as expected:
         began = datetime.now(timezone.utc).isoformat()
         time.sleep(20)
@@ -119,7 +124,7 @@ def test_since_finds_a_lister_that_has_ended(staged):
     ]
 
 
-def test_the_values_of_a_writer_appear_nowhere(staged):
+def test_the_values_of_a_writer_appear_nowhere(staged: Stage) -> None:
     with cause(staged, "writer") as expected:
         run = staged.workspace.run("diagnose", "--duration=8s", "--since=1min", "-v")
     staged.settle()
@@ -128,7 +133,7 @@ def test_the_values_of_a_writer_appear_nowhere(staged):
     assert "vvvvvvvv" not in everything
 
 
-def test_a_member_that_is_down_is_not_called_fast(staged):
+def test_a_member_that_is_down_is_not_called_fast(staged: Stage) -> None:
     follower = staged.peers(staged.leader())[0]
     staged.lab.run(follower, f"mv {MANIFEST} /root/etcd.yaml")
     staged.workspace.await_stop(follower)

@@ -46,6 +46,7 @@ ON_A_HEALTHY_CLUSTER = [
     ("how-to/maintain.md", ""),
     ("how-to/maintain.md", "Leaders"),
     ("how-to/usage.md", ""),
+    ("incidents/slow.md", ""),
     ("how-to/monitor.md", "With Prometheus"),
     ("how-to/monitor.md", "With Nagios or Icinga"),
     ("how-to/fleets.md", ""),
@@ -89,6 +90,7 @@ NOT_TYPED = {
     ("how-to/without-tls.md", "Without an inventory"): "needs three kinds of clusters; see test_without_tls.py",
     ("how-to/workers.md", "More machines"): "needs several machines; see tests/dask_cluster.py",
     ("incidents/not-answering.md", "etcd's authentication is on"): "see test_users.py",
+    ("incidents/slow.md", "Find the user behind an API server"): "needs an API server with an audit log",
 }
 """Sections that no test types as they stand, with the reason."""
 

@@ -26,7 +26,14 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 QUOTA = ("--set", "etcd_quota_backend_bytes=3Gi")
-READING = (("backup", "create"), ("usage",), ("diagnose", "--duration=5s"), ("maintain",), ("certs", "status"), ("nightly",))
+READING = (
+    ("backup", "create"),
+    ("usage",),
+    ("diagnose", "--duration=5s"),
+    ("maintain",),
+    ("certs", "status"),
+    ("nightly",),
+)
 
 
 @pytest.mark.parametrize("name", WAYS)

@@ -4,6 +4,7 @@ FAULT_SEED draws other members, strengths and names. STAGE_RELEASE chooses anoth
 """
 
 import os
+from collections.abc import Iterator
 from contextlib import nullcontext
 from random import Random
 
@@ -11,7 +12,7 @@ import pytest
 
 from tests.lab.conftest import lab_of
 from tests.lab.slowness.causes import CAUSES
-from tests.lab.slowness.stage import stage
+from tests.lab.slowness.stage import Stage, stage
 from tests.lab.slowness.verdicts import first_code, is_calm, names_cause
 from tests.lab.workspace import Workspace
 
@@ -24,7 +25,7 @@ WATCH = "--duration=10s"
 
 
 @pytest.fixture(scope="module")
-def staged(tmp_path_factory):
+def staged(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
     release = os.environ.get("STAGE_RELEASE")
     with lab_of("-blind") as lab:
         workspace = Workspace(lab, tmp_path_factory.mktemp("blind"))
@@ -34,7 +35,9 @@ def staged(tmp_path_factory):
 
 
 @pytest.mark.parametrize("cause", CAUSES)
-def test_the_first_line_names_cause_and_place_in_nine_of_ten_runs(staged, cause, request):
+def test_the_first_line_names_cause_and_place_in_nine_of_ten_runs(
+    staged: Stage, cause: str, request: pytest.FixtureRequest
+) -> None:
     misses = []
     on_leader = 0
     for number in range(RUNS):
@@ -52,7 +55,7 @@ def test_the_first_line_names_cause_and_place_in_nine_of_ten_runs(staged, cause,
     assert len(misses) <= RUNS // 10, "\n".join(misses)
 
 
-def test_no_cause_is_named_on_a_cluster_that_is_left_alone(staged, request):
+def test_no_cause_is_named_on_a_cluster_that_is_left_alone(staged: Stage, request: pytest.FixtureRequest) -> None:
     runs = []
     for number in range(12):
         with staged.ordinary_load() if number % 2 else nullcontext():

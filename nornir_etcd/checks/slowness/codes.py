@@ -13,7 +13,8 @@ DISK = _kind(
     ENDPOINT,
     """Does a disk keep the member waiting?
 
-    An fsync counts as slow from twice its limit for `verify`, and a commit from four times.
+    A mean above the limits of `verify` counts if requests are slow. Twice the limit for an fsync, or four times that
+    for a commit, always counts.
 
     Cause: The disk is slow or limited, or another process keeps it busy.
 
@@ -24,7 +25,7 @@ DISK = _kind(
 NETWORK = _kind(
     "slow.network",
     ENDPOINT,
-    """Does the network between two members delay or lose packets?
+    """Does the network between two members delay or lose packets, or is it cut?
 
     Loss is only visible over SSH.
 

@@ -4,23 +4,15 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from nornir_etcd.checks.slowness import cpu, disk, maintenance, memory, network, reads, writes
-from nornir_etcd.checks.slowness.suspect import Figure, Mechanism, Suspect
+from nornir_etcd.checks.slowness.suspect import Mechanism, Suspect
 from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.member import MemberActivity
+from nornir_etcd.model.activity.series import at_least
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import NOT_ASKED, NOT_READ, Unknown
 
-_MEASURED_BY: tuple[tuple[str, Figure, tuple[Mechanism, ...]], ...] = (
-    ("network delay", network.DELAY, ("delay",)),
-    ("packet loss", network.LOSS, ("loss",)),
-    ("too little CPU", cpu.WAITING, ("cpu_limit", "steal", "cpu_neighbour", "busy_cpu")),
-    ("too little memory", memory.FAULTS, ("memory",)),
-    ("expensive reads", reads.SENT, ("reads", "many_reads")),
-    ("too many writes", writes.WRITES, ("writes",)),
-    ("slow watchers", writes.SLOW_WATCHERS, ("watchers",)),
-    ("etcd's own work", maintenance.DEFRAGMENTATION, ("defragmentation", "background_work")),
-)
-"""Each cause, a figure that every member has if it was measured, and its mechanisms."""
+_DOUBTS: dict[Mechanism, str] = {"slow_disk": "a slow disk", "busy_disk": "a slow disk", "cut": "packet loss"}
+"""A disk that hangs and a link that is cut produce no figures that could reach a limit."""
 
 
 def has_measured_disks(activity: ClusterActivity) -> bool:
@@ -28,14 +20,28 @@ def has_measured_disks(activity: ClusterActivity) -> bool:
     return all(activity.excess(disk.fsync_latency(member), 0) is not None for member in activity.members)
 
 
-def ruled_out(activity: ClusterActivity, suspects: Sequence[Suspect]) -> Iterator[str]:
-    """Yield the causes that were measured on all members, and found on none."""
-    suspected = {suspect.mechanism for suspect in suspects}
-    if has_measured_disks(activity) and suspected.isdisjoint(("slow_disk", "busy_disk")):
-        yield "a slow disk"
-    for name, figure, mechanisms in _MEASURED_BY:
-        is_measured = all(activity.excess(figure.series(member), 0) is not None for member in activity.members)
-        if is_measured and suspected.isdisjoint(mechanisms):
+def ruled_out(activity: ClusterActivity, state: ClusterState, suspects: Sequence[Suspect]) -> Iterator[str]:
+    """Yield the causes whose first figure was measured on all members, and whose figures never reached their limits."""
+    settings = state.members[0].settings
+    figures_by_cause = {
+        "a slow disk": (disk.fsync_figure(settings), disk.commit_figure(settings)),
+        "network delay": (network.DELAY,),
+        "packet loss": (network.LOSS,),
+        "too little CPU": (cpu.WAITING, cpu.THROTTLED, cpu.STEAL),
+        "too little memory": (memory.FAULTS, memory.PRESSURE),
+        "expensive reads": (reads.SENT, reads.RANGES),
+        "too many writes": (writes.WRITES, writes.WRITTEN),
+        "slow watchers": (writes.SLOW_WATCHERS, writes.EVENTS),
+        "etcd's own work": maintenance.KINDS_OF_WORK,
+    }
+    suspected = {suspect.figure for suspect in suspects}
+    doubted = {_DOUBTS.get(suspect.mechanism) for suspect in suspects}
+    if any(isinstance(member.log, Unknown) for member in activity.members):
+        doubted.add("expensive reads")  # A read can go through a million keys and return none.
+    for name, figures in figures_by_cause.items():
+        is_measured = all(activity.excess(figures[0].series(member), 0) is not None for member in activity.members)
+        peaks = (at_least(figure.series(member), figure.limit) for figure in figures for member in activity.members)
+        if is_measured and not any(peaks) and suspected.isdisjoint(figures) and name not in doubted:
             yield name
 
 

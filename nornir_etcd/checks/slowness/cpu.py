@@ -16,6 +16,7 @@ WAITING = Figure(
     "threads that wait for a CPU", "count", 0.3, lambda member: member.host_rate(lambda part: part.waiting_seconds)
 )
 MIN_NEIGHBOUR_CORES = 0.5
+MIN_BUSY_SHARE = 0.5
 
 
 def cpu_suspects(activity: ClusterActivity, _state: ClusterState) -> Iterator[Suspect]:
@@ -51,14 +52,20 @@ def cpu_suspects(activity: ClusterActivity, _state: ClusterState) -> Iterator[Su
 def _busy_cpu(activity: ClusterActivity, member: MemberActivity, threads: float) -> Suspect:
     host = member.known_host
     own_cores = host.etcd.cores if host.etcd else 0
-    waits = f"etcd's threads wait {threads:.1f} s a second for a CPU"
+    waits = f"on average {threads:.1f} threads of etcd wait for a CPU"
     evidence = WAITING.comparison(activity) | {"etcd uses": f"{own_cores:.2f} CPUs"}
     if busy_share := mean(member.host_series(lambda part: part.busy_share)):
         evidence["the host uses"] = f"{busy_share * host.cores:.1f} of {host.cores} CPUs"
+    if own_cores >= host.cores / 2:
+        load = f"etcd itself uses {own_cores:.1f} of {host.cores} CPUs"
+    elif busy_share and busy_share >= MIN_BUSY_SHARE:
+        load = "the machine is busy"
+    else:
+        load = "the CPUs on which etcd runs are busy"
     suspect = Suspect(
         "busy_cpu",
         (member.name,),
-        f"too little CPU on {member.name}: the machine is busy, and {waits}",
+        f"too little CPU on {member.name}: {load}, and {waits}",
         "give the host more CPUs, or reserve some for etcd",
         WAITING,
         threads,

@@ -13,7 +13,7 @@ from nornir_etcd.checks.slowness.history import earlier_episodes, unexplained_sl
 from nornir_etcd.checks.slowness.maintenance import maintenance_suspects
 from nornir_etcd.checks.slowness.memory import memory_suspects
 from nornir_etcd.checks.slowness.network import network_suspects
-from nornir_etcd.checks.slowness.ranking import find_causes
+from nornir_etcd.checks.slowness.ranking import find_causes, harmful
 from nornir_etcd.checks.slowness.reads import read_suspects
 from nornir_etcd.checks.slowness.stall import stall_suspects
 from nornir_etcd.checks.slowness.suspect import Mechanism, Suspect
@@ -40,8 +40,8 @@ RULES = (
     maintenance_suspects,
 )
 _KINDS: dict[Mechanism, Kind] = {
-    **dict.fromkeys(("slow_disk", "busy_disk"), codes.DISK),
-    **dict.fromkeys(("loss", "delay"), codes.NETWORK),
+    **dict.fromkeys(("slow_disk", "busy_disk", "marginal_disk"), codes.DISK),
+    **dict.fromkeys(("cut", "loss", "delay"), codes.NETWORK),
     **dict.fromkeys(("cpu_limit", "steal", "cpu_neighbour", "busy_cpu"), codes.CPU),
     **dict.fromkeys(("stopped", "restart", "silence"), codes.STALL),
     **dict.fromkeys(("reads", "many_reads"), codes.READS),
@@ -56,8 +56,7 @@ def diagnose_activity(activity: ClusterActivity, facts: ClusterFacts) -> tuple[l
     """Return the causes of slowness during the watch, then those in the earlier logs, and the rest of the result."""
     suspects = [suspect for rule in RULES for suspect in rule(activity, facts.state)]
     symptom = next(symptoms(activity), "")
-    is_slow = bool(symptom) or not all(suspect.needs_symptom for suspect in suspects)
-    causes = find_causes(suspects) if is_slow else []
+    causes = find_causes(suspects if symptom else harmful(suspects))
     present = list(_present_findings(activity, facts, causes, symptom))
     past, past_causes = _past_findings(activity, facts, causes)
     findings = list(waive([*present, *past], facts.state.cluster, facts.now.date()))
@@ -71,7 +70,7 @@ def diagnose_activity(activity: ClusterActivity, facts: ClusterFacts) -> tuple[l
         logs_since=utc(since),
         wrote=any(write.outcome != "failed" for member in activity.members for write in member.writes[1:]),
         # What the watch has ruled out says nothing about an earlier time.
-        ruled_out=[] if first in past else list(ruled_out(activity, suspects)),
+        ruled_out=[] if first in past else list(ruled_out(activity, facts.state, suspects)),
         unread=unread(activity, facts.state),
         members=list(map(member_figures, activity.members)),
         timeline=log_timeline(activity, since, figures) if first in past else watch_timeline(activity, figures),

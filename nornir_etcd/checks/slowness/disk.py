@@ -1,19 +1,26 @@
 """Finds disks that keep a member waiting, and whether they are slow themselves or busy with another process."""
 
 from collections.abc import Iterator
+from itertools import islice
 
+from nornir_etcd.checks.slowness.cpu import WAITING
 from nornir_etcd.checks.slowness.suspect import GUIDE, Figure, Mechanism, Suspect, process_label
 from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.host import DiskActivity, HostActivity, ProcessActivity
 from nornir_etcd.model.activity.member import MemberActivity, MemberInterval
-from nornir_etcd.model.activity.series import Measurement, Series, integral
-from nornir_etcd.checks.slowness.cpu import WAITING
+from nornir_etcd.model.activity.series import Measurement, Series, at_least, integral
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.figures import duration, size
+from nornir_etcd.settings.defaults import Settings
 
 FSYNC_FACTOR = 2
 COMMIT_FACTOR = 4
-"""A disk is a cause from these multiples of the limits of `verify`, which warns long before clients notice anything."""
+"""A disk is always a cause from these multiples of the limits of `verify`, which warns before clients notice."""
+STALL_SECONDS = 1.0
+"""An operation that takes this long is a cause even once. etcd logs "slow fdatasync" from the same time on."""
+BLOCKED = Figure(
+    "waiting for the disk", "share", 1, lambda member: member.host_series(lambda part: part.is_waiting_for_disk)
+)
 MIN_NEIGHBOUR_BYTES_PER_SECOND = 512 * 1024
 """Other processes keep a disk busy if they move at least this much, and more than etcd. Logging stays far below it."""
 LARGE_FSYNC_BYTES = 256 * 1024
@@ -35,20 +42,57 @@ def _latency(interval: MemberInterval, seconds: float, count: float) -> Measurem
     return Measurement(interval.end.at, max(interval.seconds, seconds), seconds / count if count else None)
 
 
+def fsync_figure(settings: Settings) -> Figure:
+    """Return the time of an fsync, with the limit that a member's settings give it."""
+    return Figure("fsync of the WAL", "seconds", settings.etcd_wal_fsync_warning_ms / 1000, fsync_latency)
+
+
+def commit_figure(settings: Settings) -> Figure:
+    """Return the time of a commit, with the limit that a member's settings give it."""
+    return Figure("commit to the database", "seconds", settings.etcd_backend_commit_warning_ms / 1000, _commit_latency)
+
+
 def disk_suspects(activity: ClusterActivity, state: ClusterState) -> Iterator[Suspect]:
-    """Yield a suspect for each member whose WAL is slow, or else whose database is."""
+    """Yield the clearest sign of a slow disk for each member that has one."""
     for member in activity.members:
-        settings = state.member(member.name).settings
-        fsync_limit = settings.etcd_wal_fsync_warning_ms / 1000
-        commit_limit = settings.etcd_backend_commit_warning_ms / 1000
-        fsync = Figure("fsync of the WAL", "seconds", FSYNC_FACTOR * fsync_limit, fsync_latency)
-        commit = Figure("commit to the database", "seconds", COMMIT_FACTOR * commit_limit, _commit_latency)
-        if seconds := activity.excess(fsync.series(member), fsync.limit):
-            measured = f"an fsync takes {duration(seconds)}, expected under {fsync_limit * 1000:g} ms"
-            yield _suspect(activity, member, member.known_host.wal_disk, fsync, measured)
-        elif seconds := activity.excess(commit.series(member), commit.limit):
-            measured = f"a commit takes {duration(seconds)}, expected under {commit_limit * 1000:g} ms"
-            yield _suspect(activity, member, member.known_host.database_disk, commit, measured)
+        yield from islice(_signs(activity, member, state.member(member.name).settings), 1)
+
+
+def _signs(activity: ClusterActivity, member: MemberActivity, settings: Settings) -> Iterator[Suspect]:
+    host = member.known_host
+    operations = (
+        ("an fsync", fsync_figure(settings), FSYNC_FACTOR, host.wal_disk),
+        ("a commit", commit_figure(settings), COMMIT_FACTOR, host.database_disk),
+    )
+    for noun, figure, factor, disk in operations:
+        if seconds := activity.excess(figure.series(member), factor * figure.limit):
+            yield _suspect(activity, member, disk, figure, _takes(noun, seconds, figure))
+    if (blocked := _blocked_seconds(member)) >= 3 * STALL_SECONDS:
+        yield _suspect(activity, member, host.wal_disk, BLOCKED, f"it finished no write for {duration(blocked)}")
+    for part in member.intervals:
+        waited = max(part.growth.fsync_seconds, part.growth.commit_seconds)
+        if waited >= part.seconds + STALL_SECONDS / 2:  # Only an operation that began earlier can exceed the interval.
+            _, figure, _, disk = operations[waited != part.growth.fsync_seconds]
+            yield _suspect(activity, member, disk, figure, f"it kept etcd waiting for {duration(waited)}")
+    for noun, figure, _, disk in operations:
+        if seconds := activity.excess(figure.series(member), figure.limit):
+            suspect = _suspect(activity, member, disk, figure, _takes(noun, seconds, figure))
+            if suspect.mechanism == "slow_disk":
+                suspect = suspect._replace(mechanism="marginal_disk", stands_out=False)
+            yield suspect._replace(needs_symptom=True)
+
+
+def _takes(noun: str, seconds: float, figure: Figure) -> str:
+    return f"{noun} takes {duration(seconds)}, expected under {figure.limit * 1000:g} ms"
+
+
+def _blocked_seconds(member: MemberActivity) -> float:
+    """Return for how long etcd waited for a disk without finishing a write. Its metrics only count finished ones."""
+    writes = [part.end.at for part in member.intervals if part.growth.commits or part.growth.fsyncs]
+    waits = at_least(BLOCKED.series(member), 1)
+    if not member.intervals and not at_least(member.latency(member.reads), STALL_SECONDS):
+        return 0  # Without metrics, only the reads show that nothing is finished.
+    return sum(wait.seconds for wait in waits if all(abs(at - wait.ended_at) > wait.seconds for at in writes))
 
 
 def _suspect(
@@ -62,7 +106,7 @@ def _suspect(
         f"slow {place}: {measured}",
         MOVE_DATA,
         figure,
-        weight=figure.means(activity)[member.name] / figure.limit,
+        weight=figure.means(activity).get(member.name, 0) / figure.limit,
         evidence=figure.comparison(activity) | _disk_evidence(host, disk),
         stands_out=figure.stands_out(activity, member),
         not_caused_by=tuple(_too_weak_causes(member)),

@@ -63,12 +63,13 @@ DEFRAGMENTATION = _work(
 COMPACTION = _work("compaction", lambda growth: growth.compaction_milliseconds / 1000)
 SNAPSHOT = _work("snapshot", lambda growth: growth.snapshot_seconds, _sends_snapshot)
 HASHING = _work("hashing", lambda growth: growth.hash_seconds)
+KINDS_OF_WORK = (DEFRAGMENTATION, COMPACTION, SNAPSHOT, HASHING)
 
 
 def maintenance_suspects(activity: ClusterActivity, _state: ClusterState) -> Iterator[Suspect]:
     """Yield a suspect for each member and kind of work that took long."""
     watched = activity.options.seconds
-    for figure in (DEFRAGMENTATION, COMPACTION, SNAPSHOT, HASHING):
+    for figure in KINDS_OF_WORK:
         blocks = figure is DEFRAGMENTATION
         for member in activity.members:
             seconds = min(watched, integral(figure.series(member)))

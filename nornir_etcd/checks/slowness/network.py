@@ -4,7 +4,7 @@ etcd's own round trips are of little use here: it takes one every 30 s, and a bu
 acknowledges packets even if etcd stands still, so its figures show the network alone.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 from statistics import median
 
@@ -12,12 +12,15 @@ from nornir_etcd.checks.slowness.suspect import Figure, Mechanism, Suspect, quan
 from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.host import HostInterval, LinkActivity
 from nornir_etcd.model.activity.member import MemberActivity
+from nornir_etcd.model.activity.series import Series, mean
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.unknown import Unknown
 
 MIN_DELAY_SECONDS = 0.02
 """A request through a follower needs two round trips. Within a region, each takes a few milliseconds."""
 MIN_LOSS_SHARE = 0.01
 MIN_LOST_SEGMENTS = 5
+MIN_CUT_SHARE = 0.5
 MAX_KERNEL_LAG = 8
 """Each acknowledgement moves the kernel's average by an eighth of the change (RFC 6298)."""
 MIN_READS = 10
@@ -44,11 +47,18 @@ DELAY = Figure(
 LOSS = Figure("packets sent again", "share", MIN_LOSS_SHARE, lambda member: member.host_series(_resent_share))
 
 
-def network_suspects(activity: ClusterActivity, _state: ClusterState) -> Iterator[Suspect]:
-    """Yield one suspect for all links that lose packets, and one for all that delay them."""
+def network_suspects(activity: ClusterActivity, state: ClusterState) -> Iterator[Suspect]:
+    """Yield one suspect each for the links that are cut, that lose packets, and that delay them."""
     pairs = {(one.name, other.name): (one, other) for one, other in combinations(activity.members, 2)}
     losses = {names: loss for names, pair in pairs.items() if (loss := _loss(*pair)) is not None}
     delays = {names: delay for names, pair in pairs.items() if (delay := _round_trip(*pair)) is not None}
+    yield from _link_suspect(
+        "cut",
+        Figure("a peer is missing", "share", MIN_CUT_SHARE, lambda member: _missing(member, activity.members, state)),
+        {names: _cut_share(*pair, state) for names, pair in pairs.items()},
+        "network cut between {place}: they run, but had no connection for {value} of the time",
+        "run `nornir-etcd verify`, which tries the peer ports and their certificates",
+    )
     yield from _link_suspect(
         "loss",
         LOSS,
@@ -87,6 +97,22 @@ def _link_suspect(
 
 def _links(member: MemberActivity, peer: MemberActivity) -> list[LinkActivity]:
     return [link for interval in member.known_host.intervals for link in interval.links if link.peer == peer.name]
+
+
+def _missing(member: MemberActivity, peers: Sequence[MemberActivity], state: ClusterState) -> Series:
+    """Return for each scrape whether the member lacked its connection to one of these peers."""
+    statuses = (state.member(peer.name).status for peer in peers if peer is not member)
+    expected = {status.member_id for status in statuses if status}
+    return member.series(
+        lambda part: None if isinstance(part.end.connected, Unknown) else not expected <= part.end.connected
+    )
+
+
+def _cut_share(one: MemberActivity, other: MemberActivity, state: ClusterState) -> float:
+    """Return the share of the time in which two members had no connection, although both always answered."""
+    if not all(member.pings and all(ping.outcome == "answered" for ping in member.pings) for member in (one, other)):
+        return 0
+    return max(mean(_missing(one, [other], state)) or 0, mean(_missing(other, [one], state)) or 0)
 
 
 def _loss(one: MemberActivity, other: MemberActivity) -> float | None:

@@ -19,16 +19,18 @@ _DISK: tuple[Mechanism, ...] = ("slow_disk", "busy_disk")
 
 POSSIBLE_CAUSES: dict[Mechanism, tuple[Mechanism, ...]] = {
     "slow_disk": (*_NOT_RUNNING, *_BUSY_CPU, *_OWN_WORK, *_LOAD, "silence"),
+    "marginal_disk": (*_NOT_RUNNING, *_BUSY_CPU, *_OWN_WORK, *_LOAD, "silence"),
     "busy_disk": ("stopped", "memory", *_OWN_WORK),
-    "delay": (*_NOT_RUNNING, *_BUSY_CPU, *_OWN_WORK, *_DISK, "reads", "loss", "silence"),
-    "loss": ("stopped", "restart", "silence"),
+    "delay": (*_NOT_RUNNING, *_BUSY_CPU, *_OWN_WORK, *_DISK, "reads", "cut", "loss", "silence"),
+    "cut": (*_NOT_RUNNING, *_BUSY_CPU, *_DISK, "silence"),
+    "loss": ("stopped", "restart", "silence", "cut"),
     "silence": (*_NOT_RUNNING, *_BUSY_CPU, "defragmentation", "reads"),
     "watchers": (*_NOT_RUNNING, "defragmentation", "reads", "writes"),
     "cpu_neighbour": ("cpu_limit", *_OWN_WORK, *_LOAD),
     "busy_cpu": (*_NOT_RUNNING, *_OWN_WORK, *_LOAD, "watchers"),
 }
 """For each mechanism, those that can bring it about. There is no cycle, so at least one suspect always remains."""
-_SHARED: tuple[Mechanism, ...] = ("slow_disk", "busy_cpu", "steal", "cpu_limit", "background_work")
+_SHARED: tuple[Mechanism, ...] = ("slow_disk", "marginal_disk", "busy_cpu", "steal", "cpu_limit", "background_work")
 """The mechanisms whose message names no process or client, so that one line can stand for several members."""
 
 
@@ -38,6 +40,14 @@ def find_causes(suspects: Sequence[Suspect]) -> list[Suspect]:
     order = get_args(Mechanism)
     causes.sort(key=lambda cause: (not cause.stands_out, order.index(cause.mechanism), -cause.weight))
     return _fold(causes)
+
+
+def harmful(suspects: Sequence[Suspect]) -> list[Suspect]:
+    """Return the suspects that count even if requests are fast: those that are never normal, and their causes."""
+    faults = [suspect for suspect in suspects if not suspect.needs_symptom]
+    for _ in suspects:  # No chain of causes is longer than this.
+        faults = [cause for cause in suspects if any(cause is fault or explains(cause, fault) for fault in faults)]
+    return faults
 
 
 def explains(cause: Suspect, effect: Suspect) -> bool:

@@ -25,6 +25,7 @@ Mechanism = Literal[
     "background_work",
     "busy_disk",
     "slow_disk",
+    "cut",
     "loss",
     "delay",
     "silence",
@@ -33,6 +34,7 @@ Mechanism = Literal[
     "many_reads",
     "cpu_neighbour",
     "busy_cpu",
+    "marginal_disk",
 ]
 """The ways in which etcd becomes slow. Of two causes that do not explain each other, the earlier one is named first."""
 

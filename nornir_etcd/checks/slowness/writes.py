@@ -1,6 +1,7 @@
 """Finds too many writes, and watchers that do not keep up with them."""
 
 from collections.abc import Iterator
+from statistics import median
 
 from nornir_etcd.checks.slowness.keys import busiest_prefix, describe_keys, with_audit_hint
 from nornir_etcd.checks.slowness.suspect import Figure, Suspect
@@ -77,12 +78,12 @@ def watcher_suspects(activity: ClusterActivity, _state: ClusterState) -> Iterato
     prefix = _prefix(activity)
     keys = f"; most writes go to {describe_keys(prefix)}" if prefix else ""
     for member in activity.members:
-        watchers = max((interval.end.gauges.watchers for interval in member.intervals), default=0)
+        watchers = median([interval.end.gauges.watchers for interval in member.intervals] or [0])
         if behind := activity.excess(SLOW_WATCHERS.series(member), SLOW_WATCHERS.limit):
             yield Suspect(
                 "watchers",
                 (member.name,),
-                f"slow watchers on {member.name}: {behind:,.0f} of {watchers:,.0f} fell behind{keys}",
+                f"slow watchers on {member.name}: {behind:,.0f} of {max(watchers, behind):,.0f} fell behind{keys}",
                 "restart or repair the client that does not read its events, or write less to the keys that it watches",
                 SLOW_WATCHERS,
                 behind,

@@ -7,7 +7,8 @@ from contextlib import closing, suppress
 from typing import NamedTuple
 
 from nornir_etcd.etcd.counters import parse_counters
-from nornir_etcd.etcd_client.errors import refusal_cause
+from nornir_etcd.etcd.metrics import connected_peers
+from nornir_etcd.etcd_client.errors import QUORUM_REMEDY, refusal_cause
 from nornir_etcd.etcd_client.http_route import request_over_http
 from nornir_etcd.etcd_client.lease import grant, revoke
 from nornir_etcd.etcd_client.route import KeptSession, Route
@@ -61,7 +62,8 @@ class WatchPeriod(NamedTuple):
         try:
             request()
         except NornirEtcdError as error:
-            outcome = TimedRequest(self.now, self.now - begun, "failed", str(error))
+            # That remedy advises this very command.
+            outcome = TimedRequest(self.now, self.now - begun, "failed", str(error).removesuffix(f"; {QUORUM_REMEDY}"))
             return outcome._replace(outcome="timeout") if isinstance(error, EtcdTimeout) else outcome
         return TimedRequest(self.now, self.now - begun)
 
@@ -126,4 +128,4 @@ def _scrape(route: Route, period: WatchPeriod) -> Maybe[CounterReading]:
     answer = request_over_http(route, lambda session: session.get(METRICS_PATH))
     at = period.now
     figures = parse_counters(answer.body)
-    return figures if isinstance(figures, Unknown) else CounterReading(at, *figures)
+    return figures if isinstance(figures, Unknown) else CounterReading(at, *figures, connected_peers(answer.body))

@@ -1,16 +1,19 @@
 """Judges a run of `diagnose` by its first line."""
 
+from tests.lab.slowness.scene import Expected
+from tests.lab.workspace import Run
 
-def first_code(run):
+
+def first_code(run: Run) -> str | None:
     return next((finding["code"] for finding in run.cluster["findings"]), None)
 
 
-def names_cause(run, expected):
+def names_cause(run: Run, expected: Expected) -> bool:
     first_line = run.out.partition("\n")[0]
     return first_code(run) == expected.code and all(fact in first_line for fact in expected.mentions)
 
 
-def is_calm(run):
+def is_calm(run: Run) -> bool:
     """Return whether a run names no cause, or only the busy machine whose cores all hosts share."""
     findings = run.cluster["findings"]
     return run.code == 0 and all("the machine is busy" in finding["message"] for finding in findings)

@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd import log, log_entries, metrics
+from nornir_etcd.etcd.counters import parse_counters
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.ids import hexadecimal
@@ -18,7 +19,6 @@ from nornir_etcd.observe.containers import MAX_LOG_LINES, truncated_lines
 from nornir_etcd.pki import certificate, keys
 from nornir_etcd.runbooks.commands.member_log import MemberLog
 from nornir_etcd.ssh.result import CompletedScript
-from nornir_etcd.etcd.counters import parse_counters
 from nornir_etcd.unknown import Unknown
 from tests.unit.etcd import log_samples, metric_samples
 from tests.unit.parsers.disks import as_path
@@ -32,8 +32,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from nornir_etcd.etcd.answers import Metrics
-    from nornir_etcd.etcd.counters import parse_counters
-from nornir_etcd.unknown import Maybe
+    from nornir_etcd.unknown import Maybe
 
 _FIGURES = (b"0", b"-1", b"5e-324", b"0.5", b"1e-300", b"9e18", b"9.223372036854775807e18", b"3e11", b"1e308", b"-Inf")
 _RELEASED = DATA / "releases/aa3f642/workspace/certs/example"

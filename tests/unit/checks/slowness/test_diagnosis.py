@@ -9,14 +9,14 @@ from hypothesis import strategies as st
 from nornir_etcd.checks.slowness.ranking import POSSIBLE_CAUSES
 from nornir_etcd.etcd.counters import Counters, Gauges
 from nornir_etcd.model.activity.host import HostInterval, ProcessActivity
-from nornir_etcd.model.activity.log import LogEvents
+from nornir_etcd.model.activity.log import EventKind, LogEvents
 from nornir_etcd.model.activity.member import TimedRequest, WrittenKey
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 from tests.mentions import Mentions
 from tests.unit.builders import deployed
 from tests.unit.checks.seen import evidence
-from tests.unit.checks.slowness.watched import DISK, MIB, NIGHT, START, causes, diagnosed
+from tests.unit.checks.slowness.watched import DISK, MIB, NIGHT, START, Changes, causes, diagnosed
 
 SLOW = {"read": 0.4}
 SLOW_FSYNC = SLOW | {"fsync_seconds": 0.6}
@@ -46,43 +46,47 @@ MANY_WRITES = {"puts": 4000, "put_bytes": 20 * MIB}
         ({"snapshot_seconds": 0.9, "sent_bytes": 90 * MIB}, "slow.maintenance", ("snapshot",)),
     ],
 )
-def test_slow_fsyncs_are_only_the_disk_if_nothing_else_explains_them(changes, code, facts):
+def test_slow_fsyncs_are_only_the_disk_if_nothing_else_explains_them(
+    changes: Changes, code: str, facts: tuple[str, ...]
+) -> None:
     assert causes(SLOW_FSYNC | changes) == [(code, Mentions("master-2", *facts))]
 
 
-def test_a_writer_to_another_disk_is_not_blamed():
+def test_a_writer_to_another_disk_is_not_blamed() -> None:
     for devices in (frozenset(), None):
         ((_, message),) = causes(SLOW_FSYNC | {"others": (IMPORTER._replace(devices=devices),)})
         assert "importer" not in message
 
 
-@pytest.mark.parametrize(("link", "figure"), [({"round_trip_seconds": 0.15}, "150 ms"), ({"resent_segments": 5}, "10 %")])
-def test_a_bad_link_is_named_by_its_two_ends(link, figure):
+@pytest.mark.parametrize(
+    ("link", "figure"), [({"round_trip_seconds": 0.15}, "150 ms"), ({"resent_segments": 5}, "10 %")]
+)
+def test_a_bad_link_is_named_by_its_two_ends(link: Changes, figure: str) -> None:
     found = causes({"read": 0.152} | link | {"to": ["master-1"]}, first=link | {"to": ["master-2"]})
     assert found == [("slow.network", Mentions("master-1", "master-2", figure))]
     assert "master-3" not in found[0][1]
 
 
-def test_without_ssh_slow_reads_are_only_the_network_if_the_disk_is_fast():
+def test_without_ssh_slow_reads_are_only_the_network_if_the_disk_is_fast() -> None:
     assert causes(SLOW, everyone=NO_SSH) == [("slow.network", Mentions("master-1", "master-2"))]
     assert causes(SLOW_FSYNC, everyone=NO_SSH) == [("slow.disk", Mentions("slow or busy", "master-2"))]
 
 
-def test_many_writes_explain_all_disks_but_not_a_single_one():
+def test_many_writes_explain_all_disks_but_not_a_single_one() -> None:
     assert causes(everyone=SLOW_FSYNC | MANY_WRITES, written=EVENTS) == [("slow.writes", Mentions("events in ci"))]
     assert causes(SLOW_FSYNC, everyone=MANY_WRITES)[0] == ("slow.disk", Mentions("master-2"))
 
 
-def test_small_writes_or_a_busy_machine_do_not_excuse_slow_disks():
+def test_small_writes_or_a_busy_machine_do_not_excuse_slow_disks() -> None:
     for load in ({"puts": 400, "put_bytes": 40_000}, {"waiting_seconds": 0.4}):
         assert causes(everyone=SLOW_FSYNC | load)[0] == ("slow.disk", Mentions("master-1", "master-2", "master-3"))
 
 
-def test_two_faults_are_both_named():
+def test_two_faults_are_both_named() -> None:
     assert [code for code, _ in causes(SLOW_FSYNC, first={"throttled_share": 0.9})] == ["slow.cpu", "slow.disk"]
 
 
-def test_slow_watchers_are_named_with_the_keys_that_change():
+def test_slow_watchers_are_named_with_the_keys_that_change() -> None:
     found = causes({"slow_watchers": 12, "watchers": 80}, written=EVENTS)
     assert found == [("slow.watchers", Mentions("master-2", "12", "/registry/events/ci/"))]
 
@@ -100,12 +104,12 @@ def test_slow_watchers_are_named_with_the_keys_that_change():
         {"logged": (LISTS._replace(occurrences=1, size_bytes=60 * MIB, seconds=0.3),)},
     ],
 )
-def test_what_does_not_slow_the_cluster_is_no_cause(changes):
+def test_what_does_not_slow_the_cluster_is_no_cause(changes: Changes) -> None:
     findings, diagnosis = diagnosed(everyone=changes)
     assert (findings, diagnosis.verdict) == ([], "not_slow")
 
 
-def test_only_what_was_measured_everywhere_is_ruled_out():
+def test_only_what_was_measured_everywhere_is_ruled_out() -> None:
     _, complete = diagnosed(everyone=SLOW)
     _, partial = diagnosed(NO_SSH, everyone=SLOW | {"fsyncs": 0})
     assert complete.verdict == partial.verdict == "unexplained"
@@ -113,26 +117,26 @@ def test_only_what_was_measured_everywhere_is_ruled_out():
     assert Mentions("master-2", "no SSH") in partial.unread
 
 
-def test_a_pause_of_the_controller_is_no_stall_of_a_member():
+def test_a_pause_of_the_controller_is_no_stall_of_a_member() -> None:
     pings = [TimedRequest(START + 1, 0.001), TimedRequest(START + 4, 3), TimedRequest(START + 5, 0.001)]
     assert causes(everyone=NO_SSH | {"pings": pings}) == []
     assert causes({"pings": pings}, everyone=NO_SSH) == [("slow.stall", Mentions("master-2", "3.0 s"))]
 
 
-def test_a_member_that_never_answers_is_unknown_and_no_lossy_link():
+def test_a_member_that_never_answers_is_unknown_and_no_lossy_link() -> None:
     lost = [TimedRequest(START + 3, 3, "timeout", "no answer")]
     silent = NO_SSH | {"pings": lost, "reads": lost, "readings": Unknown("no answer")}
     found = causes(silent, first={"resent_segments": 50, "to": ["master-2"]})
     assert found == [("slow.unmeasured", Mentions("master-2"))]
 
 
-def test_a_waived_cause_leaves_the_first_line_to_the_next():
+def test_a_waived_cause_leaves_the_first_line_to_the_next() -> None:
     cluster = evidence(deployed(etcd_waivers='[{"code": "slow.cpu", "reason": "a test cluster"}]'))
     _, diagnosis = diagnosed(SLOW_FSYNC, first={"throttled_share": 0.9}, cluster=cluster)
     assert diagnosis.summary == Mentions("/dev/sdb")
 
 
-def test_the_timeline_has_the_latency_the_cause_and_the_election():
+def test_the_timeline_has_the_latency_the_cause_and_the_election() -> None:
     _, diagnosis = diagnosed(SLOW_FSYNC, first={"leader_changes": 1, "during": [7]})
     latency, fsync = diagnosis.timeline.tracks
     assert [point.value for point in latency.points["master-2"]] == [0.399] * 20
@@ -142,7 +146,7 @@ def test_the_timeline_has_the_latency_the_cause_and_the_election():
     ]
 
 
-def at_night(kind, count=1, seconds=4):
+def at_night(kind: EventKind, count: int = 1, seconds: float = 4) -> LogEvents:
     return LogEvents(kind, NIGHT, NIGHT, count, count * seconds, seconds)
 
 
@@ -157,17 +161,17 @@ def at_night(kind, count=1, seconds=4):
         ([LISTS._replace(first_at=NIGHT, last_at=NIGHT + 20)], "slow.reads"),
     ],
 )
-def test_slow_requests_at_night_have_the_cause_that_was_logged_then(events, code):
+def test_slow_requests_at_night_have_the_cause_that_was_logged_then(events: list[LogEvents], code: str) -> None:
     found = causes({"at_night": [at_night("slow_request", 200), *events]})
     assert found == [(code, Mentions("master-2", "02:00:00"))]
 
 
-def test_a_restart_or_a_harmless_backup_at_night_is_no_slowness():
+def test_a_restart_or_a_harmless_backup_at_night_is_no_slowness() -> None:
     assert causes({"at_night": [at_night("timeout", 50)]}, first={"at_night": [at_night("start")]}) == []
     assert causes({"at_night": [at_night("snapshot", seconds=30)]}) == []
 
 
-def test_no_two_mechanisms_explain_each_other():
+def test_no_two_mechanisms_explain_each_other() -> None:
     assert set(TopologicalSorter(POSSIBLE_CAUSES).static_order()) >= POSSIBLE_CAUSES.keys()
 
 
@@ -177,7 +181,7 @@ CHANGES = st.dictionaries(FIELDS, st.sampled_from([0, 0.5, 3, 500, 2**40]), max_
 
 @examples(500)
 @given(CHANGES, CHANGES)
-def test_any_figures_give_one_line_that_agrees_with_the_findings(own, shared):
+def test_any_figures_give_one_line_that_agrees_with_the_findings(own: Changes, shared: Changes) -> None:
     findings, diagnosis = diagnosed(own, everyone=shared)
     assert (diagnosis.verdict == "not_slow") == (not findings)
     assert diagnosis.summary == (findings[0].message if findings else Mentions("not slow"))

@@ -1,17 +1,23 @@
 """Builds the watch of a cluster that is fast, unless a test changes some of its figures."""
 
+from collections.abc import Sequence
 from functools import cache
+from typing import Any
 
+from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.slowness.diagnosis import diagnose_activity
 from nornir_etcd.etcd.counters import Counters, Gauges
 from nornir_etcd.model.activity.cluster import ClusterActivity, WatchOptions
 from nornir_etcd.model.activity.host import DiskActivity, HostActivity, HostInterval, LinkActivity, ProcessActivity
 from nornir_etcd.model.activity.log import LogDigest
-from nornir_etcd.model.activity.member import CounterReading, MemberActivity, TimedRequest
+from nornir_etcd.model.activity.member import CounterReading, MemberActivity, TimedRequest, WrittenKey
+from nornir_etcd.report.data.diagnosis import DiagnosisReport
+from nornir_etcd.report.model import Finding
 from nornir_etcd.unknown import NOT_READ
 from tests.unit.builders import deployed
 from tests.unit.checks.seen import evidence
 
+Changes = dict[str, Any]
 NAMES = ("master-1", "master-2", "master-3")
 START = 1_800_000_000
 NIGHT = START - 6 * 3600
@@ -23,14 +29,14 @@ SECOND = HostInterval(0, 1, 0.05, 0.01, 0, 0.1, 0, 0, 0, 0, 0)
 
 
 @cache
-def facts():
+def facts() -> ClusterFacts:
     return evidence(deployed())
 
 
-def member(name, changes):
+def member(name: str, changes: Changes) -> MemberActivity:
     """Apply each change to the type that has a field of its name, in the seconds of `during`."""
 
-    def changed(value, is_due=True):
+    def changed(value: Any, is_due: bool = True) -> Any:
         return value._replace(**{field: changes[field] for field in value._fields if field in changes and is_due})
 
     gauges = Gauges(is_leader=name == NAMES[0])
@@ -59,7 +65,14 @@ def member(name, changes):
     return MemberActivity(name, **{field: changes.get(field, value) for field, value in fields.items()})
 
 
-def diagnosed(second=None, *, first=None, everyone=None, written=(), cluster=None):
+def diagnosed(
+    second: Changes | None = None,
+    *,
+    first: Changes | None = None,
+    everyone: Changes | None = None,
+    written: Sequence[WrittenKey] = (),
+    cluster: ClusterFacts | None = None,
+) -> tuple[list[Finding], DiagnosisReport]:
     """Return findings and diagnosis, with changes for master-2, for the leader master-1, and for all members."""
     own = {"master-1": first, "master-2": second}
     members = [member(name, (everyone or {}) | (own.get(name) or {})) for name in NAMES]
@@ -67,6 +80,6 @@ def diagnosed(second=None, *, first=None, everyone=None, written=(), cluster=Non
     return diagnose_activity(activity, cluster or facts())
 
 
-def causes(*arguments, **keywords):
+def causes(*arguments: Any, **keywords: Any) -> list[tuple[str, str]]:
     findings, _ = diagnosed(*arguments, **keywords)
     return [(finding.code, finding.message) for finding in findings]
