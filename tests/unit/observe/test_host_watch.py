@@ -163,6 +163,15 @@ def test_a_real_client_is_counted_from_the_first_scan() -> None:
     assert [(client.address, client.received_bytes) for client in activity.clients] == [("127.0.0.1", 1000)]
 
 
+@pytest.mark.costly
+def test_a_slow_start_does_not_use_up_the_time_of_either_sampler(tmp_path: Path) -> None:
+    (tmp_path / "grep").write_text(f'#!/bin/sh\nsleep 0.05\nexec {shutil.which("grep")} "$@"\n')
+    (tmp_path / "grep").chmod(0o700)
+    script = watch_script(MEMBER._replace(pid=os.getpid(), peers=()), 0.02, 1)
+    text = run_watch(script, lambda: None, {"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    assert (text.count("\ntick\t"), text.count("\nscan\t")) == (2, 2)
+
+
 @pytest.mark.parametrize(("number", "total", "devices"), [("8:0", 50, {LVM}), ("8:16", 50, set()), ("8:0", 1, None)])
 def test_a_cgroup_names_the_disk_if_its_bytes_fit(number: str, total: int, devices: set[str] | None) -> None:
     text = (DATA / "host-activity.txt").read_text().replace("\nfile\t", "\nomitted\t")

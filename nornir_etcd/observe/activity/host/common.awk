@@ -8,7 +8,6 @@ BEGIN {
     CONVFMT = OFMT = "%.0f"
     GREP = "grep -asH '' "
     interval = ENVIRON["interval"] + 0
-    deadline = uptime() + ENVIRON["duration"]
     member = ENVIRON["member_pid"] + 0
 }
 

@@ -11,6 +11,7 @@ BEGIN {
         spent = own_cpu()
         follow_member()
         now = uptime()
+        if (!scanned_at) deadline = now + ENVIRON["duration"]
         scan_processes()
         show_clients()
         if (!scanned_at || (member && member != located)) show_member_mounts()
