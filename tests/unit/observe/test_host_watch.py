@@ -144,8 +144,11 @@ def test_an_ended_member_is_neither_its_parent_nor_the_next_process_with_its_id(
 
 
 @pytest.mark.costly
-def test_open_files_on_two_disks_prove_nothing_and_a_frozen_member_is_stopped(tmp_path: Path) -> None:
-    frozen = {f"sys/fs/cgroup{ETCD_CGROUP}/cgroup.events": "populated 1\nfrozen 1"}
+@pytest.mark.parametrize(("name", "text"), [("cgroup.events", "populated 1\nfrozen 1"), ("../cgroup.freeze", "1")])
+def test_open_files_on_two_disks_prove_nothing_and_a_frozen_member_is_stopped(
+    tmp_path: Path, name: str, text: str
+) -> None:
+    frozen = {f"sys/fs/cgroup{ETCD_CGROUP}/{name}": text}
     activity = watched(tmp_path, lambda _: open_file(70, 5, mount=2) | frozen)
     assert activity.others[0].devices is None
     assert activity.intervals[0].is_stopped

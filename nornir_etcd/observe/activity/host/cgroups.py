@@ -31,7 +31,13 @@ class Cgroups:
 
     @property
     def is_frozen(self) -> bool:
-        """Whether the member is frozen. Its own cgroup shows that even if an ancestor was frozen."""
+        """Whether the member is frozen, or is being frozen.
+
+        Its own cgroup shows that even if an ancestor was frozen. But in version 2, it shows nothing while one thread
+        still waits for a disk, although the others already stand still. So the request to freeze counts too.
+        """
+        if any(self.number(level, "cgroup.freeze") for level in self._levels):
+            return True
         states = self._levels.get(("freezer", 0), {}).get("freezer.state")
         return states in (["FROZEN"], ["FREEZING"]) or bool(self.number(("unified", 0), "cgroup.events", "frozen "))
 

@@ -9,7 +9,7 @@ BEGIN {
     FILES["freezer"] = "freezer.state"
     FILES["blkio"] = "blkio.throttle.read_bps_device blkio.throttle.write_bps_device"
     FILES["blkio"] = FILES["blkio"] " blkio.throttle.read_iops_device blkio.throttle.write_iops_device"
-    FILES["unified"] = "cpu.stat cpu.max io.max cgroup.events"
+    FILES["unified"] = "cpu.stat cpu.max io.max cgroup.events cgroup.freeze"
     FILES["unified"] = FILES["unified"] " memory.max memory.high memory.events memory.events.local memory.pressure"
     read_host_mounts()
     while (1) {
