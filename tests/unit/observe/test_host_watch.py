@@ -144,8 +144,11 @@ def test_an_ended_member_is_neither_its_parent_nor_the_next_process_with_its_id(
 
 
 @pytest.mark.costly
-def test_open_files_on_two_disks_prove_nothing_and_a_frozen_member_is_stopped(tmp_path: Path) -> None:
-    frozen = {f"sys/fs/cgroup{ETCD_CGROUP}/cgroup.events": "populated 1\nfrozen 1"}
+@pytest.mark.parametrize(("name", "text"), [("cgroup.events", "populated 1\nfrozen 1"), ("../cgroup.freeze", "1")])
+def test_open_files_on_two_disks_prove_nothing_and_a_frozen_member_is_stopped(
+    tmp_path: Path, name: str, text: str
+) -> None:
+    frozen = {f"sys/fs/cgroup{ETCD_CGROUP}/{name}": text}
     activity = watched(tmp_path, lambda _: open_file(70, 5, mount=2) | frozen)
     assert activity.others[0].devices is None
     assert activity.intervals[0].is_stopped
@@ -161,6 +164,15 @@ def test_a_real_client_is_counted_from_the_first_scan() -> None:
         member = MEMBER._replace(pid=os.getpid(), client_sockets=frozenset({server.getsockname()}), peers=())
         activity = parsed(run_watch(watch_script(member, 3, 1), lambda: client.sendall(bytes(1000))))
     assert [(client.address, client.received_bytes) for client in activity.clients] == [("127.0.0.1", 1000)]
+
+
+@pytest.mark.costly
+def test_a_slow_start_does_not_use_up_the_time_of_either_sampler(tmp_path: Path) -> None:
+    (tmp_path / "grep").write_text(f'#!/bin/sh\nsleep 0.05\nexec {shutil.which("grep")} "$@"\n')
+    (tmp_path / "grep").chmod(0o700)
+    script = watch_script(MEMBER._replace(pid=os.getpid(), peers=()), 0.02, 1)
+    text = run_watch(script, lambda: None, {"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    assert (text.count("\ntick\t"), text.count("\nscan\t")) == (2, 2)
 
 
 @pytest.mark.parametrize(("number", "total", "devices"), [("8:0", 50, {LVM}), ("8:16", 50, set()), ("8:0", 1, None)])
