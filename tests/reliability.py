@@ -102,10 +102,16 @@ def _pauses(cases: Sequence[Figures]) -> str:
 def slowness_table(results: Iterable[Result]) -> str:
     causes = [result.figures for result in results if "slowness" in result.figures]
     rows = [
-        (cause["slowness"].replace("_", " "), cause["runs"], cause.get("on_leader", "-"), cause["right"])
+        (
+            cause["slowness"].replace("_", " "),
+            cause["runs"],
+            cause.get("on_leader", "-"),
+            cause["right"],
+            cause["not_slow"],
+        )
         for cause in causes
     ]
-    return _table(("cause", "runs", "on the leader", "first line right"), rows)
+    return _table(("cause", "runs", "on the leader", "first line right", "called not slow"), rows)
 
 
 def _parsers(parsers: Sequence[Figures]) -> str:

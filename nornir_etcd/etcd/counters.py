@@ -51,6 +51,7 @@ class Gauges(NamedTuple):
 
     started_at: float = 0
     is_leader: float = 0
+    has_leader: float = 0
     pending_proposals: float = 0
     watchers: float = 0
     slow_watchers: float = 0
@@ -87,6 +88,7 @@ _FIELDS = {
     "grpc_server_handled_total": "snapshots_ended",
     STARTED_AT: "started_at",
     "etcd_server_is_leader": "is_leader",
+    "etcd_server_has_leader": "has_leader",
     "etcd_server_proposals_pending": "pending_proposals",
     WATCHERS: "watchers",
     SLOW_WATCHERS: "slow_watchers",

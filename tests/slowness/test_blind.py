@@ -40,6 +40,7 @@ def test_the_first_line_names_cause_and_place_in_nine_of_ten_runs(
 ) -> None:
     misses = []
     on_leader = 0
+    harmless = 0
     for number in range(RUNS):
         random = Random(f"{SEED} {cause} {number}")  # noqa: S311 - a seed must give the same cases
         leader = staged.leader()
@@ -48,10 +49,11 @@ def test_the_first_line_names_cause_and_place_in_nine_of_ten_runs(
         with staged.ordinary_load(), CAUSES[cause](staged, victim, random) as expected:
             run = staged.workspace.run("diagnose", WATCH)
         staged.settle()
+        harmless += first_code(run) is None
         if not names_cause(run, expected):
             misses.append(f"run {number}: {expected}\n{run.out}{run.err}")
     figures = {"slowness": cause, "runs": RUNS, "on_leader": on_leader, "right": RUNS - len(misses), "misses": misses}
-    request.node.user_properties += figures.items()
+    request.node.user_properties += (figures | {"not_slow": harmless}).items()
     assert len(misses) <= RUNS // 10, "\n".join(misses)
 
 
@@ -61,5 +63,5 @@ def test_no_cause_is_named_on_a_cluster_that_is_left_alone(staged: Stage, reques
         with staged.ordinary_load() if number % 2 else nullcontext():
             runs.append(staged.workspace.run("diagnose", WATCH, *(["--write"] if number % 3 == 0 else [])))
     figures = {"slowness": "none", "runs": len(runs), "right": sum(map(is_calm, runs))}
-    request.node.user_properties += (figures | {"codes": list(map(first_code, runs))}).items()
+    request.node.user_properties += (figures | {"not_slow": list(map(first_code, runs)).count(None)}).items()
     assert [run.out for run in runs if not is_calm(run)] == []

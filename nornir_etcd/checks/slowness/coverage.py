@@ -29,7 +29,7 @@ def ruled_out(activity: ClusterActivity, state: ClusterState, suspects: Sequence
         "packet loss": (network.LOSS,),
         "too little CPU": (cpu.WAITING, cpu.THROTTLED, cpu.STEAL),
         "too little memory": (memory.FAULTS, memory.PRESSURE),
-        "expensive reads": (reads.SENT, reads.RANGES),
+        "expensive reads": (reads.SENT, reads.RANGES, reads.CORES),
         "too many writes": (writes.WRITES, writes.WRITTEN),
         "slow watchers": (writes.SLOW_WATCHERS, writes.EVENTS),
         "etcd's own work": maintenance.KINDS_OF_WORK,

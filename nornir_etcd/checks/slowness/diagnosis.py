@@ -12,7 +12,7 @@ from nornir_etcd.checks.slowness.disk import disk_suspects
 from nornir_etcd.checks.slowness.history import earlier_episodes, unexplained_slowness
 from nornir_etcd.checks.slowness.maintenance import maintenance_suspects
 from nornir_etcd.checks.slowness.memory import memory_suspects
-from nornir_etcd.checks.slowness.network import network_suspects
+from nornir_etcd.checks.slowness.network import LEADERLESS, network_suspects
 from nornir_etcd.checks.slowness.ranking import find_causes, harmful
 from nornir_etcd.checks.slowness.reads import read_suspects
 from nornir_etcd.checks.slowness.stall import stall_suspects
@@ -90,12 +90,18 @@ def _present_findings(
         yield check.unknown(f"{', '.join(reasons)} could not be measured", "find out why with `nornir-etcd verify`")
     yield from findings[local_count:]
     if symptom and not causes:
-        remedy = f"watch for longer with {argument('duration')}"
-        if not has_measured_disks(activity) and not activity.options.write:
-            remedy = f"measure the disks with {argument('write', '=True')}, or {remedy}"
-        yield Check(codes.UNEXPLAINED.code, facts.state.name, facts).warning(
-            f"slow, but no cause shows: {symptom}", remedy
-        )
+        check = Check(codes.UNEXPLAINED.code, facts.state.name, facts)
+        yield check.warning(f"slow, but no cause shows: {symptom}", _next_step(activity))
+
+
+def _next_step(activity: ClusterActivity) -> str:
+    """Return what may find a cause that has not shown."""
+    if any(LEADERLESS.excesses(activity)):
+        return "run `nornir-etcd verify`, because members are without a leader"
+    watch_longer = f"watch for longer with {argument('duration')}"
+    if not has_measured_disks(activity) and not activity.options.write:
+        return f"measure the disks with {argument('write', '=True')}, or {watch_longer}"
+    return watch_longer
 
 
 def _unmeasured_members(activity: ClusterActivity) -> Iterator[tuple[str, str]]:
@@ -155,8 +161,8 @@ def _calm_summary(activity: ClusterActivity, waived: Sequence[Finding], suspects
     line = f"not slow in {activity.options.seconds:g} s" + (f" ({measured})" if measured else "")
     if any(not isinstance(member.earlier_log, Unknown) for member in activity.members):
         line += ", nor in the logs"
-    if suspects:
-        return f"{line}, despite {find_causes(suspects)[0].message}"
+    if loads := [cause for cause in find_causes(suspects) if _KINDS[cause.mechanism] is not codes.CPU]:
+        return f"{line}, despite {loads[0].message}"
     has_metrics = all(member.intervals for member in activity.members)
     if has_metrics and not has_measured_disks(activity) and not activity.options.write:
         return f"{line}, but idle: {argument('write', '=True')} measures the disks"

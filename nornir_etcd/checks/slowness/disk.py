@@ -23,6 +23,7 @@ BLOCKED = Figure(
 )
 MIN_NEIGHBOUR_BYTES_PER_SECOND = 512 * 1024
 """Other processes keep a disk busy if they move at least this much, and more than etcd. Logging stays far below it."""
+MIN_BUSY_SHARE = 0.5
 LARGE_FSYNC_BYTES = 256 * 1024
 """An fsync of less takes no longer because of its size: a disk of 100 MiB/s writes this much in 2.5 ms."""
 MOVE_DATA = f'move the data to a fast disk of its own: see "Move the data to its own disk" in {GUIDE}'
@@ -111,16 +112,24 @@ def _suspect(
         stands_out=figure.stands_out(activity, member),
         not_caused_by=tuple(_too_weak_causes(member)),
     )
-    if disk and (neighbour := _neighbour(host, disk)):
-        load = f"{process_label(neighbour)} reads and writes {size(neighbour.disk_bytes_per_second)}/s"
+    # A disk with time to spare does not keep etcd waiting for its neighbours, but a limit does.
+    is_limited = disk and disk.limit and (disk.busy_share or 0) < MIN_BUSY_SHARE
+    if disk and not is_limited and (neighbour := _neighbour(host, disk)):
+        load = _disk_load(neighbour)
         remedy = f"stop or limit {neighbour.owner or neighbour.name}, or {MOVE_DATA}"
         return suspect._replace(mechanism="busy_disk", message=f"busy {place}: {load}, and {measured}", remedy=remedy)
     if disk and disk.limit:
         message = f"slow {place}: etcd's cgroup limits it ({disk.limit}), and {measured}"
+        if neighbour := _neighbour(host, disk):  # It may be in the same cgroup, and use up the limit.
+            message += f"; {_disk_load(neighbour)} there"
         return suspect._replace(message=message, remedy="remove that I/O limit from etcd's unit, slice or container")
     if disk is None or not _is_only_used_by_etcd(host, disk):
         return suspect._replace(message=f"slow or busy {place}: {measured}")
     return suspect
+
+
+def _disk_load(process: ProcessActivity) -> str:
+    return f"{process_label(process)} reads and writes {size(process.disk_bytes_per_second)}/s"
 
 
 def _too_weak_causes(member: MemberActivity) -> Iterator[Mechanism]:

@@ -17,7 +17,7 @@ FAULTS = Figure(
     "pages read back from disk", "per_second", 20, lambda member: member.host_rate(lambda part: part.major_faults)
 )
 PRESSURE = Figure(
-    "time waiting for memory", "share", 0.1, lambda member: member.host_series(lambda part: part.memory_pressure)
+    "time waiting for memory", "share", 0.05, lambda member: member.host_series(lambda part: part.memory_pressure)
 )
 
 

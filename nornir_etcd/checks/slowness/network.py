@@ -4,7 +4,7 @@ etcd's own round trips are of little use here: it takes one every 30 s, and a bu
 acknowledges packets even if etcd stands still, so its figures show the network alone.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from itertools import combinations
 from statistics import median
 
@@ -12,9 +12,8 @@ from nornir_etcd.checks.slowness.suspect import Figure, Mechanism, Suspect, quan
 from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.host import HostInterval, LinkActivity
 from nornir_etcd.model.activity.member import MemberActivity
-from nornir_etcd.model.activity.series import Series, mean
+from nornir_etcd.model.activity.series import mean
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.unknown import Unknown
 
 MIN_DELAY_SECONDS = 0.02
 """A request through a follower needs two round trips. Within a region, each takes a few milliseconds."""
@@ -44,19 +43,25 @@ DELAY = Figure(
     MIN_DELAY_SECONDS,
     lambda member: member.host_series(_longest_round_trip),
 )
+LEADERLESS = Figure(
+    "time without a leader",
+    "share",
+    MIN_CUT_SHARE,
+    lambda member: member.series(lambda part: not part.end.gauges.has_leader),
+)
 LOSS = Figure("packets sent again", "share", MIN_LOSS_SHARE, lambda member: member.host_series(_resent_share))
 
 
-def network_suspects(activity: ClusterActivity, state: ClusterState) -> Iterator[Suspect]:
+def network_suspects(activity: ClusterActivity, _state: ClusterState) -> Iterator[Suspect]:
     """Yield one suspect each for the links that are cut, that lose packets, and that delay them."""
     pairs = {(one.name, other.name): (one, other) for one, other in combinations(activity.members, 2)}
     losses = {names: loss for names, pair in pairs.items() if (loss := _loss(*pair)) is not None}
     delays = {names: delay for names, pair in pairs.items() if (delay := _round_trip(*pair)) is not None}
     yield from _link_suspect(
         "cut",
-        Figure("a peer is missing", "share", MIN_CUT_SHARE, lambda member: _missing(member, activity.members, state)),
-        {names: _cut_share(*pair, state) for names, pair in pairs.items()},
-        "network cut between {place}: they run, but had no connection for {value} of the time",
+        LEADERLESS,
+        {names: max(_cut_share(one, other), _cut_share(other, one)) for names, (one, other) in pairs.items()},
+        "network cut between {place}: the leader's heartbeats did not arrive for {value} of the time",
         "run `nornir-etcd verify`, which tries the peer ports and their certificates",
     )
     yield from _link_suspect(
@@ -90,7 +95,7 @@ def _link_suspect(
     others = ", ".join(name for name in ends if name not in common[:1])
     place = " and ".join([*common[:1], others])
     worst = max(values.values())
-    evidence = {" to ".join(pair): quantity(value, figure.unit) for pair, value in values.items()}
+    evidence = {" to ".join(pair): quantity(value, figure.unit) for pair, value in values.items() if value}
     text = message.format(place=place, value=quantity(worst, figure.unit))
     yield Suspect(mechanism, tuple(common or ends), text, remedy, figure, worst, evidence)
 
@@ -99,20 +104,17 @@ def _links(member: MemberActivity, peer: MemberActivity) -> list[LinkActivity]:
     return [link for interval in member.known_host.intervals for link in interval.links if link.peer == peer.name]
 
 
-def _missing(member: MemberActivity, peers: Sequence[MemberActivity], state: ClusterState) -> Series:
-    """Return for each scrape whether the member lacked its connection to one of these peers."""
-    statuses = (state.member(peer.name).status for peer in peers if peer is not member)
-    expected = {status.member_id for status in statuses if status}
-    return member.series(
-        lambda part: None if isinstance(part.end.connected, Unknown) else not expected <= part.end.connected
-    )
+def _has_led(member: MemberActivity) -> bool:
+    return bool(member.intervals) and all(interval.end.gauges.is_leader for interval in member.intervals)
 
 
-def _cut_share(one: MemberActivity, other: MemberActivity, state: ClusterState) -> float:
-    """Return the share of the time in which two members had no connection, although both always answered."""
-    if not all(member.pings and all(ping.outcome == "answered" for ping in member.pings) for member in (one, other)):
-        return 0
-    return max(mean(_missing(one, [other], state)) or 0, mean(_missing(other, [one], state)) or 0)
+def _cut_share(follower: MemberActivity, leader: MemberActivity) -> float:
+    """Return the share of the time in which a member knew no leader, although the other one led.
+
+    etcd's gauge of active peers does not show this: it stays up for minutes if packets are dropped.
+    """
+    has_quorum = any(read.outcome == "answered" for read in leader.reads)
+    return (mean(LEADERLESS.series(follower)) or 0) if _has_led(leader) and has_quorum else 0
 
 
 def _loss(one: MemberActivity, other: MemberActivity) -> float | None:
@@ -149,11 +151,10 @@ def _round_trip_of_kernel(one: MemberActivity, other: MemberActivity) -> float |
 
 def _round_trip_of_reads(follower: MemberActivity, leader: MemberActivity) -> float | None:
     """Estimate the round trip. A follower asks the leader, so its reads take that much longer."""
-    has_led = leader.intervals and all(interval.end.gauges.is_leader for interval in leader.intervals)
     quickest = []
     for member in (follower, leader):
         reads = member.latency([read for read in member.reads if read.outcome == "answered"])
-        if not has_led or len(reads) < MIN_READS:
+        if not _has_led(leader) or len(reads) < MIN_READS:
             return None
         quickest.append(min(read.value or 0 for read in reads))
     return max(0, quickest[0] - quickest[1])

@@ -6,8 +6,9 @@ from collections.abc import Iterator, Sequence
 from nornir_etcd.checks.slowness.keys import describe_keys, with_audit_hint
 from nornir_etcd.checks.slowness.maintenance import SNAPSHOT
 from nornir_etcd.checks.slowness.suspect import Figure, Suspect
+from nornir_etcd.checks.slowness.symptoms import MIN_SLOW_REQUESTS
 from nornir_etcd.model.activity.cluster import ClusterActivity
-from nornir_etcd.model.activity.log import LARGE_READ_BYTES, LogEvents
+from nornir_etcd.model.activity.log import LARGE_READ_BYTES, LARGE_READ_KEYS, LogEvents
 from nornir_etcd.model.activity.member import MemberActivity
 from nornir_etcd.model.activity.series import integral
 from nornir_etcd.model.state import ClusterState
@@ -19,6 +20,7 @@ SENT = Figure(
 )
 RANGES = Figure("reads", "per_second", 1000, lambda member: member.rate(lambda growth: growth.ranges - growth.puts))
 """The reads beyond one for each write: a transaction's comparison counts as a read."""
+CORES = Figure("CPUs that etcd uses", "count", 0.4, lambda member: member.rate(lambda growth: growth.cpu_seconds))
 MIN_LISTED_BYTES = 50 * MIB
 MIN_LISTED_KEYS = 200_000
 """Logged reads must add up to one of these. etcd also logs a harmless list if something else has delayed it."""
@@ -34,7 +36,10 @@ def read_suspects(activity: ClusterActivity, state: ClusterState) -> Iterator[Su
         is_sent_for_reads = sent and not _has_other_traffic(member)
         lists = heaviest_lists(member.logged("large_read"))
         if lists and (is_sent_for_reads or is_expensive(lists)):
-            suspect = list_suspect(member.name, lists, state, _top_receiver(member))
+            # If the responses are small, the client that receives the most is another one.
+            has_large_responses = sum(events.size_bytes for events in lists) >= member.growth.sent_bytes / 2
+            receiver = _top_receiver(member) if is_sent_for_reads or has_large_responses else ""
+            suspect = list_suspect(member.name, lists, state, receiver)
             yield suspect._replace(
                 message=f"{suspect.message} in {duration(activity.options.seconds)}",
                 evidence={**suspect.evidence, **SENT.comparison(activity)},
@@ -45,11 +50,32 @@ def read_suspects(activity: ClusterActivity, state: ClusterState) -> Iterator[Su
             message = f"expensive reads on {member.name}: it sends {size(sent)}/s to {client}"
             evidence = SENT.comparison(activity) | {"keys": "not known: only the log names them, for reads over 100 ms"}
             yield Suspect("reads", (member.name,), message, REMEDY, SENT, sent, evidence)
+        elif (scans := _scans(member)) and activity.excess(CORES.series(member), CORES.limit):
+            suspect = list_suspect(member.name, scans, state)
+            message = f"{suspect.message} in {duration(activity.options.seconds)}"
+            yield suspect._replace(message=message, figure=CORES, evidence=CORES.comparison(activity))
         elif count := activity.excess(RANGES.series(member), RANGES.limit):
             client = _client_label(_top_receiver(member), state)
             message = f"many reads on {member.name}: it serves {count:,.0f} a second to {client}"
             evidence = RANGES.comparison(activity)
             yield Suspect("many_reads", (member.name,), message, REMEDY, RANGES, count, evidence, needs_symptom=True)
+
+
+def _scans(member: MemberActivity) -> list[LogEvents]:
+    """Return slow reads of one prefix that go through many keys and return few, as those with a limit do.
+
+    The log has no count of keys for reads under 300 ms. So they must be nearly the only slow requests, and the member
+    must have computed for much of their time. Reads that only waited for a disk or a peer have neither property.
+    """
+    slow = member.logged("slow_request")
+    written = {events.key for events in member.logged("slow_write")}
+    scans = heaviest_lists([events for events in slow if events.key and events.key not in written])
+    seconds = sum(events.seconds for events in scans)
+    is_repeated = sum(events.occurrences for events in scans) >= MIN_SLOW_REQUESTS
+    is_dominant = seconds >= 0.75 * sum(events.seconds for events in slow)
+    has_many_writes = any(interval.has_many_writes for interval in member.intervals)
+    is_computed = member.growth.cpu_seconds >= seconds / 4 and not has_many_writes
+    return scans if is_repeated and is_dominant and is_computed else []
 
 
 def heaviest_lists(large_reads: Sequence[LogEvents]) -> list[LogEvents]:
@@ -70,7 +96,7 @@ def list_suspect(name: str, lists: Sequence[LogEvents], state: ClusterState, rec
     """Return the suspect for the logged reads of one prefix. `receiver` stands in if the log names no client."""
     count = sum(events.occurrences for events in lists)
     each_bytes = sum(events.size_bytes for events in lists) / count
-    each_keys = f"{sum(events.key_count for events in lists) / count:,.0f} keys"
+    each_keys = sum(events.key_count for events in lists) / count
     seconds = sum(events.seconds for events in lists)
     clients = Counter[str]()
     for events in lists:
@@ -78,11 +104,16 @@ def list_suspect(name: str, lists: Sequence[LogEvents], state: ClusterState, rec
             clients[events.client] += events.occurrences
     addresses = [address for address, _ in clients.most_common(5)] or [receiver]
     prefix = lists[0].key.encode(errors="backslashreplace")
-    amount = size(each_bytes) if each_bytes >= LARGE_READ_BYTES else each_keys
+    if each_bytes >= LARGE_READ_BYTES:
+        amount = size(each_bytes)
+    elif each_keys >= LARGE_READ_KEYS:
+        amount = f"{each_keys:,.0f} keys"
+    else:
+        amount = f"for {duration(seconds / count)} each"
     repeats = f"at least {plural(count, 'time')}"  # The quicker reads are not in the log.
     listing = f"{_client_label(addresses[0], state)} listed {describe_keys(prefix)}, {amount}, {repeats}"
     longest = max(events.longest_seconds for events in lists)
-    evidence = {"each read": f"{each_keys} in {duration(seconds / count)}, at worst {duration(longest)}"}
+    evidence = {"each read": f"{each_keys:,.0f} keys in {duration(seconds / count)}, at worst {duration(longest)}"}
     if addresses[1:]:
         evidence["other clients"] = ", ".join(_client_label(address, state) for address in addresses[1:])
     message = f"expensive reads on {name}: {listing}"

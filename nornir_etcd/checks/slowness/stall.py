@@ -46,9 +46,14 @@ def stall_suspects(activity: ClusterActivity, state: ClusterState) -> Iterator[S
 
 
 def _paused_seconds(activity: ClusterActivity, member: MemberActivity) -> float:
-    """Return how late the script on the host was, which only sleeps between its readings."""
-    delays = (part.seconds - interval_seconds(activity.options.seconds) for part in member.known_host.intervals)
-    return sum(delay for delay in delays if delay >= MIN_STALL_SECONDS)
+    """Return how late the script on the host was, unless etcd ran or waited for a CPU in the meantime."""
+    paused = 0.0
+    for interval in member.known_host.intervals:
+        delay = interval.seconds - interval_seconds(activity.options.seconds)
+        awake = (interval.etcd_cores or 0) * interval.seconds + (interval.waiting_seconds or 0)
+        if delay >= MIN_STALL_SECONDS and awake < delay / 2:
+            paused += delay
+    return paused
 
 
 def _seconds_silent_alone(activity: ClusterActivity, member: MemberActivity) -> float:

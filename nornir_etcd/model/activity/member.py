@@ -40,8 +40,6 @@ class CounterReading(NamedTuple):
     at: float
     counters: Counters
     gauges: Gauges
-    connected: Maybe[frozenset[int]] = NOT_READ
-    """The IDs of the peers with which it has a connection."""
 
 
 class MemberInterval(NamedTuple):

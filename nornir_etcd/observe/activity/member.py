@@ -7,7 +7,6 @@ from contextlib import closing, suppress
 from typing import NamedTuple
 
 from nornir_etcd.etcd.counters import parse_counters
-from nornir_etcd.etcd.metrics import connected_peers
 from nornir_etcd.etcd_client.errors import QUORUM_REMEDY, refusal_cause
 from nornir_etcd.etcd_client.http_route import request_over_http
 from nornir_etcd.etcd_client.lease import grant, revoke
@@ -128,4 +127,4 @@ def _scrape(route: Route, period: WatchPeriod) -> Maybe[CounterReading]:
     answer = request_over_http(route, lambda session: session.get(METRICS_PATH))
     at = period.now
     figures = parse_counters(answer.body)
-    return figures if isinstance(figures, Unknown) else CounterReading(at, *figures, connected_peers(answer.body))
+    return figures if isinstance(figures, Unknown) else CounterReading(at, *figures)

@@ -57,10 +57,10 @@ def watch_and_diagnose(
             error = EtcdUnreachable(absence.problem, host=cluster.name, remedy=absence.remedy)
             return report.model_copy(update={"outcome": Outcome.FAILED, "error": str(error)})
         options = situation.desired.get(WatchOptions)
-        notes = report.notes
+        notes = []
         if options.write and run.dry_run:
             options = options._replace(write=False)
-            notes = [*notes, "diagnose has not written, because this is a dry run"]
+            notes.append("diagnose has not written, because this is a dry run")
         activity = watch_cluster(limited, situation.state, options, run.interrupted)
     if run.interrupted():
         raise StepFailed("interrupted while it was watched", host=cluster.name, remedy="run the same command again")

@@ -22,6 +22,8 @@ class Expected(NamedTuple):
 
     code: str
     mentions: tuple[str, ...]
+    may_be_harmless: bool = False
+    """Whether requests may stay fast. The first line then names it after "not slow"."""
 
 
 class Scene(NamedTuple):

@@ -10,7 +10,8 @@ def first_code(run: Run) -> str | None:
 
 def names_cause(run: Run, expected: Expected) -> bool:
     first_line = run.out.partition("\n")[0]
-    return first_code(run) == expected.code and all(fact in first_line for fact in expected.mentions)
+    is_named = first_code(run) == expected.code or (first_code(run) is None and expected.may_be_harmless)
+    return is_named and all(fact in first_line for fact in expected.mentions)
 
 
 def is_calm(run: Run) -> bool:

@@ -34,6 +34,13 @@ MANY_WRITES = {"puts": 4000, "put_bytes": 20 * MIB}
         ({}, "slow.disk", ("slow disk /dev/sdb", "60.0 ms")),
         (BUSY_DISK, "slow.disk", ("busy disk /dev/sdb", "Pod shop/importer-0", "80.0 MiB/s")),
         ({"wal_disk": DISK._replace(limit="wiops=20")}, "slow.disk", ("wiops=20",)),
+        (
+            {"wal_disk": DISK._replace(limit="wiops=2", bytes_per_second=81 * MIB), "others": (IMPORTER,)},
+            "slow.disk",
+            ("wiops=2", "dd"),
+        ),
+        ({"fsyncs": 0, "commits": 0, "is_waiting_for_disk": True}, "slow.disk", ("/dev/sdb", "20.0 s")),
+        ({"fsync_seconds": 3, "during": [9]}, "slow.disk", ("/dev/sdb", "3.0 s")),
         ({"throttled_share": 0.9, "cpu_limit_cores": 0.1, "waiting_seconds": 3}, "slow.cpu", ("0.1 CPUs", "90 %")),
         ({"steal_share": 0.4}, "slow.cpu", ("steal", "40 %")),
         ({"waiting_seconds": 3, "others": (ProcessActivity("xz", 9, cores=3.9),)}, "slow.cpu", ("xz", "3.9")),
@@ -80,6 +87,21 @@ def test_many_writes_explain_all_disks_but_not_a_single_one() -> None:
 def test_small_writes_or_a_busy_machine_do_not_excuse_slow_disks() -> None:
     for load in ({"puts": 400, "put_bytes": 40_000}, {"waiting_seconds": 0.4}):
         assert causes(everyone=SLOW_FSYNC | load)[0] == ("slow.disk", Mentions("master-1", "master-2", "master-3"))
+
+
+def test_a_disk_just_above_its_limit_is_only_a_cause_if_requests_are_slow() -> None:
+    assert causes(everyone={"fsync_seconds": 0.15}) == []
+    assert causes(everyone=SLOW | {"fsync_seconds": 0.15}) == [("slow.disk", Mentions("15.0 ms"))]
+
+
+def test_a_member_that_does_not_hear_the_leader_is_cut_off() -> None:
+    assert causes({"has_leader": 0}) == [("slow.network", Mentions("cut", "master-1", "master-2"))]
+
+
+def test_small_slow_reads_are_only_expensive_if_the_member_computes() -> None:
+    logged = {"logged": (LogEvents("slow_request", START, START + 19, 100, 15, 0.2, "/registry/secrets/", 6600, 100),)}
+    assert causes(logged | {"cpu_seconds": 0.8}) == [("slow.reads", Mentions("secrets", "150 ms"))]
+    assert [code for code, _ in causes(logged | SLOW_FSYNC)] == ["slow.disk"]
 
 
 def test_two_faults_are_both_named() -> None:

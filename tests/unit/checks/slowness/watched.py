@@ -39,7 +39,7 @@ def member(name: str, changes: Changes) -> MemberActivity:
     def changed(value: Any, is_due: bool = True) -> Any:
         return value._replace(**{field: changes[field] for field in value._fields if field in changes and is_due})
 
-    gauges = Gauges(is_leader=name == NAMES[0])
+    gauges = Gauges(has_leader=1, is_leader=name == NAMES[0])
     readings = [CounterReading(START, Counters(), gauges)]
     intervals = []
     pings = []
