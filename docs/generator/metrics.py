@@ -84,7 +84,7 @@ def _cluster() -> dict[str, Any]:
         "name": "a",
         "outcome": "checked",
         "members": [member],
-        "findings": [finding, finding | {"waiver": {"reason": "a"}}],
+        "findings": [finding, finding | {"waiver": {"reason": "a"}}, finding | {"severity": "ok"}],
         "mesh": [{"source": "a", "target": "a", "state": "open"}],
         "backup": {"newest_at": _TIME, "proven_at": _TIME, "restore_seconds": 1},
     }

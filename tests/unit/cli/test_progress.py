@@ -20,6 +20,7 @@ from nornir.plugins.runners import ThreadedRunner
 
 from nornir_etcd.cli.progress import LABELS, ProgressProcessor, ResultProcessor, _Transfer
 from nornir_etcd.observe import containers, disks, examination, host, member
+from nornir_etcd.observe.activity import cluster as activity
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.events import Announcer
 from tests.kernel import kernel_config
@@ -154,7 +155,7 @@ def test_every_result_is_printed_on_request_and_without_control_characters(
     assert done.out.endswith("True\n"), "stdout is what it was"
 
 
-MODULES = (containers, host, member, examination, disks)
+MODULES = (containers, host, member, examination, disks, activity)
 
 
 def test_whatever_a_step_or_an_observation_runs_has_a_label() -> None:

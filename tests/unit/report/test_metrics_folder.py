@@ -55,7 +55,7 @@ def test_usage_writes_only_what_it_has_counted() -> None:
         assert all(name.startswith("nornir_etcd_usage_") for name in names(parsed(to_prometheus(written_by(writer)))))
 
 
-@pytest.mark.parametrize("command", [command for command in COMMANDS if command != "usage"])
+@pytest.mark.parametrize("command", [command for command in COMMANDS if command not in {"usage", "diagnose"}])
 def test_other_commands_have_all_metrics_of_a_verification(command: str) -> None:
     verified, reported = (names(parsed(to_prometheus(written_by(writer)))) for writer in ("verify", command))
     assert reported == verified
