@@ -9,7 +9,7 @@ from nornir_etcd.checks.slowness import codes
 from nornir_etcd.checks.slowness.coverage import has_measured_disks, ruled_out, unread
 from nornir_etcd.checks.slowness.cpu import cpu_suspects
 from nornir_etcd.checks.slowness.disk import disk_suspects
-from nornir_etcd.checks.slowness.history import earlier_episodes, unexplained_slowness
+from nornir_etcd.checks.slowness.history import earlier_episodes, logged_elections, unexplained_slowness
 from nornir_etcd.checks.slowness.maintenance import maintenance_suspects
 from nornir_etcd.checks.slowness.memory import memory_suspects
 from nornir_etcd.checks.slowness.network import LEADERLESS, network_suspects
@@ -24,7 +24,7 @@ from nornir_etcd.checks.waivers import waive
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.report.data.diagnosis import DiagnosisReport
-from nornir_etcd.report.figures import duration
+from nornir_etcd.report.figures import duration, plural
 from nornir_etcd.report.model import Finding
 from nornir_etcd.unknown import Unknown
 
@@ -161,6 +161,8 @@ def _calm_summary(activity: ClusterActivity, waived: Sequence[Finding], suspects
     line = f"not slow in {activity.options.seconds:g} s" + (f" ({measured})" if measured else "")
     if any(not isinstance(member.earlier_log, Unknown) for member in activity.members):
         line += ", nor in the logs"
+    if elections := logged_elections(activity):
+        line += f" ({plural(elections, 'election')})"
     if loads := [cause for cause in find_causes(suspects) if _KINDS[cause.mechanism] is not codes.CPU]:
         return f"{line}, despite {loads[0].message}"
     has_metrics = all(member.intervals for member in activity.members)

@@ -12,7 +12,14 @@ from typing import NamedTuple
 from nornir_etcd.checks.slowness.disk import MOVE_DATA
 from nornir_etcd.checks.slowness.keys import busiest_prefix, describe_keys, with_audit_hint
 from nornir_etcd.checks.slowness.maintenance import MIN_BLOCKED_SECONDS, MIN_WORK_SECONDS, REMEDIES
-from nornir_etcd.checks.slowness.reads import MIN_LISTED_BYTES, MIN_REPEATS, heaviest_lists, is_expensive, list_suspect
+from nornir_etcd.checks.slowness.reads import (
+    MIN_LISTED_BYTES,
+    MIN_REPEATS,
+    heaviest_lists,
+    is_expensive,
+    list_suspect,
+    logged_repeats,
+)
 from nornir_etcd.checks.slowness.suspect import Figure, Mechanism, Suspect
 from nornir_etcd.checks.slowness.symptoms import MIN_SLOW_REQUESTS, SLOW_SECONDS
 from nornir_etcd.checks.slowness.writes import WRITE_REMEDY
@@ -25,6 +32,7 @@ from nornir_etcd.report.figures import duration, plural, size
 from nornir_etcd.unknown import Unknown
 
 NEARBY_SECONDS = 2
+ELECTION_SECONDS = 10
 START_SECONDS = 30
 """Requests wait around the start of a member, for an election or until it has caught up."""
 MIN_LARGE_WRITE_BYTES = 100 * 1024
@@ -62,14 +70,18 @@ def earlier_episodes(activity: ClusterActivity, state: ClusterState) -> list[Epi
 
 
 def unexplained_slowness(activity: ClusterActivity, episodes: Sequence[Episode]) -> str:
-    """Describe the worst burst of slow requests for which the logs show no cause; empty if there is none."""
+    """Describe the worst burst of slow requests, or else the elections, that have no cause in the logs."""
     causes = [events for episode in episodes for events in episode.events]
-    starts = [events for member in activity.members for events in earlier(member, "start")]
+    starts = _of_all(activity, "start")
+
+    def is_unexplained(events: LogEvents) -> bool:
+        return not _is_during(events, causes) and not _is_during(events, starts, START_SECONDS)
+
     bursts = [
         (member.name, events)
         for member in activity.members
         for events in earlier(member, "slow_request", "timeout")
-        if not _is_during(events, causes) and not _is_during(events, starts, START_SECONDS)
+        if is_unexplained(events)
     ]
     counts = Counter[tuple[str, int]]()
     for name, events in bursts:
@@ -78,7 +90,21 @@ def unexplained_slowness(activity: ClusterActivity, episodes: Sequence[Episode])
         if count >= MIN_SLOW_REQUESTS:
             burst = [events for member, events in bursts if (member, events.last_at // 60) == (name, minute)]
             return f"{count:,} requests on {name} took too long or timed out {_period(burst)}"
+    # A leader that hands over on request causes an election too, but none of these troubles.
+    troubles = _of_all(activity, "timeout", "late_heartbeat", "peer_lost")
+    elections = [events for events in _of_all(activity, "election") if is_unexplained(events)]
+    if forced := [events for events in elections if _is_during(events, troubles, ELECTION_SECONDS)]:
+        return f"the leader changed {plural(_count(forced), 'time')} {_period(forced)}"
     return ""
+
+
+def logged_elections(activity: ClusterActivity) -> int:
+    """Return the number of elections before the watch."""
+    return _count(_of_all(activity, "election"))
+
+
+def _of_all(activity: ClusterActivity, *kinds: EventKind) -> list[LogEvents]:
+    return [events for member in activity.members for events in earlier(member, *kinds)]
 
 
 def _lists(member: MemberActivity, state: ClusterState) -> Iterator[Episode]:
@@ -86,9 +112,8 @@ def _lists(member: MemberActivity, state: ClusterState) -> Iterator[Episode]:
     # Over days, harmless lists add up too. So they must be expensive within a short time.
     bursts = ([other for other in lists if _is_during(other, [events], START_SECONDS)] for events in lists)
     if any(is_expensive(burst) and (_count(burst) >= MIN_REPEATS or _longest(burst) >= 1) for burst in bursts):
-        suspect = list_suspect(member.name, lists, state)
-        message = f"{suspect.message} {_period(lists)}"
-        yield Episode(suspect._replace(message=message, figure=longest("large reads", "large_read")), lists)
+        suspect = list_suspect(member.name, lists, f"{logged_repeats(lists)} {_period(lists)}", state)
+        yield Episode(suspect._replace(figure=longest("large reads", "large_read")), lists)
 
 
 def _own_work(member: MemberActivity) -> Iterator[Episode]:

@@ -2,6 +2,8 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import islice
+from operator import attrgetter
 
 from nornir_etcd.checks.slowness.keys import describe_keys, with_audit_hint
 from nornir_etcd.checks.slowness.maintenance import SNAPSHOT
@@ -10,7 +12,7 @@ from nornir_etcd.checks.slowness.symptoms import MIN_SLOW_REQUESTS
 from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.log import LARGE_READ_BYTES, LARGE_READ_KEYS, LogEvents
 from nornir_etcd.model.activity.member import MemberActivity
-from nornir_etcd.model.activity.series import integral
+from nornir_etcd.model.activity.series import integral, mean
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.figures import duration, plural, size
 
@@ -30,35 +32,58 @@ REMEDY = "make this client watch the keys instead, or list fewer at a time"
 
 
 def read_suspects(activity: ClusterActivity, state: ClusterState) -> Iterator[Suspect]:
-    """Yield a suspect for each member that serves large reads, or very many."""
+    """Yield the clearest sign of too much reading for each member that has one."""
     for member in activity.members:
-        sent = activity.excess(SENT.series(member), SENT.limit)
-        is_sent_for_reads = sent and not _has_other_traffic(member)
-        lists = heaviest_lists(member.logged("large_read"))
-        if lists and (is_sent_for_reads or is_expensive(lists)):
-            # If the responses are small, the client that receives the most is another one.
-            has_large_responses = sum(events.size_bytes for events in lists) >= member.growth.sent_bytes / 2
-            receiver = _top_receiver(member) if is_sent_for_reads or has_large_responses else ""
-            suspect = list_suspect(member.name, lists, state, receiver)
-            yield suspect._replace(
-                message=f"{suspect.message} in {duration(activity.options.seconds)}",
-                evidence={**suspect.evidence, **SENT.comparison(activity)},
-                needs_symptom=not is_sent_for_reads and sum(events.occurrences for events in lists) < MIN_REPEATS,
-            )
-        elif sent and is_sent_for_reads:
-            client = _client_label(_top_receiver(member), state)
-            message = f"expensive reads on {member.name}: it sends {size(sent)}/s to {client}"
-            evidence = SENT.comparison(activity) | {"keys": "not known: only the log names them, for reads over 100 ms"}
-            yield Suspect("reads", (member.name,), message, REMEDY, SENT, sent, evidence)
-        elif (scans := _scans(member)) and activity.excess(CORES.series(member), CORES.limit):
-            suspect = list_suspect(member.name, scans, state)
-            message = f"{suspect.message} in {duration(activity.options.seconds)}"
-            yield suspect._replace(message=message, figure=CORES, evidence=CORES.comparison(activity))
-        elif count := activity.excess(RANGES.series(member), RANGES.limit):
-            client = _client_label(_top_receiver(member), state)
-            message = f"many reads on {member.name}: it serves {count:,.0f} a second to {client}"
-            evidence = RANGES.comparison(activity)
-            yield Suspect("many_reads", (member.name,), message, REMEDY, RANGES, count, evidence, needs_symptom=True)
+        yield from islice(_signs(activity, member, state), 1)
+
+
+def _signs(activity: ClusterActivity, member: MemberActivity, state: ClusterState) -> Iterator[Suspect]:
+    during = f"in {duration(activity.options.seconds)}"
+    lists = heaviest_lists(member.logged("large_read"))
+    if (sent := activity.excess(SENT.series(member), SENT.limit)) and not _has_other_traffic(member):
+        suspect = _traffic_suspect(member, sent, lists or _last_lists(member), state)
+        evidence = {**suspect.evidence, **SENT.comparison(activity)}
+        if not lists:
+            evidence.setdefault("keys", "from the last logged read, just before the watch")
+        yield suspect._replace(weight=member.growth.sent_bytes, evidence=evidence)
+    if is_expensive(lists):
+        # If the responses are small, the client that receives the most is another one.
+        has_large_responses = sum(events.size_bytes for events in lists) >= member.growth.sent_bytes / 2
+        receiver = _top_receiver(member) if has_large_responses else ""
+        suspect = list_suspect(member.name, lists, f"{logged_repeats(lists)} {during}", state, receiver)
+        yield suspect._replace(needs_symptom=sum(events.occurrences for events in lists) < MIN_REPEATS)
+    if (scans := _scans(member)) and activity.excess(CORES.series(member), CORES.limit):
+        suspect = list_suspect(member.name, scans, f"{logged_repeats(scans)} {during}", state)
+        yield suspect._replace(figure=CORES, evidence=CORES.comparison(activity))
+    if count := activity.excess(RANGES.series(member), RANGES.limit):
+        client = _client_label(_top_receiver(member), state)
+        message = f"many reads on {member.name}: it serves {count:,.0f} a second to {client}"
+        evidence = RANGES.comparison(activity)
+        yield Suspect("many_reads", (member.name,), message, REMEDY, RANGES, count, evidence, needs_symptom=True)
+
+
+def _traffic_suspect(member: MemberActivity, sent: float, lists: Sequence[LogEvents], state: ClusterState) -> Suspect:
+    """Return the suspect for a member that sends much. Its traffic shows how often a logged list is repeated."""
+    receiver = _top_receiver(member)
+    each_bytes = sum(events.size_bytes for events in lists) / max(1, sum(events.occurrences for events in lists))
+    if each_bytes >= LARGE_READ_BYTES:
+        per_minute = max(1, round(60 * (mean(SENT.series(member)) or 0) / each_bytes))
+        return list_suspect(member.name, lists, f"about {plural(per_minute, 'time')} a minute", state, receiver)
+    message = f"expensive reads on {member.name}: it sends {size(sent)}/s to {_client_label(receiver, state)}"
+    evidence = {"keys": "not known: only the log names them, for reads over 100 ms"}
+    return Suspect("reads", (member.name,), message, REMEDY, SENT, sent, evidence)
+
+
+def _last_lists(member: MemberActivity) -> list[LogEvents]:
+    """Return the last large reads before the watch, unless they came from another client than the present one."""
+    lists = sorted((events for events in member.lead_in if events.kind == "large_read"), key=attrgetter("last_at"))
+    receiver = _top_receiver(member)
+    return [events for events in lists[-1:] if not receiver or events.client in {"", receiver}]
+
+
+def logged_repeats(lists: Sequence[LogEvents]) -> str:
+    """Return how often reads were logged. The quicker ones are not in the log."""
+    return f"at least {plural(sum(events.occurrences for events in lists), 'time')}"
 
 
 def _scans(member: MemberActivity) -> list[LogEvents]:
@@ -92,7 +117,9 @@ def is_expensive(lists: Sequence[LogEvents]) -> bool:
     return has_many_keys or sum(events.size_bytes for events in lists) >= MIN_LISTED_BYTES
 
 
-def list_suspect(name: str, lists: Sequence[LogEvents], state: ClusterState, receiver: str = "") -> Suspect:
+def list_suspect(
+    name: str, lists: Sequence[LogEvents], repeats: str, state: ClusterState, receiver: str = ""
+) -> Suspect:
     """Return the suspect for the logged reads of one prefix. `receiver` stands in if the log names no client."""
     count = sum(events.occurrences for events in lists)
     each_bytes = sum(events.size_bytes for events in lists) / count
@@ -110,10 +137,11 @@ def list_suspect(name: str, lists: Sequence[LogEvents], state: ClusterState, rec
         amount = f"{each_keys:,.0f} keys"
     else:
         amount = f"for {duration(seconds / count)} each"
-    repeats = f"at least {plural(count, 'time')}"  # The quicker reads are not in the log.
     listing = f"{_client_label(addresses[0], state)} listed {describe_keys(prefix)}, {amount}, {repeats}"
     longest = max(events.longest_seconds for events in lists)
-    evidence = {"each read": f"{each_keys:,.0f} keys in {duration(seconds / count)}, at worst {duration(longest)}"}
+    evidence = {
+        "each logged read": f"{each_keys:,.0f} keys in {duration(seconds / count)}, at worst {duration(longest)}"
+    }
     if addresses[1:]:
         evidence["other clients"] = ", ".join(_client_label(address, state) for address in addresses[1:])
     message = f"expensive reads on {name}: {listing}"

@@ -82,6 +82,7 @@ class MemberActivity:
         readings: its scrapes, or why there are not even two.
         host: what its host has counted.
         log: its log during the watch.
+        lead_in: the events in its log just before the watch. They only add names to a cause that was measured.
         earlier_log: its log from `--since` until the watch.
     """
 
@@ -92,6 +93,7 @@ class MemberActivity:
     readings: Maybe[Sequence[CounterReading]] = NOT_READ
     host: Maybe[HostActivity] = NOT_READ
     log: Maybe[LogDigest] = NOT_READ
+    lead_in: Sequence[LogEvents] = ()
     earlier_log: Maybe[LogDigest] = NOT_READ
 
     @cached_property

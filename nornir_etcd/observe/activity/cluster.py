@@ -28,6 +28,8 @@ from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.threads import ThreadPool
 
 SAMPLE_SECONDS = 3
+LEAD_IN_SECONDS = 90
+"""etcd only logs the slowest of a client's lists, and there may be none during the watch."""
 
 
 def watch_cluster(
@@ -49,8 +51,8 @@ def watch_cluster(
         run_on_hosts(nr, await_watch, watches=watches)
     members = [watch.result() for watch in watches.values()]
     if not interrupted():
-        logs = run_on_hosts(nr, digest_log, state=state, since=period.started_at)
-        members = [replace(member, log=logs[member.name]) for member in members]
+        logs = run_on_hosts(nr, digest_log, state=state, since=period.started_at - LEAD_IN_SECONDS)
+        members = [_with_log(member, logs[member.name], period.started_at) for member in members]
     if not interrupted() and options.logs_since is not None:
         logs = run_on_hosts(nr, digest_log, state=state, since=options.logs_since)
         members = [replace(member, earlier_log=_until(logs[member.name], period.started_at)) for member in members]
@@ -69,6 +71,14 @@ def digest_log(task: Task, state: ClusterState, since: float) -> Maybe[LogDigest
     return member.host.error or read_log_digest(
         task.host, task.nornir.config, member, since=since, part_seconds=part_seconds
     )
+
+
+def _with_log(member: MemberActivity, log: Maybe[LogDigest], start: float) -> MemberActivity:
+    if isinstance(log, Unknown):
+        return replace(member, log=log)
+    during = tuple(events for events in log.events if events.last_at >= start)
+    before = tuple(events for events in log.events if events.last_at < start)
+    return replace(member, log=log._replace(events=during), lead_in=before)
 
 
 def _until(log: Maybe[LogDigest], end: float) -> Maybe[LogDigest]:

@@ -48,7 +48,8 @@ MANY_WRITES = {"puts": 4000, "put_bytes": 20 * MIB}
         ({"major_faults": 200, "swapped_in_pages": 9, "swapped_bytes": 300 * MIB}, "slow.memory", ("swap", "300")),
         ({"is_stopped": True, "during": range(8)}, "slow.stall", ("7.0 s",)),
         ({"seconds": 6, "ping": 3, "fsync_seconds": 5, "during": [9]}, "slow.stall", ("host", "5.0 s")),
-        ({"logged": (LISTS,), "sent_bytes": 90 * MIB}, "slow.reads", ("pods in shop", "60.0 MiB", "30", "10.9.9.9")),
+        ({"logged": (LISTS,), "sent_bytes": 90 * MIB}, "slow.reads", ("pods in shop", "60.0 MiB", "90", "10.9.9.9")),
+        ({"lead_in": (LISTS,), "sent_bytes": 90 * MIB}, "slow.reads", ("pods in shop", "10.9.9.9")),
         ({"defragmentations": 1}, "slow.maintenance", ("defragmentation", "20.0 s")),
         ({"snapshot_seconds": 0.9, "sent_bytes": 90 * MIB}, "slow.maintenance", ("snapshot",)),
     ],
@@ -120,6 +121,7 @@ def test_slow_watchers_are_named_with_the_keys_that_change() -> None:
         SLOW_FSYNC | {"during": [5]},
         {"ping": 0.3, "read": 0.301},  # The controller is far away.
         MANY_WRITES,
+        {"lead_in": (LISTS,)},
         BUSY_DISK,
         {"major_faults": 200, "available_bytes": 8000 * MIB},  # The member has just started.
         {"compaction_milliseconds": 300},
@@ -191,6 +193,13 @@ def test_slow_requests_at_night_have_the_cause_that_was_logged_then(events: list
 def test_a_restart_or_a_harmless_backup_at_night_is_no_slowness() -> None:
     assert causes({"at_night": [at_night("timeout", 50)]}, first={"at_night": [at_night("start")]}) == []
     assert causes({"at_night": [at_night("snapshot", seconds=30)]}) == []
+
+
+def test_an_election_at_night_only_counts_with_trouble_around_it() -> None:
+    elected = {"at_night": [at_night("election")]}
+    assert causes(elected) == []
+    found = causes(elected, first={"at_night": [at_night("late_heartbeat")]})
+    assert found == [("slow.unexplained", Mentions("leader", "02:00:00"))]
 
 
 def test_no_two_mechanisms_explain_each_other() -> None:

@@ -60,6 +60,7 @@ def member(name: str, changes: Changes) -> MemberActivity:
         "readings": readings,
         "host": changed(HOST._replace(intervals=tuple(intervals))),
         "log": LogDigest(changes.get("logged", ())),
+        "lead_in": (),
         "earlier_log": LogDigest(changes["at_night"]) if "at_night" in changes else NOT_READ,
     }
     return MemberActivity(name, **{field: changes.get(field, value) for field, value in fields.items()})
