@@ -25,7 +25,7 @@ from tests.lab.slowness.causes import CAUSES
 from tests.lab.slowness.scene import Expected
 from tests.lab.slowness.stage import Stage, stage
 from tests.lab.slowness.verdicts import first_code, names_cause
-from tests.lab.workspace import MANIFEST, Workspace
+from tests.lab.workspace import MANIFEST, PROGRAM, Workspace
 from tests.mentions import Mentions
 
 pytestmark = pytest.mark.lab
@@ -39,6 +39,11 @@ def staged(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage
     workspace.inventory()
     with stage(workspace) as ready:
         yield ready
+
+
+@pytest.fixture(autouse=True)
+def in_workspace(staged: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(staged.workspace.directory)
 
 
 def cause(staged: Stage, name: str) -> AbstractContextManager[Expected]:
@@ -75,7 +80,7 @@ def test_nothing_is_written_without_the_option_or_in_a_dry_run(staged: Stage) ->
     report = measure(staged.workspace.nornir(), dry_run=True)
     assert (run.code, run.cluster["diagnosis"]["unread"]) == (0, [])
     assert "a slow disk" not in run.cluster["diagnosis"]["ruled_out"]
-    assert not report.clusters[0].diagnosis.wrote
+    assert (report.exit_code, report.clusters[0].diagnosis.wrote) == (0, False)
     assert revision(staged) == before
 
 
@@ -97,7 +102,8 @@ def test_all_members_are_watched_together_through_tunnels_and_with_a_serial_runn
 
 
 def test_a_worker_process_returns_the_diagnosis(staged: Stage) -> None:
-    run = staged.workspace.run("diagnose", SHORT, "--processes=2")
+    workspace = staged.workspace
+    run = workspace.finish(workspace.launch(str(PROGRAM), "diagnose", SHORT, "--processes=2", "--output=report.json"))
     assert len(run.cluster["diagnosis"]["members"]) == 3
 
 

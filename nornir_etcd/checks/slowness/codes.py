@@ -18,7 +18,7 @@ DISK = _kind(
 
     Cause: The disk is slow or limited, or another process keeps it busy.
 
-    Remedy: Stop or limit that process, or move the data to a fast disk of its own.
+    Remedy: Limit that process or give it another disk, or move the data to a fast disk of its own.
     """,
     settings=("etcd_wal_fsync_warning_ms", "etcd_backend_commit_warning_ms"),
 )

@@ -80,5 +80,5 @@ def _busy_cpu(activity: ClusterActivity, member: MemberActivity, threads: float)
     return suspect._replace(
         mechanism="cpu_neighbour",
         message=f"too little CPU on {member.name}: {load}, and {waits}",
-        remedy=f"stop, limit or move {neighbour.owner or neighbour.name}, or reserve CPUs for etcd",
+        remedy=f"limit {neighbour.name}, move it to another host, or reserve CPUs for etcd",
     )

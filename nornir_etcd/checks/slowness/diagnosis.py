@@ -17,12 +17,13 @@ from nornir_etcd.checks.slowness.ranking import find_causes, harmful
 from nornir_etcd.checks.slowness.reads import read_suspects
 from nornir_etcd.checks.slowness.stall import stall_suspects
 from nornir_etcd.checks.slowness.suspect import Mechanism, Suspect
-from nornir_etcd.checks.slowness.symptoms import symptoms
+from nornir_etcd.checks.slowness.symptoms import SLOW_SECONDS, symptoms
 from nornir_etcd.checks.slowness.timeline import log_timeline, member_figures, utc, watch_timeline
 from nornir_etcd.checks.slowness.writes import watcher_suspects, write_suspects
 from nornir_etcd.checks.waivers import waive
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.activity.cluster import ClusterActivity
+from nornir_etcd.model.activity.series import at_least
 from nornir_etcd.report.data.diagnosis import DiagnosisReport
 from nornir_etcd.report.figures import duration, plural
 from nornir_etcd.report.model import Finding
@@ -98,6 +99,8 @@ def _next_step(activity: ClusterActivity) -> str:
     """Return what may find a cause that has not shown."""
     if any(LEADERLESS.excesses(activity)):
         return "run `nornir-etcd verify`, because members are without a leader"
+    if all(at_least(member.latency(member.pings), SLOW_SECONDS) for member in activity.members):
+        return "run it from a machine near the cluster: even trivial requests from here were slow, on every member"
     watch_longer = f"watch for longer with {argument('duration')}"
     if not has_measured_disks(activity) and not activity.options.write:
         return f"measure the disks with {argument('write', '=True')}, or {watch_longer}"

@@ -116,7 +116,7 @@ def _suspect(
     is_limited = disk and disk.limit and (disk.busy_share or 0) < MIN_BUSY_SHARE
     if disk and not is_limited and (neighbour := _neighbour(host, disk)):
         load = _disk_load(neighbour)
-        remedy = f"stop or limit {neighbour.owner or neighbour.name}, or {MOVE_DATA}"
+        remedy = f"limit {neighbour.name} or give it another disk, or {MOVE_DATA}"
         return suspect._replace(mechanism="busy_disk", message=f"busy {place}: {load}, and {measured}", remedy=remedy)
     if disk and disk.limit:
         message = f"slow {place}: etcd's cgroup limits it ({disk.limit}), and {measured}"
