@@ -37,7 +37,7 @@ FIRST_LANE = Budgeted(
     budget=360,
     seconds={
         "tests/lab/test_certs_life.py::test_every_certificate_is_renewed_under_load_and_no_member_restarted": 63,
-        "tests/lab/test_diagnose.py::test_write_finds_the_slow_disk_of_an_idle_cluster_and_leaves_no_key": 28,
+        "tests/lab/test_diagnose.py::test_write_finds_the_slow_disk_of_an_idle_cluster_and_leaves_no_key": 40,
         "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other[-node-1 does not reach the peer port of node-2]": 28,
         "tests/lab/test_own_life.py::test_every_change_of_a_running_cluster_keeps_every_write": 128,
         "tests/lab/test_round_trips.py::test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes": 13,

@@ -98,7 +98,7 @@ def test_all_members_are_watched_together_through_tunnels_and_with_a_serial_runn
     diagnosis = report.clusters[0].diagnosis
     assert diagnosis.unread == []
     assert all(member.write_seconds and member.fsync_seconds for member in diagnosis.members)
-    assert "<svg" in report._repr_html_()
+    assert "<svg" in report._repr_mimebundle_()["text/html"]
 
 
 def test_a_worker_process_returns_the_diagnosis(staged: Stage) -> None:

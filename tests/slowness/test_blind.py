@@ -34,6 +34,16 @@ def staged(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
             yield ready
 
 
+def test_no_cause_is_named_on_a_cluster_that_is_left_alone(staged: Stage, request: pytest.FixtureRequest) -> None:
+    runs = []
+    for number in range(12):
+        with staged.ordinary_load() if number % 2 else nullcontext():
+            runs.append(staged.workspace.run("diagnose", WATCH, *(["--write"] if number % 3 == 0 else [])))
+    figures = {"slowness": "none", "runs": len(runs), "right": sum(map(is_calm, runs))}
+    request.node.user_properties += (figures | {"not_slow": list(map(first_code, runs)).count(None)}).items()
+    assert [run.out for run in runs if not is_calm(run)] == []
+
+
 @pytest.mark.parametrize("cause", CAUSES)
 def test_the_first_line_names_cause_and_place_in_nine_of_ten_runs(
     staged: Stage, cause: str, request: pytest.FixtureRequest
@@ -55,13 +65,3 @@ def test_the_first_line_names_cause_and_place_in_nine_of_ten_runs(
     figures = {"slowness": cause, "runs": RUNS, "on_leader": on_leader, "right": RUNS - len(misses), "misses": misses}
     request.node.user_properties += (figures | {"not_slow": harmless}).items()
     assert len(misses) <= RUNS // 10, "\n".join(misses)
-
-
-def test_no_cause_is_named_on_a_cluster_that_is_left_alone(staged: Stage, request: pytest.FixtureRequest) -> None:
-    runs = []
-    for number in range(12):
-        with staged.ordinary_load() if number % 2 else nullcontext():
-            runs.append(staged.workspace.run("diagnose", WATCH, *(["--write"] if number % 3 == 0 else [])))
-    figures = {"slowness": "none", "runs": len(runs), "right": sum(map(is_calm, runs))}
-    request.node.user_properties += (figures | {"not_slow": list(map(first_code, runs)).count(None)}).items()
-    assert [run.out for run in runs if not is_calm(run)] == []

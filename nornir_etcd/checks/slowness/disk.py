@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from itertools import islice
 
-from nornir_etcd.checks.slowness.cpu import WAITING
+from nornir_etcd.checks.slowness.cpu import STEAL, WAITING
 from nornir_etcd.checks.slowness.suspect import GUIDE, Figure, Mechanism, Suspect, process_label
 from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.host import DiskActivity, HostActivity, ProcessActivity
@@ -137,6 +137,8 @@ def _too_weak_causes(member: MemberActivity) -> Iterator[Mechanism]:
     growth = member.growth
     if growth.put_bytes < LARGE_FSYNC_BYTES * growth.fsyncs:
         yield "writes"
+    if integral(STEAL.series(member)) < growth.fsync_seconds / 2:
+        yield "steal"
     # The thread that waits for an fsync is only one of several that wait for a CPU.
     if integral(WAITING.series(member)) < 2 * growth.fsync_seconds:
         yield from ("busy_cpu", "cpu_neighbour")

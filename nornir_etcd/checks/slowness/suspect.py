@@ -20,7 +20,6 @@ Mechanism = Literal[
     "defragmentation",
     "reads",
     "cpu_limit",
-    "steal",
     "restart",
     "background_work",
     "busy_disk",
@@ -33,6 +32,7 @@ Mechanism = Literal[
     "writes",
     "many_reads",
     "cpu_neighbour",
+    "steal",
     "busy_cpu",
     "marginal_disk",
 ]

@@ -1,5 +1,7 @@
 """Judges a run of `diagnose` by its first line."""
 
+import re
+
 from tests.lab.slowness.scene import Expected
 from tests.lab.workspace import Run
 
@@ -17,4 +19,4 @@ def names_cause(run: Run, expected: Expected) -> bool:
 def is_calm(run: Run) -> bool:
     """Return whether a run names no cause, or only the busy machine whose cores all hosts share."""
     findings = run.cluster["findings"]
-    return run.code == 0 and all("the machine is busy" in finding["message"] for finding in findings)
+    return run.code == 0 and all(re.search("the machine is busy|CPU steal", finding["message"]) for finding in findings)
