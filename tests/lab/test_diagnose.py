@@ -19,6 +19,7 @@ from nornir.plugins.runners import SerialRunner
 import nornir_etcd
 from nornir_etcd.lab import Lab
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY
+from nornir_etcd.report.html import to_cell
 from tests.faults.faults import wait_for
 from tests.lab.conftest import fresh
 from tests.lab.slowness.causes import CAUSES
@@ -98,7 +99,7 @@ def test_all_members_are_watched_together_through_tunnels_and_with_a_serial_runn
     diagnosis = report.clusters[0].diagnosis
     assert diagnosis.unread == []
     assert all(member.write_seconds and member.fsync_seconds for member in diagnosis.members)
-    assert "<svg" in report._repr_mimebundle_()["text/html"]
+    assert "<svg" in to_cell(report)
 
 
 def test_a_worker_process_returns_the_diagnosis(staged: Stage) -> None:

@@ -22,7 +22,7 @@ def writer(scene: Scene) -> Expected:
     """Every member applies each write, so the first line need not name one."""
     prefix = scene.draw_prefix()
     if scene.random.random() < 0.5:
-        load = Load("write", prefix, keys=scene.random.randint(300, 600), size=scene.random.randint(200, 1000))
+        load = Load("write-in-batches", prefix, keys=512, size=100, threads=scene.random.randint(30, 50))
     else:
         load = Load("write", prefix, keys=scene.random.randint(15, 25), size=500_000, interval=1)
     scene.keep(scene.stage.load(load, scene.victim, source=scene.draw_peer()))

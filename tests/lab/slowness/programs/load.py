@@ -52,6 +52,12 @@ def _write(client: Client, load: Load, number: int) -> None:
     client.put_each((key_name(load.prefix, index) for index in range(load.keys)), load.size)
 
 
+def _write_in_batches(client: Client, load: Load, _number: int) -> None:
+    """Write with transactions. With a request for each small key, this client reaches its limit before etcd does."""
+    if client.status().dbSize < MAX_DATABASE_BYTES:
+        client.fill(load.prefix, load.keys, load.size)
+
+
 def _read(client: Client, load: Load, number: int) -> None:
     client.get(key_name(load.prefix, number * 7919 % load.keys))  # A prime stride visits all keys, out of order.
 
@@ -77,6 +83,7 @@ def _snapshot(client: Client, _load: Load, _number: int) -> None:
 REQUESTS: dict[str, Callable[[Client, Load, int], None]] = {
     "write-or-read": _write_or_read,
     "write": _write,
+    "write-in-batches": _write_in_batches,
     "read": _read,
     "list": _list,
     "watch-slowly": _watch_slowly,
