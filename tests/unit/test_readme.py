@@ -309,7 +309,8 @@ def test_the_source_distribution_has_both_and_what_they_lead_to(tmp_path: Path) 
 @pytest.mark.costly
 @pytest.mark.parametrize("path", PAGES, ids=page_id)
 def test_the_program_has_every_command_with_its_options(path: Path) -> None:
-    lines = [line for line in shell_lines(path.read_text(encoding="utf-8")) if line.startswith("nornir-etcd ")]
+    typed = (part for line in shell_lines(path.read_text(encoding="utf-8")) for part in line.split(" && "))
+    lines = [line for line in typed if line.startswith("nornir-etcd ")]
     assert lines or path not in READMES
     assert {line: wrong(line) for line in lines if wrong(line)} == {}
 

@@ -13,7 +13,7 @@ DISK = _kind(
     ENDPOINT,
     """Does a disk keep the member waiting?
 
-    A mean above the limits of `verify` counts if requests are slow. Twice the limit for an fsync, or four times that
+    A mean above the limit in the settings counts if requests are slow. Twice the limit for an fsync, or four times that
     for a commit, always counts.
 
     Cause: The disk is slow or limited, or another process keeps it busy.

@@ -70,7 +70,8 @@ def _gaps(member: MemberActivity, state: ClusterState) -> Iterator[str]:
     # The first request only grants the lease.
     if member.has_answered and member.writes[1:] and all(write.outcome == "failed" for write in member.writes[1:]):
         yield f"the time of a write: {member.writes[-1].error}"
-    if error := state.member(member.name).host.error:
+    error = state.member(member.name).host.error
+    if error and isinstance(member.host, Unknown):  # If only sudo has failed, the host was watched without root.
         why = "they need SSH" if error.reason.startswith(NOT_ASKED) else reason(error)
         yield f"CPU, memory, packet loss, other processes and the log: {why}"
         return

@@ -9,7 +9,7 @@ from nornir_etcd.model.activity.series import Series, at_least, covered_seconds,
 from nornir_etcd.unknown import Maybe
 
 MAX_INTERVALS = 120
-"""A period is divided into at most this many intervals, so that a longer one costs members and reports no more."""
+"""A period is divided into at most this many intervals, which bounds the scrapes and the size of a report."""
 LASTING_SHARE = 0.25
 LASTING_SECONDS = 5.0
 """A figure must reach its limit for this share of the watch, or for this long. Every machine has shorter hiccups."""

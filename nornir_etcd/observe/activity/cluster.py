@@ -115,7 +115,7 @@ def _watch_member(
 
 
 def _watch_host(route: Route, state: ClusterState, period: WatchPeriod) -> Maybe[HostActivity]:
-    return state.member(route.host.name).host.error or watch_host(
+    return watch_host(
         route.host,
         route.config,
         state,

@@ -124,7 +124,8 @@ def _cgroup_disks(usage: _Usage, seconds: float) -> set[frozenset[str]]:
     """
     rates = defaultdict[str, float](float)
     for (_, disk), totals in usage.traffic.items():
-        first, last = min(totals), max(totals)
+        first = min(totals)
+        last = max(totals)
         if last > first:
             rates[disk] += (totals[last] - totals[first]) * TICKS_PER_SECOND / (last - first)
     total = sum(rates.values())
