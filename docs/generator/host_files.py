@@ -22,7 +22,7 @@ from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY, LOCK_KEY
 from nornir_etcd.signers.store import BUNDLE, TRUST
-from nornir_etcd.ssh import transfer
+from nornir_etcd.ssh import upload
 from nornir_etcd.ssh.push import STAGED_PREFIX
 
 INTRODUCTION: Final = """
@@ -138,7 +138,7 @@ def _data() -> list[Row]:
 
 
 def _temporary() -> list[Row]:
-    stale = f"after use; if incomplete, by an upload {transfer.STALE_DAYS} days later"
+    stale = f"after use; if incomplete, by an upload {upload.STALE_DAYS} days later"
     return [
         (
             f"{host_lock.FOLDER}/lock",
@@ -147,14 +147,14 @@ def _temporary() -> list[Row]:
             "by a reboot",
         ),
         (MARKER, 0o600, "Names the runbook that has cordoned the host's node.", "when that runbook uncordons it"),
-        (f"{transfer.UPLOAD_FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
+        (f"{upload.UPLOAD_FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
         (
-            f"{transfer.UPLOAD_FOLDER}/decoder-*",
+            f"{upload.UPLOAD_FOLDER}/decoder-*",
             0o700,
             "The temporary etcd and API server of `undelete`.",
             "after reading",
         ),
-        (f"{transfer.UPLOAD_FOLDER}/rehearsal-*", 0o711, "A test restore on `etcd_rehearsal_host`.", "when that ends"),
+        (f"{upload.UPLOAD_FOLDER}/rehearsal-*", 0o711, "A test restore on `etcd_rehearsal_host`.", "when that ends"),
         (f"{MEMORY_FOLDER_PREFIX}-*", 0o711, "A test restore. Only the member's user can read it.", "when that ends"),
         (f"/run/{TRIAL_PREFIX}*", 0o700, "The settings and the log of a trial start.", "when that ends"),
         (

@@ -31,7 +31,7 @@ class DatabaseFile:
     def __init__(self, snapshot: Snapshot, report_progress: Callable[[int], None]) -> None:
         self._descriptor = snapshot.file.fileno()
         self._name = snapshot.name
-        self._has_checksum = snapshot.has_checksum
+        self._needs_check = snapshot.has_checksum and not snapshot.is_verified
         self._report_progress = report_progress
         self.size = snapshot.size - checksum_size(snapshot.size)
 
@@ -69,12 +69,12 @@ class DatabaseFile:
     def _matches_checksum(self, stop: threading.Event) -> bool:
         checksum = Checksum()
         while (
-            self._has_checksum
+            self._needs_check
             and not stop.is_set()
             and (chunk := os.pread(self._descriptor, CHUNK_BYTES, checksum.size))
         ):
             checksum.update(chunk)
-        return checksum.is_snapshot or not self._has_checksum
+        return checksum.is_snapshot or not self._needs_check
 
     def _damage_error(self, found: str) -> BackupDamaged:
         expected = "a backup, a snapshot or a copy of member/snap/db"

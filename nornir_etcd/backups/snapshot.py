@@ -46,6 +46,7 @@ class Snapshot(NamedTuple):
         path: a path at which this process can open the database again, while `file` is open.
         size: the size in bytes, including the checksum.
         is_big_endian: whether a big-endian machine such as s390x wrote the database.
+        is_verified: whether its checksum has been verified, so that readers need not do it again.
     """
 
     file: BinaryIO
@@ -53,6 +54,7 @@ class Snapshot(NamedTuple):
     path: Path
     size: int
     is_big_endian: bool
+    is_verified: bool = False
 
     @property
     def has_checksum(self) -> bool:

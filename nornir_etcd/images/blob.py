@@ -76,11 +76,7 @@ class Blob:
     @cached_property
     def sha256(self) -> str:
         """The SHA-256 of the blob, in hexadecimal."""
-        return self.sha256_to(self.size)
-
-    def sha256_to(self, stop: int) -> str:
-        """Return the SHA-256 of the bytes before `stop`, in hexadecimal."""
-        return sha256(self.pieces(0, stop))
+        return sha256(self.pieces())
 
     @property
     def digest(self) -> str:

@@ -44,11 +44,7 @@ class Bundle:
     @cached_property
     def sha256(self) -> str:
         """The SHA-256 of the tar, in hexadecimal."""
-        return self.sha256_to(self.size)
-
-    def sha256_to(self, stop: int) -> str:
-        """Return the SHA-256 of the bytes before `stop`, in hexadecimal."""
-        return sha256(self.pieces(0, stop))
+        return sha256(self.pieces(0, self.size))
 
     def pieces(self, start: int, stop: int) -> Iterator[bytes]:
         """Yield the bytes from `start` to `stop`, in chunks of at most one MiB.

@@ -23,7 +23,7 @@ from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.timeout import add_timeout_remedy
-from nornir_etcd.ssh.transfer import upload, use_upload
+from nornir_etcd.ssh.upload import upload, use_upload
 from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ def load_image(
     path = upload(
         host, config, bundle, room=FREE_SPACE_FACTOR * bundle.size, purpose=purpose, report_progress=begin(bundle.size)
     )
-    use_upload(host, config, bundle.sha256, host_runtime.load(path), deadline=LOAD_SECONDS, purpose=purpose)
+    use_upload(host, config, bundle, host_runtime.load(path), deadline=LOAD_SECONDS, purpose=purpose)
     deadline = time.monotonic() + LISTING_TIMEOUT_SECONDS
     while not is_listed():
         if time.monotonic() >= deadline:
@@ -214,7 +214,7 @@ def _install(  # noqa: PLR0913, PLR0917 - host, image and its programs
     release = parse_version(tag)
     values = {"target": f"{RELEASES_FOLDER}/{tag}", "image": f"{image} {digest}".strip(), "release": release}
     script = load_scripts("images/provide.sh", **values)
-    result = use_upload(host, config, content.sha256, script, deadline=UNPACK_SECONDS, purpose=purpose)
+    result = use_upload(host, config, content, script, deadline=UNPACK_SECONDS, purpose=purpose)
     if actual := result.stdout.decode(errors="replace").strip():
         remedy = "correct etcd_programs, etcd_version or etcd_image"
         raise ImageError(

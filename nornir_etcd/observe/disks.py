@@ -22,10 +22,10 @@ from nornir_etcd.model.paths import REPLACED_INFIX, layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.plan.deployment.releases import running_releases
+from nornir_etcd.ssh.download import DOWNLOAD_CHUNK_BYTES, read_part
 from nornir_etcd.ssh.result import CompletedScript, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.timeout import add_timeout_remedy
-from nornir_etcd.ssh.transfer import DOWNLOAD_CHUNK_BYTES, read_part
 from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 

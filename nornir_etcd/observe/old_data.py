@@ -14,8 +14,8 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.later_writes import OldData
 from nornir_etcd.model.own_keys import OWN_KEYS
+from nornir_etcd.ssh.download import read_part
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.transfer import read_part
 from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.util.shell_scripts import shell_call
 

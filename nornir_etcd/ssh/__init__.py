@@ -10,6 +10,6 @@ For example, the first `run_script` on a host logs in and finds out whether sudo
 channel, starts sh as root and sends the script. The second call only opens another channel. If the session has died in
 between, the second call logs in again.
 
-Begin with `run.py` (scripts) and `session.py` (the login). `push.py` writes small files atomically, `transfer.py`
-copies large files, and `tunnel.py` forwards ports.
+Begin with `run.py` (scripts) and `session.py` (the login). `push.py` writes small files atomically, `upload.py`
+and `download.py` copy large files, and `tunnel.py` forwards ports.
 """

@@ -17,9 +17,11 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost, InventoryError, RemoteError
 from nornir_etcd.ssh import sudo
+from nornir_etcd.ssh.deadline import ProgressDeadline
 from nornir_etcd.ssh.options import merged_options
 from nornir_etcd.ssh.result import CompletedScript, add_host_to_errors, last_lines, script_error
 from nornir_etcd.ssh.session import connect
+from nornir_etcd.ssh.stdin import UnsentInput
 from nornir_etcd.ssh.transport import Transport
 
 MAX_OUTPUT_BYTES = 16 * 1024 * 1024
@@ -27,6 +29,7 @@ MAX_OUTPUT_BYTES = 16 * 1024 * 1024
 
 _CHUNK_BYTES = 64 * 1024
 _WINDOW_POLL_SECONDS = 0.005  # A full send window must be polled, because paramiko has no event for it.
+_STDERR_POLL_SECONDS = 1.0
 _KILL_SECONDS = 3.0
 _WATCHDOG_SECONDS = 2 * _KILL_SECONDS
 _PROBE_SECONDS = 60.0  # PAM takes 2 or 3 s to reject a password, and longer with a slow directory service.
@@ -59,32 +62,36 @@ class DeferredInput(NamedTuple):
     create: Callable[[], bytes]  # This function returns the input. If it raises, the script's stdin is closed.
 
 
-@dataclass(frozen=True)
+@dataclass
 class _Run:
     """A run of a script, and its output so far."""
 
     transport: Transport
     launcher: sudo.Launcher
     purpose: str
-    deadline: float
+    deadline: float | ProgressDeadline
     started: float = field(default_factory=time.monotonic)
+    last_progress: float = field(default_factory=time.monotonic)
     stdout: bytearray = field(default_factory=bytearray, repr=False)
     stderr: bytearray = field(default_factory=bytearray, repr=False)
 
     @property
     def limit_seconds(self) -> float:
         """The time limit of the run: the script's deadline plus an allowance for sudo."""
-        return self.deadline + _SUDO_TIME_FACTOR * self.launcher.seconds
+        seconds = self.deadline.seconds if isinstance(self.deadline, ProgressDeadline) else self.deadline
+        return seconds + _SUDO_TIME_FACTOR * self.launcher.seconds
 
     @property
     def remaining_seconds(self) -> float:
         """The time that is left until the run's time limit."""
-        return self.started + self.limit_seconds - time.monotonic()
+        since = self.last_progress if isinstance(self.deadline, ProgressDeadline) else self.started
+        return since + self.limit_seconds - time.monotonic()
 
     def timeout_error(self) -> CommandTimeout:
         output = last_lines(re.sub(_START_MARK, b"", self.stderr))
+        stalled = " without progress" if isinstance(self.deadline, ProgressDeadline) else ""
         return CommandTimeout(
-            f"timed out after {round(self.limit_seconds, 2):g} s while trying to {self.purpose}",
+            f"timed out after {round(self.limit_seconds, 2):g} s{stalled} while trying to {self.purpose}",
             found=f"its last output was: {output}" if output else "",
             remedy=_SLOW_SUDO_REMEDY if self.launcher.seconds > 1 else "",
         )
@@ -95,9 +102,9 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
     config: Config,
     script: str,
     *,
-    deadline: float,
+    deadline: float | ProgressDeadline,
     purpose: str,
-    payload: bytes = b"",
+    payload: bytes | Iterable[bytes] = b"",
     reply: DeferredInput | None = None,
     check: bool = True,
     as_root: bool = True,
@@ -118,9 +125,9 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
         config: Nornir's configuration.
         script: the script's text; never logged.
         deadline: time limit in seconds for the script and its streams. The time to open a new session does not count,
-            nor does the time that sudo usually takes.
+            nor does the time that sudo usually takes. A `ProgressDeadline` only limits the time without progress.
         purpose: what it does, as the end of "failed to ...", such as "list the images".
-        payload: data for its stdin; never logged.
+        payload: data for its stdin, or its pieces, which are read while they are sent; never logged.
         reply: more data for its stdin, at a moment that the script chooses.
         check: raise an error if the exit status is not 0.
         as_root: use sudo if necessary. Otherwise, the script runs as the session's user, without the time for sudo.
@@ -139,7 +146,10 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
     """
     with add_host_to_errors(host.name):
         run = _prepare_run(host, config, purpose, deadline, as_root=as_root)
-        completed = _execute(run, _build_stdin(script, payload), reply)
+        if isinstance(payload, bytes):  # It may fit into the packet with the script.
+            completed = _execute(run, _build_stdin(script, payload), reply=reply)
+        else:
+            completed = _execute(run, _build_stdin(script, b""), payload, reply)
     if check and (error := script_error(completed, host.name, purpose)):
         raise error
     return completed
@@ -150,7 +160,7 @@ def start_script(  # noqa: PLR0913 - all but the first three are keywords
     config: Config,
     script: str,
     *,
-    deadline: float,
+    deadline: float | ProgressDeadline,
     purpose: str,
     payload: Iterable[bytes] = (),
     as_root: bool = True,
@@ -178,10 +188,11 @@ def start_script(  # noqa: PLR0913 - all but the first three are keywords
     with add_host_to_errors(host.name):
         run = _prepare_run(host, config, purpose, deadline, as_root=as_root)
         with _enforce_time_limit(run), ExitStack() as opened:
-            channel = opened.enter_context(closing(run.transport.open_session(timeout=deadline)))
+            channel = opened.enter_context(closing(run.transport.open_session(timeout=run.limit_seconds)))
             unsent = _start_shell(run, channel, _build_stdin(script, b""))
             line = _read_first_line(run, channel, chain([unsent], payload))
             if line is not None:
+                channel.settimeout(run.limit_seconds)
                 opened.pop_all()  # The caller closes the channel.
                 return channel, line
             if not channel.status_event.wait(_KILL_SECONDS):
@@ -191,7 +202,9 @@ def start_script(  # noqa: PLR0913 - all but the first three are keywords
         )
 
 
-def _prepare_run(host: Host, config: Config, purpose: str, deadline: float, *, as_root: bool = True) -> _Run:
+def _prepare_run(
+    host: Host, config: Config, purpose: str, deadline: float | ProgressDeadline, *, as_root: bool = True
+) -> _Run:
     """Return a run that starts now, on the host's session. The first run determines how scripts run as root there."""
     session = connect(host, config)
     if (transport := session.transport) is None:
@@ -234,10 +247,8 @@ def _find_launcher(host: Host, transport: Transport) -> sudo.Launcher | RemoteEr
 @contextmanager
 def _enforce_time_limit(run: _Run) -> Iterator[None]:
     """Close the session if the block hangs beyond the run's time limit, and convert paramiko's errors to ours."""
-    # paramiko blocks forever while the TCP send buffer is full. Closing the transport ends that wait.
-    watchdog = threading.Timer(run.limit_seconds + _WATCHDOG_SECONDS, run.transport.close)
-    watchdog.daemon = True
-    watchdog.start()
+    ended = threading.Event()
+    threading.Thread(target=_close_if_overdue, args=(run, ended), daemon=True).start()
     try:
         yield
     except paramiko.ChannelException as cause:
@@ -254,7 +265,15 @@ def _enforce_time_limit(run: _Run) -> Iterator[None]:
             run.transport.close()
         raise _connection_lost(run.purpose, str(cause) or type(cause).__name__) from cause
     finally:
-        watchdog.cancel()
+        ended.set()
+
+
+def _close_if_overdue(run: _Run, ended: threading.Event) -> None:
+    """Close the session of a run that outlasts its time limit. paramiko blocks forever while TCP's buffer is full."""
+    while (seconds := run.remaining_seconds + _WATCHDOG_SECONDS) > 0:
+        if ended.wait(seconds):
+            return
+    run.transport.close()
 
 
 def _build_stdin(script: str, payload: bytes) -> bytes:
@@ -268,13 +287,15 @@ def _start_shell(run: _Run, channel: paramiko.Channel, stdin: bytes) -> bytes:
     return run.transport.start_command(channel, run.launcher.command, run.launcher.lead + stdin)
 
 
-def _execute(run: _Run, stdin: bytes, reply: DeferredInput | None = None) -> CompletedScript:
+def _execute(
+    run: _Run, stdin: bytes, pieces: Iterable[bytes] = (), reply: DeferredInput | None = None
+) -> CompletedScript:
     """Run a script to its end, with any exit status. Kill it if it takes too long or prints too much."""
     with (
         _enforce_time_limit(run),
         closing(run.transport.open_session(timeout=max(0.001, run.remaining_seconds))) as channel,
     ):
-        error = _exchange_streams(run, channel, _start_shell(run, channel, stdin), reply)
+        error = _exchange_streams(run, channel, chain([_start_shell(run, channel, stdin)], pieces), reply)
         if error or not channel.status_event.wait(run.remaining_seconds):
             if run.transport.is_active() and not _kill_script(run):
                 run.transport.close()
@@ -283,52 +304,37 @@ def _execute(run: _Run, stdin: bytes, reply: DeferredInput | None = None) -> Com
 
 
 def _exchange_streams(
-    run: _Run, channel: paramiko.Channel, stream: bytes, reply: DeferredInput | None
+    run: _Run, channel: paramiko.Channel, stream: Iterable[bytes], reply: DeferredInput | None
 ) -> RemoteError | None:
     """Write stdin and read stdout and stderr at the same time, until the other end has closed both.
 
     Returns:
         The error that requires killing the command, if any.
     """
-    unsent = _send_stdin(channel, memoryview(stream), is_last=reply is None)
+    unsent = UnsentInput(channel, stream)
     poller = select.poll()
     poller.register(channel.fileno(), select.POLLIN)
     while True:
         closed = channel.closed or channel.eof_received
         if reply and not unsent and reply.prompt in run.stdout:
-            unsent = memoryview(reply.create())
+            unsent = UnsentInput(channel, [reply.create()])
             reply = None
-        if unsent:
-            unsent = _send_stdin(channel, unsent, is_last=reply is None)
-        if has_stdout := channel.recv_ready():
-            run.stdout.extend(channel.recv(_CHUNK_BYTES))
-        if has_stderr := channel.recv_stderr_ready():
-            run.stderr.extend(channel.recv_stderr(_CHUNK_BYTES))
+        if not (reply or unsent or channel.eof_sent):
+            with suppress(OSError):
+                channel.shutdown_write()
+        is_idle = not _exchange_once(run, channel, unsent)
         if len(run.stdout) + len(run.stderr) > MAX_OUTPUT_BYTES:
             return CommandFailed(
                 f"failed to {run.purpose}", found=f"too much output (more than {MAX_OUTPUT_BYTES} bytes)"
             )
-        if closed and not has_stdout and not has_stderr:
+        if closed and is_idle:
             return None
         if (remaining := run.remaining_seconds) <= 0:
             return run.timeout_error()
         # paramiko cancels a wake-up for one stream while the other one is being emptied. So wait only after both were
         # found empty.
-        if not has_stdout and not has_stderr:
+        if is_idle:
             poller.poll(1000 * (min(remaining, _WINDOW_POLL_SECONDS) if unsent else remaining))
-
-
-def _send_stdin(channel: paramiko.Channel, unsent: memoryview, *, is_last: bool) -> memoryview:
-    """Send as much stdin as the window allows. Return the unsent part; empty if the script no longer reads."""
-    try:
-        while unsent and channel.send_ready():
-            sent = channel.send(bytes(unsent[:_CHUNK_BYTES]))
-            unsent = unsent[sent:] if sent else unsent[:0]
-        if is_last and not unsent:
-            channel.shutdown_write()
-    except OSError:
-        return unsent[:0]
-    return unsent
 
 
 def _read_first_line(run: _Run, channel: paramiko.Channel, stream: Iterable[bytes]) -> bytes | None:
@@ -337,26 +343,33 @@ def _read_first_line(run: _Run, channel: paramiko.Channel, stream: Iterable[byte
     Raises:
         TimeoutError: there was no line in time.
     """
-    channel.settimeout(max(0.001, run.remaining_seconds))
-    with suppress(OSError):  # The script has ended, or the time is up. The loop below finds out which.
-        for piece in filter(None, stream):
-            # After `start_command`, the window is below zero until the host opens it. paramiko only waits at zero.
-            while not channel.send_ready():
-                if run.remaining_seconds <= 0:
-                    raise TimeoutError
-                time.sleep(_WINDOW_POLL_SECONDS)
-            channel.sendall(piece)
+    unsent = UnsentInput(channel, stream)
     while True:
-        channel.settimeout(max(0.001, run.remaining_seconds))
-        data = channel.recv(_CHUNK_BYTES)
-        run.stdout.extend(data)
-        while channel.recv_stderr_ready():
-            run.stderr.extend(channel.recv_stderr(_CHUNK_BYTES))
+        closed = channel.closed or channel.eof_received
+        is_idle = not _exchange_once(run, channel, unsent)
         _, *script_output = re.split(_START_MARK, run.stdout, maxsplit=1)
         if script_output and b"\n" in script_output[-1]:
             return bytes(script_output[-1].partition(b"\n")[0])
-        if not data or len(run.stdout) + len(run.stderr) > _CHUNK_BYTES:
+        if (closed and is_idle) or len(run.stdout) + len(run.stderr) > _CHUNK_BYTES:
             return None
+        if (remaining := run.remaining_seconds) <= 0:
+            raise TimeoutError
+        if is_idle:  # Waiting for both streams would cost two file descriptors for as long as the script runs.
+            channel.settimeout(min(remaining, _WINDOW_POLL_SECONDS if unsent else _STDERR_POLL_SECONDS))
+            with suppress(TimeoutError):
+                run.stdout.extend(channel.recv(_CHUNK_BYTES))
+
+
+def _exchange_once(run: _Run, channel: paramiko.Channel, unsent: UnsentInput) -> bool:
+    """Send one packet and receive what has arrived, without waiting. Return whether any bytes have moved."""
+    has_sent = unsent.send_packet()
+    if has_stdout := channel.recv_ready():
+        run.stdout.extend(channel.recv(_CHUNK_BYTES))
+    if has_stderr := channel.recv_stderr_ready():
+        run.stderr.extend(channel.recv_stderr(_CHUNK_BYTES))
+    if has_moved := has_sent or has_stdout or has_stderr:
+        run.last_progress = time.monotonic()
+    return has_moved
 
 
 def _kill_script(run: _Run) -> bool:

@@ -16,7 +16,7 @@ from nornir_etcd.apply.undelete.api import KubernetesClient
 from nornir_etcd.etcd_client.rpc import call_etcd, snapshot
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.plan.undelete.accident import SAME_COMMAND
-from nornir_etcd.ssh.transfer import UPLOAD_FOLDER
+from nornir_etcd.ssh.upload import UPLOAD_FOLDER
 from tests.contract.clients import client_of
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.kubernetes.plane import HOSTS, Plane, eventually

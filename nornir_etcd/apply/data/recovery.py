@@ -31,9 +31,9 @@ from nornir_etcd.model.state import initial_cluster
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.recovery import recovery_token
 from nornir_etcd.plan.data.restoration import REVISION_BUMP
+from nornir_etcd.ssh.download import read_part
 from nornir_etcd.ssh.result import script_error
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.transfer import read_part
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 

@@ -29,7 +29,7 @@ from nornir_etcd.model.paths import RESTORED_INFIX, layout
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.signers import private_files
-from nornir_etcd.ssh.transfer import upload, upload_path, use_upload
+from nornir_etcd.ssh.upload import upload, upload_path, use_upload
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 RESTORE_DEADLINE_SECONDS = 1800.0
@@ -145,7 +145,7 @@ def restore_snapshot(
     members = members or cluster.initial_cluster
     new = RestoreArguments(upload_path(source.sha256), token, members, restoration.bump, restoration.checksum)
     script = restore_script(member, new)
-    use_upload(task.host, config, source.sha256, script, deadline=RESTORE_DEADLINE_SECONDS, purpose=purpose)
+    use_upload(task.host, config, source, script, deadline=RESTORE_DEADLINE_SECONDS, purpose=purpose)
     folder = restored_folder(member, token)
     return Result(task.host, changed=True, diff=f"+ {folder}\n", result=folder)
 

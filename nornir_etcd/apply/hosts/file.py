@@ -9,13 +9,12 @@ from typing import NamedTuple
 
 from nornir.core.task import Task
 
-from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
 from nornir_etcd.exceptions import CommandFailed, InventoryError
 from nornir_etcd.plan.file_change import MAX_DIFF_BYTES, Account, ExpectedFile, FileChange, FileContent, PresentFile
+from nornir_etcd.ssh.deadline import UNTIL_STALLED
 from nornir_etcd.ssh.obstacles import write_failure_remedy
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script, start_script
-from nornir_etcd.ssh.transfer import CHECKSUM_SECONDS, CHUNK_SECONDS, UPLOAD_CHUNK_BYTES
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from nornir_etcd.util.textfile import convert_read_errors
 
@@ -90,7 +89,7 @@ def read_destination(task: Task, expected: ExpectedFile) -> FileDestination:
     script = _script(expected.path, "describe", *names, expected.content.size, shown_bytes)
     purpose = f"read {expected.path}"
     with _plain_errors():
-        output = run_script(task.host, task.nornir.config, script, deadline=CHECKSUM_SECONDS, purpose=purpose).stdout
+        output = run_script(task.host, task.nornir.config, script, deadline=UNTIL_STALLED, purpose=purpose).stdout
     fields = re.fullmatch(_DESCRIPTION, output)
     if fields is None:
         raise CommandFailed(f"failed to {purpose}: unexpected output of stat or getent", host=task.host.name)
@@ -129,7 +128,7 @@ def replace_file(task: Task, expected: ExpectedFile, change: FileChange, source:
             task.host,
             task.nornir.config,
             _script(expected.path, "replace", content.size, content.sha256, f"{change.mode:04o}", *ids),
-            deadline=PUSH_DEADLINE_SECONDS + CHUNK_SECONDS * content.size / UPLOAD_CHUNK_BYTES,
+            deadline=UNTIL_STALLED,
             purpose=f"write {expected.path}",
             payload=_announced_pieces(source, content.size),
         )

@@ -17,7 +17,7 @@ from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.plan.stop_start.base import tools_of
-from nornir_etcd.ssh.transfer import UPLOAD_FOLDER
+from nornir_etcd.ssh.upload import UPLOAD_FOLDER
 from nornir_etcd.util.shell_scripts import load_scripts
 
 MEMORY_FOLDER_PREFIX = "/dev/shm/nornir-etcd-rehearsal"  # noqa: S108 - a new folder with a random suffix

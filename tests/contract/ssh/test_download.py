@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import CommandFailed
-from nornir_etcd.ssh import transfer
+from nornir_etcd.ssh import download as downloads
+from nornir_etcd.ssh.download import RemoteFile, download, read_part
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.transfer import RemoteFile, download, read_part
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -36,7 +36,7 @@ def host(sshd: Server) -> Iterator[Host]:
 @pytest.fixture
 def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> RemoteFile:
     """A file of several chunks, whose name a shell would take apart."""
-    monkeypatch.setattr(transfer, "DOWNLOAD_CHUNK_BYTES", CHUNK)
+    monkeypatch.setattr(downloads, "DOWNLOAD_CHUNK_BYTES", CHUNK)
     path = tmp_path / "a 'file' $HOME"
     content = os.urandom(2 * CHUNK + 5)
     path.write_bytes(content)

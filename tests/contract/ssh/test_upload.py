@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import CommandFailed, ConnectionLost
-from nornir_etcd.ssh import transfer
-from nornir_etcd.ssh.transfer import _PART_STATE, upload, use_upload
+from nornir_etcd.ssh import upload as uploads
+from nornir_etcd.ssh.upload import _PART_STATE, upload, use_upload
 from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
@@ -61,8 +61,8 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         pytest.skip("needs root: the folder is root's")
     path = tmp_path / "with space" / "images"
     path.parent.mkdir()
-    monkeypatch.setattr(transfer, "UPLOAD_FOLDER", str(path))
-    monkeypatch.setattr(transfer, "UPLOAD_CHUNK_BYTES", CHUNK)
+    monkeypatch.setattr(uploads, "UPLOAD_FOLDER", str(path))
+    monkeypatch.setattr(uploads, "UPLOAD_CHUNK_BYTES", CHUNK)
     return path
 
 
@@ -135,10 +135,10 @@ def test_a_session_that_breaks_again_and_again_ends_it(
 
     # The script breaks its own session: one that is cut between two scripts may be opened anew before it is missed.
     broken = 'append() { kill -KILL $(cat "$folder/sessions"); }'
-    monkeypatch.setattr(transfer, "load_scripts", lambda *path, **values: f"{load_scripts(*path, **values)}\n{broken}")
+    monkeypatch.setattr(uploads, "load_scripts", lambda *path, **values: f"{load_scripts(*path, **values)}\n{broken}")
     with pytest.raises(ConnectionLost):
         upload(host, config, Bytes(b"never brought"), room=0, purpose="load", report_progress=point_out)
-    assert sshd.handshakes == transfer.MAX_BROKEN_SESSIONS
+    assert sshd.handshakes == uploads.MAX_BROKEN_SESSIONS
     assert folder.exists()
 
 

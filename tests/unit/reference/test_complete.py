@@ -141,7 +141,7 @@ def test_every_path_of_a_layout_is_listed() -> None:
 
 
 def test_the_names_that_scripts_create_are_listed() -> None:
-    text = source("*.sh", "transfer.py", "host_lock.py", "host_scripts.py", "recovery.py")
+    text = source("*.sh", "upload.py", "host_lock.py", "host_scripts.py", "recovery.py")
     names = set(
         re.findall(
             r"/(?:run|var/lib|dev/shm)/nornir-etcd[\w-]*|\.nornir-etcd-\w*|/\.?(?:restoring|replay|rehearsal)-", text

@@ -26,8 +26,8 @@ from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.objects import Body, ObjectId
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import start_script
-from nornir_etcd.ssh.transfer import UPLOAD_FOLDER
 from nornir_etcd.ssh.tunnel import Tunnel
+from nornir_etcd.ssh.upload import UPLOAD_FOLDER
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 if TYPE_CHECKING:
