@@ -30,7 +30,7 @@ KINDS: Final = {
     "locked": "The cluster is locked for this run, which now reads it and plans again.",
     "wave-started": "A wave begins: steps that run in parallel.",
     "step-started": "The step `step` begins on `host`.",
-    "step-progress": "A step has transferred `done` of `total` bytes. At most once a second.",
+    "step-progress": "A step has transferred `done` of `total` bytes of a file. At most once a second.",
     "step-finished": "A step has ended. `status` is `done`, `failed` or `skipped`.",
     "wave-finished": "The steps of the wave have ended.",
     "verified": "The checks have run.",

@@ -177,7 +177,7 @@ CODES: Final = {
         "restore.candidate": "One of the backups to choose from: the last one of a lineage.",
         "restore.version": "`etcd_version` does not fit the release that wrote the data.",
         "restore.quota": "The database is too large for `etcd_quota_backend_bytes`.",
-        "restore.space": "The host's disk has too little space.",
+        "restore.space": "A host or the controller has too little space.",
         "restore.interrupted": "A restore or recovery was interrupted. Finish it first.",
         "recover.needless": "A quorum of members still has its data. Start them instead.",
         "recover.may_serve": "A member may still have a leader, or vote.",

@@ -3,14 +3,21 @@
 import sys
 import tarfile
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from nornir_etcd.backups import encryption
 from nornir_etcd.backups.catalogue import list_complete_backups
 from nornir_etcd.backups.checksum import Checksum
-from nornir_etcd.backups.unpack import ArchiveUnpacker, damaged_backup_error, tar_header, tar_padding
+from nornir_etcd.backups.unpack import (
+    ArchiveUnpacker,
+    CreateFile,
+    damaged_backup_error,
+    files_in,
+    tar_header,
+    tar_padding,
+)
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest, File
 
@@ -116,9 +123,26 @@ def fetch(
     Raises:
         BackupError: the backup is damaged, the key is wrong, or the store or the folder does not work.
     """
+    paths: dict[str, Path] = {}
+    if folder is None:
+        unpack_archive(store, manifest, identity, lambda _: nullcontext(len), report_progress)
+    else:
+        with files_in(folder, paths) as create_file:
+            unpack_archive(store, manifest, identity, create_file, report_progress)
+    return paths
+
+
+def unpack_archive(
+    store: Store,
+    manifest: BackupManifest,
+    identity: Path | None,
+    create_file: CreateFile,
+    report_progress: Callable[[int], None],
+) -> None:
+    """Pass each file of a backup to `create_file`, and verify all of it. See `fetch` for the rest."""
     keys = encryption.identities_in(identity, manifest.recipients) if manifest.recipients else []
     with (
-        closing(ArchiveUnpacker(manifest, folder)) as target,
+        closing(ArchiveUnpacker(manifest, create_file)) as target,
         closing(_read_archive(store, manifest, report_progress)) as chunks,
     ):
         if keys:
@@ -128,7 +152,7 @@ def fetch(
                 target.write(chunk)
         for _ in chunks:  # Read to the end, where the generator compares the SHA-256.
             pass
-        return target.finish()
+        target.finish()
 
 
 def verify_archive(

@@ -4,7 +4,7 @@ import json
 import sys
 import tarfile
 from collections.abc import Callable, Generator, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from datetime import datetime
 from pathlib import Path, PurePosixPath
 from typing import TypeAlias
@@ -20,7 +20,9 @@ if sys.version_info >= (3, 14):
 else:
     from backports.zstd import ZstdDecompressor, ZstdError
 
-_Write: TypeAlias = Callable[[memoryview], object]
+Write: TypeAlias = Callable[[memoryview], object]
+CreateFile: TypeAlias = Callable[[str], AbstractContextManager[Write]]
+"""A function that gets the name of a file in an archive, and yields the function that consumes its content."""
 _CHUNK_BYTES = 1024 * 1024
 """Maximum number of bytes to decompress at once: a few bytes can become gigabytes."""
 _MAX_COPY_BYTES = 16 * _CHUNK_BYTES
@@ -59,15 +61,14 @@ class ArchiveUnpacker:
 
     Args:
         manifest: the backup's manifest.
-        folder: where to write the files. If None, the files are only verified.
+        create_file: called for each file. Its content can only be trusted after `finish`.
     """
 
-    def __init__(self, manifest: BackupManifest, folder: Path | None) -> None:
+    def __init__(self, manifest: BackupManifest, create_file: CreateFile) -> None:
         self._name = f"backup {manifest.backup.id} of {manifest.cluster}"
         self._manifest = manifest
-        self._folder = folder
-        self._paths: dict[str, Path] = {}
-        self._is_complete = self._is_verified = False
+        self._create_file = create_file
+        self._is_complete = False
         self._cluster_in_copy = ""
         self._zstd = ZstdDecompressor()
         self._parts = self._parts_of_tar()
@@ -87,8 +88,8 @@ class ArchiveUnpacker:
             raise damaged_backup_error(self._name, "data compressed with zstd", "other data") from error
         return len(data)
 
-    def finish(self) -> dict[str, Path]:
-        """Check that the whole archive has arrived, and return the paths of the unpacked files by name.
+    def finish(self) -> None:
+        """Check that the whole archive has arrived.
 
         Raises:
             BackupError: files are missing, or the archive belongs to another cluster.
@@ -99,17 +100,11 @@ class ArchiveUnpacker:
         # would then get its data. They cannot change the copy of the manifest inside it.
         if self._manifest.recipients and self._cluster_in_copy != self._manifest.cluster:
             raise damaged_backup_error(self._name, "an archive of this cluster", "that of another one")
-        self._is_verified = True
-        return self._paths
 
     def close(self) -> None:
-        """Remove the unpacked files, unless `finish` has succeeded."""
+        """Close the file that is being written."""
         with suppress(BackupError):  # Closing fails on a full disk, which `write` has already reported.
             self._parts.close()
-        if not self._is_verified:
-            for path in self._paths.values():
-                with suppress(OSError):
-                    path.unlink(missing_ok=True)
 
     def _unpack(self, data: bytes) -> None:
         unread = memoryview(data)
@@ -121,7 +116,7 @@ class ArchiveUnpacker:
             while not self._missing_bytes and not self._is_complete:
                 self._missing_bytes, self._consume = next(self._parts)
 
-    def _parts_of_tar(self) -> Generator[tuple[int, _Write]]:
+    def _parts_of_tar(self) -> Generator[tuple[int, Write]]:
         """Yield the size of each part of the tar, and the function that consumes the part. Verify each file after it.
 
         Headers and padding are passed to `len`, which discards them.
@@ -131,7 +126,7 @@ class ArchiveUnpacker:
             checksum = Checksum()
             with self._create_file(file.name) as write:
 
-                def consume(part: memoryview, checksum: Checksum = checksum, write: _Write = write) -> None:
+                def consume(part: memoryview, checksum: Checksum = checksum, write: Write = write) -> None:
                     checksum.update(part)
                     write(part)
 
@@ -148,7 +143,7 @@ class ArchiveUnpacker:
         self._is_complete = True
         yield 0, len
 
-    def _parts_of_copy(self) -> Generator[tuple[int, _Write]]:
+    def _parts_of_copy(self) -> Generator[tuple[int, Write]]:
         """Yield the parts of the manifest's copy, which follows the files, and keep the name of its cluster."""
         block = bytearray()
         content = bytearray()
@@ -159,15 +154,24 @@ class ArchiveUnpacker:
         with suppress(ValueError, TypeError, KeyError, RecursionError):
             self._cluster_in_copy = json.loads(content)["cluster"]
 
+
+@contextmanager
+def files_in(folder: Path, paths: dict[str, Path]) -> Iterator[CreateFile]:
+    """Yield a function that creates private files in a folder and adds them to `paths`. After an error, remove them."""
+
     @contextmanager
-    def _create_file(self, name: str) -> Iterator[_Write]:
-        """Create a file, and yield the function that writes to it. Without a folder, the function discards the data."""
-        if self._folder is None:
-            yield len
-            return
-        path = self._folder / name
+    def create_file(name: str) -> Iterator[Write]:
+        path = folder / name
         with file_errors(path):
             private_files.make_private_folder(path.parent)
             with private_files.create_private_file(path) as file:
-                self._paths[name] = path
+                paths[name] = path
                 yield file_errors(path)(file.write)
+
+    try:
+        yield create_file
+    except BaseException:
+        for path in paths.values():
+            with suppress(OSError):
+                path.unlink(missing_ok=True)
+        raise

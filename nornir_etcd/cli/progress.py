@@ -18,10 +18,10 @@ from rich.console import Console
 
 from nornir_etcd.cli.progress_bars import names_or_count
 from nornir_etcd.cli.progress_display import ClusterDisplay, NotebookDisplay, TerminalDisplay
+from nornir_etcd.cli.transfer_meter import TransferMeter
 from nornir_etcd.engine.interruption import interrupt
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.events import Event
-from nornir_etcd.report.figures import size
 from nornir_etcd.report.fleet import FleetTotals
 from nornir_etcd.util.escape import escape_controls
 
@@ -49,24 +49,6 @@ def _ignore_event(*_: Any, **__: Any) -> None:
     """Do nothing. Handles events that a processor does not need."""
 
 
-class _Transfer:
-    """Measures the speed of one host's transfer."""
-
-    def __init__(self) -> None:
-        self._done = 0
-        self._at = time.monotonic()
-        self._rate = 0.0
-
-    def shown(self, done: int, total: int) -> str:
-        """Record the progress, and return it as text: bytes done, total bytes, and the rate since the last call."""
-        now = time.monotonic()
-        if now > self._at and done > self._done:
-            self._rate = (done - self._done) / (now - self._at)
-        self._done = done
-        self._at = now
-        return f"{size(done)} of {size(total)}, {size(self._rate)}/s"
-
-
 class ProgressProcessor:
     """Shows how far each cluster is, and a line for each host with a running task.
 
@@ -86,7 +68,7 @@ class ProgressProcessor:
         self._lock = threading.Lock()
         self._doing: defaultdict[str, list[str]] = defaultdict(list)
         self._counts: defaultdict[str, ClusterDisplay] = defaultdict(ClusterDisplay)
-        self._transfers: defaultdict[str, _Transfer] = defaultdict(_Transfer)
+        self._transfers: defaultdict[tuple[str, str], TransferMeter] = defaultdict(TransferMeter)
         self._has_begun_changes = False
         self._standing = FleetTotals(0)
 
@@ -134,9 +116,7 @@ class ProgressProcessor:
                 self._has_begun_changes |= not event.step.endswith(_ABORTABLE_STEP_SUFFIXES)
             if event.event in {"step-started", "step-finished"}:
                 self._show_user_step(event)
-            if event.event == "step-progress":
-                arrived = self._transfers[event.host].shown(event.done, event.total)
-                self._display.show_host(event.host, [*self._doing[event.host], arrived])
+            self._show_transfer(event)
             if event.event == "run-started":
                 self._counts.clear()
                 self._transfers.clear()
@@ -156,6 +136,17 @@ class ProgressProcessor:
                 count.remaining.discard(event.step)
                 count.done += 1
             self._display.show_cluster(event.cluster, count)
+
+    def _show_transfer(self, event: Event) -> None:
+        """Show how far a transfer is, or remove it when its step has finished or the reading before a plan is over."""
+        name = event.host or "controller"
+        if event.event == "step-progress":
+            arrived = self._transfers[event.cluster, name].shown(event.done, event.total, time.monotonic())
+            self._display.show_host(name, [*self._doing[name], arrived])
+        elif event.event in {"step-finished", "planned"}:
+            name = event.cluster if event.event == "planned" else name
+            if self._transfers.pop((event.cluster, name), None):
+                self._display.show_host(name, self._doing[name])
 
     def _show_user_step(self, event: Event) -> None:
         """Show or remove a step of a user's runbook. The label comes from the event, because the task has none."""

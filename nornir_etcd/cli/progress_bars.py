@@ -11,6 +11,7 @@ from rich.progress import (
     Progress,
     ProgressColumn,
     TextColumn,
+    TimeRemainingColumn,
     TransferSpeedColumn,
 )
 
@@ -63,7 +64,7 @@ class TransferBars(ProgressLines):
 
     def __init__(self, doing: str = "sending") -> None:
         self._doing = doing
-        super().__init__(BarColumn(), DownloadColumn(), TransferSpeedColumn())
+        super().__init__(BarColumn(), DownloadColumn(), TransferSpeedColumn(), TimeRemainingColumn())
 
     def stop_and_describe(self) -> str:
         """Erase the bars after Ctrl-C, and return the unfinished transfers as text."""

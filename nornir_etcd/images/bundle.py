@@ -7,7 +7,6 @@ Like Docker from version 25 on, it writes two forms, an OCI layout and manifest.
 import json
 import tarfile
 from collections.abc import Iterator
-from functools import cached_property
 
 from nornir_etcd.images import documents
 from nornir_etcd.images.archive import ImageBuild, blob_path
@@ -23,6 +22,10 @@ class Bundle:
     Args:
         reference: the name that the image gets in the tar.
         build: the image for one platform.
+
+    Attributes:
+        size: the size of the tar in bytes.
+        sha256: the SHA-256 of the tar, in hexadecimal.
     """
 
     def __init__(self, reference: Reference, build: ImageBuild) -> None:
@@ -35,16 +38,8 @@ class Bundle:
             # GNU's format stores sizes above 8 GiB in the header itself.
             self._parts += [entry.tobuf(tarfile.GNU_FORMAT), content, bytes(-entry.size % _BLOCK_BYTES)]
         self._parts.append(bytes(2 * _BLOCK_BYTES))
-
-    @cached_property
-    def size(self) -> int:
-        """The size of the tar in bytes."""
-        return sum(map(_size, self._parts))
-
-    @cached_property
-    def sha256(self) -> str:
-        """The SHA-256 of the tar, in hexadecimal."""
-        return sha256(self.pieces(0, self.size))
+        self.size = sum(map(_size, self._parts))
+        self.sha256 = sha256(self.pieces(0, self.size))
 
     def pieces(self, start: int, stop: int) -> Iterator[bytes]:
         """Yield the bytes from `start` to `stop`, in chunks of at most one MiB.

@@ -2,13 +2,17 @@
 
 import json
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from threading import Lock
 
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
 from nornir_etcd.images.archive import Image, ImageBuild, digest_of
+from nornir_etcd.images.bundle import Bundle
 from nornir_etcd.images.reference import Reference, name_and_tag, parse_reference
 from nornir_etcd.model.cluster import Cluster
+
+_bundle_lock = Lock()
 
 
 @dataclass(frozen=True)
@@ -24,6 +28,7 @@ class ChosenImage:
     reference: Reference
     builds: tuple[ImageBuild, ...]
     index: bytes = b""
+    _bundles: dict[str, Bundle] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @property
     def digest(self) -> str:
@@ -34,6 +39,13 @@ class ChosenImage:
     def platforms(self) -> str:
         """The platforms of the runnable builds, separated by commas, for messages."""
         return ", ".join(build.platform for build in self.builds if build.is_runnable)
+
+    def bundle_of(self, build: ImageBuild) -> Bundle:
+        """Return the tar of a build. All hosts of its platform share it, so that it is hashed only once."""
+        with _bundle_lock:
+            if build.digest not in self._bundles:
+                self._bundles[build.digest] = Bundle(self.reference, build)
+            return self._bundles[build.digest]
 
     def build_for(self, host: str, platform: str) -> ImageBuild:
         """Return the build for a host.

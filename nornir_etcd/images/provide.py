@@ -18,7 +18,6 @@ from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import programs
 from nornir_etcd.images.blob import local_file
-from nornir_etcd.images.bundle import Bundle
 from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.ssh.run import run_script
@@ -85,7 +84,7 @@ def load_image(
     is_listed = partial(_is_listed, host, config, settings, reference.tagged, {build.config_digest, build.digest})
     if is_listed():
         return False
-    bundle = Bundle(reference, build)
+    bundle = chosen.bundle_of(build)
     path = upload(
         host, config, bundle, room=FREE_SPACE_FACTOR * bundle.size, purpose=purpose, report_progress=begin(bundle.size)
     )

@@ -7,16 +7,19 @@ import os
 import struct
 import subprocess
 import sys
+import tempfile
 import time
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.apply.data.unpacked import UnpackedData
 from nornir_etcd.backups import watched
 from nornir_etcd.backups.archive import fetch, save_archive
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import BackupError
+from nornir_etcd.settings import Settings
 from tests.lab.conftest import need_root
 from tests.mentions import Mentions
 from tests.unit.backups.samples import database, manifest, sources, stored
@@ -67,6 +70,25 @@ def test_a_full_disk_keeps_no_part_of_what_is_unpacked(disk: Path, tmp_path: Pat
     with pytest.raises(BackupError, match=": No space left on device"):
         fetch(store, saved, None, disk / "out", lambda _: None)
     assert not list((disk / "out").iterdir())
+
+
+def test_a_restore_unpacks_where_there_is_room_and_leaves_no_file(
+    disk: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    content = database(8 * MIB)
+    saved = stored(FolderStore(tmp_path / "backups"), content=content)
+    settings = Settings.model_construct(
+        etcd_backup_store=str(tmp_path / "backups"), generate_certs_dir=str(disk / "certs")
+    )
+    with closing(UnpackedData()) as data:
+        monkeypatch.setattr(tempfile, "tempdir", str(disk))
+        with pytest.raises(BackupError, match=rf"no room.*8\.42 MiB.*4\.00 MiB in {disk}"):
+            data.read_backup(settings, saved, lambda _: int)
+        monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+        source = data.read_backup(settings, saved, lambda _: int)
+        assert b"".join(source.pieces(0, source.size)) == content
+        assert {path.name for path in tmp_path.iterdir()} == {"backups", "disk"}
+        assert source.snapshot.path.stat().st_mode & 0o777 == 0o600
 
 
 @pytest.fixture

@@ -1,5 +1,6 @@
 """The actions for backups, restores and recoveries."""
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from nornir.core.task import Result, Task
@@ -8,9 +9,11 @@ from nornir_etcd.apply.actions.deployment import start_member
 from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.data import recovery, restore
 from nornir_etcd.apply.data.backup import save_backup
-from nornir_etcd.apply.data.restore_data import fetch_backup, restore_cas, restore_snapshot
+from nornir_etcd.apply.data.restore_data import restore_cas, restore_snapshot
+from nornir_etcd.apply.data.unpacked import UnpackedData
 from nornir_etcd.apply.deployment.await_member import await_member
 from nornir_etcd.apply.members.keep_urls import keep_urls
+from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import cluster_state, initial_cluster
 from nornir_etcd.observe.host import observe_host
@@ -39,8 +42,13 @@ def _save_backup(task: Task, work: StepWork) -> Result:
     undo="none needed: the store is not changed, and the copy is removed at the end",
 )
 def _fetch_backup(work: StepWork) -> None:
-    """Fetch a backup from the store."""
-    fetch_backup(work.cluster, work.restoration, work.report_progress)
+    """Fetch a backup from the store, unless this run has already read it."""
+
+    def begin(total: int) -> Callable[[int], None]:
+        return lambda done: work.report_progress(done, total)
+
+    if manifest := work.restoration.manifest:
+        work.desired.get(UnpackedData).read_backup(work.cluster.members[0].settings, manifest, begin)
 
 
 @carries_out(
@@ -51,7 +59,7 @@ def _fetch_backup(work: StepWork) -> None:
 )
 def _restore_cas(work: StepWork) -> None:
     """Put the CAs of the fetched backup into the controller's folder."""
-    restore_cas(work.cluster)
+    restore_cas(work.cluster, work.desired.get(UnpackedData).controller_files)
 
 
 @carries_out(
@@ -63,7 +71,10 @@ def _restore_cas(work: StepWork) -> None:
 def _restore_data(task: Task, work: StepWork) -> Result:
     """Restore the snapshot in a new folder, beside the present data."""
     members = initial_cluster(cluster_state(work.cluster, work.observation).members)
-    return restore_snapshot(task, work.cluster, work.restoration, work.report_progress, members)
+    database = work.desired.get(UnpackedData).database
+    if database is None:
+        raise StepFailed("the backup was not fetched", remedy="run the same command again")
+    return restore_snapshot(task, work.cluster, work.restoration, database, work.report_progress, members)
 
 
 @carries_out(

@@ -1,86 +1,50 @@
-"""Restores a snapshot on a host into a new data directory, beside the present one.
-
-The snapshot is in a backup, which is fetched from the store and verified, or in a file on the controller.
-"""
+"""Restores a snapshot on a host into a new data directory, beside the present one."""
 
 import posixpath
 import secrets
 import shutil
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.host_files import is_ca_file
-from nornir_etcd.backups.archive import fetch
-from nornir_etcd.backups.folder import file_errors
-from nornir_etcd.backups.store import backup_store
+from nornir_etcd.apply.data.unpacked import VerifiedSnapshot
 from nornir_etcd.deployment.modes import deploy_mode_of
-from nornir_etcd.etcd.database import file_reader, read_meta
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
-from nornir_etcd.images.blob import local_file
 from nornir_etcd.images.provide import read_platform
-from nornir_etcd.model.backup_manifest import CONTROLLER, DATABASE
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import RESTORED_INFIX, layout
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.signers import private_files
-from nornir_etcd.ssh.upload import upload, upload_path, use_upload
+from nornir_etcd.ssh.upload import upload, use_upload
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 RESTORE_DEADLINE_SECONDS = 1800.0
-"""Time limit for restoring a snapshot on a host: enough to copy 8 GiB at 5 MB/s."""
+"""Time limit for etcd's restore tool and for flushing the host's disks, in addition to the time for the data."""
 _BIG_ENDIAN = ("linux/s390x", "linux/ppc64", "linux/sparc64")
 """The big-endian platforms. Among them, etcd has releases only for s390x."""
 
 
-def fetch_backup(cluster: Cluster, restoration: Restoration, report_progress: Callable[[int, int], None]) -> None:
-    """Download a backup into a private folder on the controller, and verify its whole content.
+def restore_cas(cluster: Cluster, contents: Mapping[str, bytearray]) -> None:
+    """Write the CAs of a backup into the controller's certificate folder, which has no CA yet.
 
     Args:
         cluster: the cluster to restore.
-        restoration: the data to restore.
-        report_progress: called with the bytes of the archive that were read, and their total.
+        contents: the backup's files for that folder, by their path in it.
 
     Raises:
-        BackupError: the backup is damaged, the private key is wrong, or the store or the folder does not work.
-    """
-    if restoration.manifest is None:  # The source is a snapshot file that is already on the controller.
-        return
-    settings = cluster.members[0].settings
-    folder = _download_folder(cluster)
-    database = folder / DATABASE
-    # An interrupted run has already fetched this backup.
-    if database.is_file() and local_file(database).sha256 == restoration.sha256:
-        return
-    discard_backup(cluster)
-    identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
-    total = restoration.manifest.archive.size if restoration.manifest.archive else 0
-    with private_files.lock_for_writing(folder.parent):
-        fetch(backup_store(settings), restoration.manifest, identity, folder, lambda done: report_progress(done, total))
-
-
-def restore_cas(cluster: Cluster) -> None:
-    """Copy the CAs of the fetched backup into the controller's certificate folder, which has no CA yet.
-
-    Raises:
-        BackupError: the CAs cannot be read, or the backup has other files for that folder. Nothing is written.
+        BackupError: the backup has other files for that folder. Nothing is written.
         PkiError: the folder cannot be written.
     """
-    source = _download_folder(cluster) / CONTROLLER
     directory = Path(cluster.members[0].settings.generate_certs_dir)
-    try:
-        paths = [path for path in sorted(source.rglob("*")) if path.is_file()]
-        files = {directory / path.relative_to(source): path.read_bytes() for path in paths}
-    except OSError as error:
-        raise BackupError(f"the backup's CAs in {source} cannot be read", found=error.strerror or "") from error
+    files = {directory / name: bytes(content) for name, content in sorted(contents.items())}
     # Only CA files are accepted, because the folder also holds cfssl and the rules that keep its keys out of Git.
-    for path in paths:
-        name = str(path.relative_to(source))
+    for name in contents:
         if not is_ca_file(name):
             raise BackupError(
                 f"the backup's files for {directory}",
@@ -92,22 +56,18 @@ def restore_cas(cluster: Cluster) -> None:
         private_files.write_private_files(*files.items())
 
 
-def discard_backup(cluster: Cluster) -> None:
-    """Remove the controller's temporary copy of the backup that was fetched for a restore."""
-    shutil.rmtree(_download_folder(cluster), ignore_errors=True)
+def discard_earlier_download(cluster: Cluster) -> None:
+    """Remove the decrypted copy of a backup that a killed restore of release 0.2.0 or earlier has left."""
+    shutil.rmtree(Path(cluster.members[0].settings.generate_certs_dir, "restore"), ignore_errors=True)
 
 
-def _download_folder(cluster: Cluster) -> Path:
-    """Return the folder for a fetched backup. Like the certificate folder around it, it may hold private CA keys."""
-    return Path(cluster.members[0].settings.generate_certs_dir) / "restore"
-
-
-def restore_snapshot(
+def restore_snapshot(  # noqa: PLR0913, PLR0917 - host, data and the new cluster
     task: Task,
     cluster: Cluster,
     restoration: Restoration,
+    source: VerifiedSnapshot,
     report_progress: Callable[[int, int], None],
-    members: str = "",
+    members: str,
 ) -> Result:
     """Send the snapshot to the host, and restore it beside the present data. Interrupted uploads are resumed.
 
@@ -115,37 +75,30 @@ def restore_snapshot(
         task: the Nornir task.
         cluster: the host's cluster.
         restoration: the data to restore.
-        report_progress: called with the bytes that the host has, and their total.
-        members: the value of --initial-cluster; by default, with the one peer URL of each member in the inventory.
+        source: its database.
+        report_progress: called with the bytes of the database that were sent, and their total.
+        members: the value of --initial-cluster.
 
     Raises:
-        BackupError: the fetched snapshot is gone.
+        BackupError: the snapshot cannot be read, or has the wrong byte order for the host.
         RemoteError: the host has too little free space, or the tool cannot restore the snapshot.
     """
-    member = cluster.member(task.host.name)
-    purpose = "restore the snapshot"
-    path = _download_folder(cluster) / DATABASE if restoration.manifest is not None else Path(restoration.file)
-    if not path.is_file():
-        raise BackupError(f"the fetched snapshot {path} is missing", remedy="run the same command again")
-    source = local_file(path)
+    host = task.host
     config = task.nornir.config
+    member = cluster.member(host.name)
+    purpose = "restore the snapshot"
     token = restoration.token
-    # If the file is not a database, etcd's restore tool reports that later.
-    with file_errors(path), path.open("rb") as file, suppress(ValueError):
-        is_big_endian = read_meta(file_reader(file)).layout.is_big_endian
-        check_byte_order(member.name, read_platform(task.host, config), restoration.name, is_big_endian=is_big_endian)
-    upload(
-        task.host,
-        config,
-        source,
-        room=source.size,
-        purpose=purpose,
-        report_progress=lambda done: report_progress(done, source.size),
+    check_byte_order(
+        host.name, read_platform(host, config), restoration.name, is_big_endian=source.snapshot.is_big_endian
     )
-    members = members or cluster.initial_cluster
-    new = RestoreArguments(upload_path(source.sha256), token, members, restoration.bump, restoration.checksum)
+    size = source.size
+    path = upload(
+        host, config, source, room=size, purpose=purpose, report_progress=lambda done: report_progress(done, size)
+    )
+    new = RestoreArguments(path, token, members, restoration.bump, checksum=bool(source.own_checksum))
     script = restore_script(member, new)
-    use_upload(task.host, config, source, script, deadline=RESTORE_DEADLINE_SECONDS, purpose=purpose)
+    deadline = RESTORE_DEADLINE_SECONDS + seconds_to_read(size)
+    use_upload(host, config, source, script, deadline=deadline, purpose=purpose, own_checksum=source.own_checksum)
     folder = restored_folder(member, token)
     return Result(task.host, changed=True, diff=f"+ {folder}\n", result=folder)
 

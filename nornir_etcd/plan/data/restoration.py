@@ -1,9 +1,11 @@
 """The data that a restore or a recovery gives a cluster."""
 
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.model.lineage import BackupHistory
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.unknown import Maybe
 
 REVISION_BUMP = 1_000_000_000
@@ -11,6 +13,28 @@ REVISION_BUMP = 1_000_000_000
 
 This is enough for a backup that is a week old, at 1500 writes a second.
 """
+
+
+class RestoreTarget(NamedTuple):
+    """A host that is to get the snapshot.
+
+    Attributes:
+        platform: its platform, such as linux/amd64.
+        has_zstd: whether it can decompress zstd.
+        upload_folder: the folder to which the snapshot is sent.
+        free: the free bytes in that folder.
+        uploaded: the bytes of the snapshot that an interrupted restore has left there.
+        abandoned: the bytes that earlier restores have unpacked in the data directory and never used. They are removed.
+        is_on_data_disk: whether that folder is on the file system of the data directory.
+    """
+
+    platform: str
+    has_zstd: bool
+    upload_folder: str
+    free: int
+    uploaded: int
+    abandoned: int
+    is_on_data_disk: bool
 
 
 class Restoration(NamedTuple):
@@ -23,12 +47,14 @@ class Restoration(NamedTuple):
         size: the size of the database in bytes.
         sha256: the digest of the snapshot.
         manifest: the backup's manifest; None for a plain snapshot.
-        file: the path of the snapshot on the controller; empty if the snapshot is in a backup.
+        compressed_size: about how many bytes the database has with zstd.
         newest: the highest revision in the cluster's backups. The cluster may have continued from an earlier restore.
         checksum: whether the file ends with its SHA-256. The database of a data directory does not.
         key_warnings: warnings about encryption keys that the data needs and that API servers lack, or may lack.
         uncounted: why it is unknown which encryption keys the data needs; empty if that is known.
         history: the cluster's backups and starts, which relate its data to this backup; unknown if they cannot.
+        targets: the hosts that could be read, by name.
+        controller_refusal: why the controller cannot unpack the backup; None if it has the space.
     """
 
     name: str
@@ -36,12 +62,14 @@ class Restoration(NamedTuple):
     size: int
     sha256: str
     manifest: BackupManifest | None = None
-    file: str = ""
+    compressed_size: int = 0
     newest: int = 0
     checksum: bool = True
     key_warnings: tuple[str, ...] = ()
     uncounted: str = ""
     history: Maybe[BackupHistory] = BackupHistory()
+    targets: Mapping[str, RestoreTarget] = {}
+    controller_refusal: Refusal | None = None
 
     @property
     def bump(self) -> int:

@@ -22,9 +22,9 @@ from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
-from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from nornir_etcd.plan.data.restore_notes import consequence, notes_beforehand
+from nornir_etcd.plan.data.restore_transfer import space_refusals, transfer_notes
 from nornir_etcd.plan.data.space import expected_quota
 from nornir_etcd.plan.deployment import ansible_role, images, releases
 from nornir_etcd.plan.desired import DesiredState
@@ -33,8 +33,6 @@ from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, ste
 from nornir_etcd.plan.unlisted import unlisted_remedy
 from nornir_etcd.unknown import Unknown
 
-LOG_BYTES = 128 * 1024 * 1024
-"""Space for two WAL files, which etcd allocates in advance (server/storage/wal/file_pipeline.go)."""
 ACTIONS_WITH_ROLLBACK = (
     Action.REBUILD_DATA,
     Action.STOP_APISERVER,
@@ -109,10 +107,13 @@ def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restorat
     """Return the steps that replace the data and restart the cluster. The steps in `before` prepare the hosts."""
     members = state.members
     notes = tuple(notes_beforehand(state, restoration))
-    if refusals := tuple(_refusals(desired, state, restoration)):
-        return Plan(refusals=refusals, notes=notes)
     in_place = _hosts_with_restored_data(state, restoration.token)
-    exchange = () if len(in_place) == len(members) else _swap_data_waves(state, restoration, before, in_place)
+    replaced = [member for member in members if member.name not in in_place]
+    lacking = [member for member in replaced if restoration.token not in progress.restored_tokens(member)]
+    if refusals := (*_refusals(desired, state, restoration), *space_refusals(lacking, restoration)):
+        return Plan(refusals=refusals, notes=notes)
+    notes += tuple(transfer_notes(lacking, restoration))
+    exchange = _swap_data_waves(state, restoration, before, replaced, lacking) if replaced else ()
     stopped = [member for member in members if member.host.has(member.paths.apiserver_stopped)]
     clients = [member for member in members if member in stopped or (exchange and member.host.apiserver is not None)]
     comparison = "to check revision and number of keys against the backup"
@@ -140,10 +141,14 @@ def _with_cas(planned: Plan) -> Plan:
     return planned._replace(waves=((_FETCH_STEP,), (cas,), *later), again=True, horizon=2)
 
 
-def _swap_data_waves(state: ClusterState, restoration: Restoration, before: Waves, in_place: set[str]) -> Waves:
-    """Return the steps until the restored data is in place on all hosts."""
-    replaced = [member for member in state.members if member.name not in in_place]
-    lacking = [member for member in replaced if restoration.token not in progress.restored_tokens(member)]
+def _swap_data_waves(
+    state: ClusterState,
+    restoration: Restoration,
+    before: Waves,
+    replaced: Sequence[MemberState],
+    lacking: Sequence[MemberState],
+) -> Waves:
+    """Return the steps that send the restored data to the `lacking` members, and put it in place on the `replaced`."""
     return (
         (_FETCH_STEP,) if lacking and restoration.manifest else (),
         *before,
@@ -255,10 +260,10 @@ def _refusals(desired: DesiredState, state: ClusterState, restoration: Restorati
                 remedy=unlisted_remedy(info),
             )
     for member in state.members:
-        yield from _host_refusals(member, restoration)
+        yield from _host_refusals(member)
 
 
-def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[Refusal]:
+def _host_refusals(member: MemberState) -> Iterator[Refusal]:
     data = member.data
     apiserver = member.host.apiserver
     if isinstance(data, Unknown):
@@ -287,17 +292,6 @@ def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[Re
             f"an API server runs, and its manifest cannot be read: {why}",
             remedy="set etcd_apiserver_manifest",
         )
-    volumes = member.host_details.volumes
-    is_restored = restoration.token in progress.restored_tokens(member)
-    if is_restored or isinstance(volumes, Unknown) or member.paths.data not in volumes:
-        return
-    free = volumes[member.paths.data].free
-    needed = restoration.size + LOG_BYTES
-    if free < needed:
-        mib = 1024 * 1024
-        remedy = room_remedy(member, "make room", needed - free)
-        shortage = f"{free // mib} MiB free, {needed // mib + 1} MiB are needed beside the present data"
-        yield Refusal("restore.space", member.name, f"{member.settings.etcd_data_dir}: {shortage}", remedy=remedy)
 
 
 def previous_data_note(member: MemberState) -> str:

@@ -3,7 +3,7 @@
 import os
 import secrets
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, suppress
+from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -12,10 +12,9 @@ from typing import NamedTuple
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.apply.data.restore_data import check_byte_order, discard_backup
+from nornir_etcd.apply.data.restore_data import check_byte_order, discard_earlier_download
+from nornir_etcd.apply.data.unpacked import UnpackedData, database_entry, folder_with_room
 from nornir_etcd.backups.catalogue import list_complete_backups, named_backup, read_backup_history, read_backup_manifest
-from nornir_etcd.backups.encryption import identities_in
-from nornir_etcd.backups.snapshot import Snapshot, open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
@@ -23,25 +22,27 @@ from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import run_default_sequence
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
-from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, StepFailed, argument
-from nornir_etcd.images.provide import read_platform
-from nornir_etcd.model.backup_manifest import DATABASE, NEWEST, Backup, BackupManifest
+from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, argument
+from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.lineage import BackupHistory, break_text, split_into_lineages
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.restore_target import read_restore_target
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.data.progress import backup_being_restored
-from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.data.restoration import Restoration, RestoreTarget
 from nornir_etcd.plan.data.restore import plan_restore, restore_token
 from nornir_etcd.plan.data.restore_notes import format_age
 from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport
+from nornir_etcd.runbooks.commands.live_usage import progress_callback
 from nornir_etcd.runbooks.commands.restore_keys import with_key_warnings
 from nornir_etcd.runbooks.commands.restore_outcome import history_unless_reset, with_restore_outcome
+from nornir_etcd.ssh.frames import estimate_compressed_size
 
 
 class RestoreSource(NamedTuple):
@@ -51,13 +52,11 @@ class RestoreSource(NamedTuple):
         backup: ID of the backup; the newest one if None.
         file: a snapshot, or a copy of member/snap/db, to restore instead of a backup.
         cluster: the cluster whose backup to restore; the cluster itself if None.
-        opened: the stack that removes the data unpacked from `file` when the run ends.
     """
 
     backup: str | None = None
     file: str | Path | None = None
     cluster: str | None = None
-    opened: ExitStack | None = None
 
 
 def restore_command(*, backup: str | None, file: str | Path | None, from_cluster: str | None) -> Command:
@@ -84,17 +83,11 @@ def restore_command(*, backup: str | None, file: str | Path | None, from_cluster
 
 
 def run_restore(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
-    """Run the restore, and then remove what it has unpacked and fetched."""
-    (source,) = (value for value in command.inputs if isinstance(value, RestoreSource))
-    with ExitStack() as opened:
-        command = command._replace(inputs=(source._replace(opened=opened),))
-        has_begun = not run.dry_run
-        try:
-            report = run_default_sequence(command, nr, inventory, cluster, run)
-            has_begun = any(step.started_at for step in report.plan)
-        finally:
-            if has_begun:  # If no step has begun, a fetched backup belongs to another run.
-                discard_backup(cluster)
+    """Run the restore, and then release what it has unpacked."""
+    with closing(UnpackedData()) as data:
+        report = run_default_sequence(command._replace(inputs=(*command.inputs, data)), nr, inventory, cluster, run)
+    if any(step.started_at for step in report.plan):  # Without the locks, the copy may belong to another run.
+        discard_earlier_download(cluster)
     return report
 
 
@@ -169,35 +162,42 @@ def _read_snapshot(situation: Situation) -> Restoration:
     is_backup_name = str(path) == NEWEST or (Backup.of("", str(path)) is not None and not path.suffix)
     if is_backup_name and not path.exists():
         raise BackupError(f"{name}: no such file", remedy=f"pass a backup with {argument('backup')}")
-    identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
-
-    def check_interrupt(_: int) -> None:
-        if situation.run.interrupted():
-            raise StepFailed(f"reading {name} was interrupted", remedy="run the same command again")
-
-    with ExitStack() as opened:
-        snapshot = opened.enter_context(
-            open_snapshot(path, name, partial(identities_in, identity, ()), check_interrupt)
-        )
-        _check_hosts(situation, snapshot)
-        sha256 = snapshot.verified_sha256(check_interrupt)
-        if source.opened is not None:
-            source.opened.push(opened.pop_all())
-    file = str(snapshot.path)
-    restoration = Restoration(snapshot.name, "", snapshot.size, sha256, file=file, checksum=snapshot.has_checksum)
+    begin = partial(
+        progress_callback, situation.announce, situation.cluster.name, interrupted=situation.run.interrupted
+    )
+    database = situation.desired.get(UnpackedData).read_file(settings, path, name, begin)
+    snapshot = database.snapshot
+    targets = _read_targets(situation, database.sha256)
+    for host, target in targets.items():
+        check_byte_order(host, target.platform, snapshot.name, is_big_endian=snapshot.is_big_endian)
+    restoration = Restoration(
+        snapshot.name,
+        "",
+        snapshot.size,
+        database.sha256,
+        compressed_size=estimate_compressed_size(database),
+        checksum=snapshot.has_checksum,
+        targets=targets,
+    )
     with suppress(BackupError):  # A snapshot can be restored without a backup store.
         return restoration._replace(newest=_highest_revision(backup_store(settings), situation.cluster.name))
     return restoration
 
 
-def _check_hosts(situation: Situation, snapshot: Snapshot) -> None:
-    """Raise an error if a host has the wrong byte order for the snapshot. Silent hosts are checked at the upload."""
+def _read_targets(situation: Situation, sha256: str) -> dict[str, RestoreTarget]:
+    """Return the members' hosts that could be read. The others are checked at the upload."""
     members = {member.name for member in situation.cluster.members}
     hosts = [name for name, host in situation.observation.hosts.items() if host.error is None and name in members]
-    platforms = run_on_hosts(situation.nr, lambda task: read_platform(task.host, task.nornir.config), hosts=hosts)
-    for host, platform in sorted(platforms.items()):
-        if isinstance(platform, str):
-            check_byte_order(host, platform, snapshot.name, is_big_endian=snapshot.is_big_endian)
+    targets = run_on_hosts(situation.nr, read_restore_target, hosts=hosts, cluster=situation.cluster, sha256=sha256)
+    return {host: target for host, target in sorted(targets.items()) if isinstance(target, RestoreTarget)}
+
+
+def _controller_refusal(cluster: Cluster, size: int) -> Refusal | None:
+    try:
+        folder_with_room(cluster.members[0].settings, size)
+    except BackupError as error:
+        return Refusal.of("restore.space", error).under(cluster.name)
+    return None
 
 
 def _choose_backup(situation: Situation) -> Restoration:
@@ -217,14 +217,17 @@ def _choose_backup(situation: Situation) -> Restoration:
     if backup is None:
         remedy = f"pass a file with {argument('file')}" if os.path.exists(backup_name) else f"the newest is {newest}"  # noqa: PTH110 - it raises for no name
         raise BackupError(f"{store.place} has no backup {backup_name} of {cluster}", remedy=remedy)
-    backup_id = backup.id
     manifest = read_backup_manifest(store, backup)
-    database = next((file for file in manifest.files if file.name == DATABASE), None)
-    if database is None:
-        remedy = "use another backup"
-        raise BackupError(f"backup {backup_id} has no file {DATABASE}", remedy=remedy)
-    last_revision = _highest_revision(store, cluster)
-    history = history_unless_reset(situation, manifest, read_backup_history(store, cluster))
+    database = database_entry(manifest)
     return Restoration(
-        f"backup {backup_id}", "", database.size, database.sha256, manifest, newest=last_revision, history=history
+        f"backup {backup.id}",
+        "",
+        database.size,
+        database.sha256,
+        manifest,
+        compressed_size=manifest.archive.size if manifest.archive else database.size,
+        newest=_highest_revision(store, cluster),
+        history=history_unless_reset(situation, manifest, read_backup_history(store, cluster)),
+        targets=_read_targets(situation, database.sha256),
+        controller_refusal=_controller_refusal(situation.cluster, database.size),
     )

@@ -2,12 +2,10 @@
 
 from contextlib import suppress
 from functools import partial
-from pathlib import Path
 
+from nornir_etcd.apply.data.unpacked import UnpackedData
 from nornir_etcd.backups.catalogue import read_test_restore_result
 from nornir_etcd.backups.encrypted_values import count_encryption
-from nornir_etcd.backups.encryption import identities_in
-from nornir_etcd.backups.snapshot import open_snapshot, unpack_snapshot
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
@@ -27,6 +25,8 @@ def with_key_warnings(situation: Situation, restoration: Restoration) -> Restora
     """
     if interrupted_hosts(situation.state):  # The restore is already confirmed, and etcd may be down until it continues.
         return restoration
+    if restoration.controller_refusal:  # The backup cannot be read, and the plan says why.
+        return restoration
     try:
         counts = _read_encryption_counts(situation, restoration)
     except (BackupError, OSError) as error:
@@ -40,20 +40,11 @@ def _read_encryption_counts(situation: Situation, restoration: Restoration) -> t
     cluster = situation.cluster
     settings = cluster.members[0].settings
     begin = partial(progress_callback, situation.announce, cluster.name, interrupted=situation.run.interrupted)
-    manifest = restoration.manifest
-    if manifest is None:  # The source is a file, which is already unpacked.
-        with open_snapshot(Path(restoration.file), restoration.name, list, begin(restoration.size)) as snapshot:
-            return count_encryption(snapshot, begin(snapshot.size))
-    store = backup_store(settings)
-    with suppress(BackupError):
-        restore_result = read_test_restore_result(store, manifest.backup)
-        if restore_result is not None and restore_result.encryption is not None:
-            return restore_result.encryption
-    identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
-    identities = partial(identities_in, identity, manifest.recipients)
-    report_progress = begin(manifest.archive.size if manifest.archive else 0)
-    with (
-        store.reading(manifest.backup.archive(encrypted=bool(manifest.recipients))) as archive,
-        unpack_snapshot(archive, restoration.name, identities, report_progress) as snapshot,
-    ):
-        return count_encryption(snapshot, begin(snapshot.size))
+    data = situation.desired.get(UnpackedData)
+    if manifest := restoration.manifest:
+        with suppress(BackupError):
+            restore_result = read_test_restore_result(backup_store(settings), manifest.backup)
+            if restore_result is not None and restore_result.encryption is not None:
+                return restore_result.encryption
+        data.read_backup(settings, manifest, begin)  # The restore uses this copy too.
+    return count_encryption(data.database.snapshot, begin(restoration.size)) if data.database else ()

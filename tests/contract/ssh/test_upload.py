@@ -1,18 +1,23 @@
-"""Large files to a real host: whole, in pieces, resumed after whatever cut them off."""
+"""Large files to a real host: whole, compressed, resumed after whatever cut them off."""
 
 from __future__ import annotations
 
 import hashlib
 import os
 import re
+import subprocess
+import time
 from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.exceptions import CommandFailed, ConnectionLost
+from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost
+from nornir_etcd.ssh import frames
 from nornir_etcd.ssh import upload as uploads
+from nornir_etcd.ssh.deadline import ProgressDeadline
 from nornir_etcd.ssh.upload import _PART_STATE, upload, use_upload
 from nornir_etcd.util.shell_scripts import load_scripts
+from tests.faults.faults import wait_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -30,7 +35,6 @@ class Bytes:
 
     def __init__(self, content: bytes) -> None:
         self.content = content
-        self.read = 0
 
     @property
     def size(self) -> int:
@@ -40,11 +44,7 @@ class Bytes:
     def sha256(self) -> str:
         return hashlib.sha256(self.content).hexdigest()
 
-    def sha256_to(self, stop: int) -> str:
-        return hashlib.sha256(self.content[:stop]).hexdigest()
-
     def pieces(self, start: int, stop: int) -> Iterator[bytes]:
-        self.read += stop - start
         yield self.content[start:stop]
 
 
@@ -62,13 +62,20 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     path = tmp_path / "with space" / "images"
     path.parent.mkdir()
     monkeypatch.setattr(uploads, "UPLOAD_FOLDER", str(path))
-    monkeypatch.setattr(uploads, "UPLOAD_CHUNK_BYTES", CHUNK)
+    monkeypatch.setattr(frames, "BLOCK_BYTES", CHUNK)
     return path
 
 
 @pytest.fixture
 def source() -> Bytes:
-    return Bytes(os.urandom(5 * CHUNK + 1234))
+    return Bytes(os.urandom(5 * CHUNK // 2 + 617).hex().encode())
+
+
+def prepend(monkeypatch: pytest.MonkeyPatch, functions: str) -> None:
+    """Define shell functions before each call of upload.sh, such as one that hides a program."""
+    monkeypatch.setattr(
+        uploads, "load_scripts", lambda *path, **values: f"{load_scripts(*path, **values)}\n{functions}"
+    )
 
 
 def bring(host: Host, config: Config, source: Bytes, told: list[int] | None = None, *, room: int = 0) -> str:
@@ -83,7 +90,7 @@ def test_it_arrives_whole_is_used_and_leaves_nothing(
     path = bring(host, config, source, told)
     assert told == [0, *range(CHUNK, 5 * CHUNK + 1, CHUNK), source.size]
     assert folder.stat().st_mode & 0o777 == 0o700
-    use_upload(host, config, source.sha256, f"cp '{path}' '{tmp_path}/used'", deadline=20, purpose="load")
+    use_upload(host, config, source, f"cp '{path}' '{tmp_path}/used'", deadline=20, purpose="load")
     assert (tmp_path / "used").read_bytes() == source.content
     assert not folder.exists()
 
@@ -93,21 +100,16 @@ def test_the_upload_of_a_killed_run_is_resumed(host: Host, config: Config, folde
         """The controller was killed."""
 
     def die(done: int) -> None:
-        if done >= 2 * CHUNK:
+        if done >= 4 * CHUNK:
+            wait_for(lambda: any(part.stat().st_size >= CHUNK for part in folder.iterdir()), "a frame is written")
             raise Killed
 
     with pytest.raises(Killed):
         upload(host, config, source, room=0, purpose="load", report_progress=die)
-    # What was under way arrives in part.
-    (part,) = folder.iterdir()
-    with part.open("ab") as stream:
-        stream.write(source.content[2 * CHUNK : 2 * CHUNK + 100])
-    source.read = 0
     told: list[int] = []
     path = bring(host, config, source, told)
-    assert told[0] == 2 * CHUNK + 100
-    assert source.read == source.size - told[0]
-    use_upload(host, config, source.sha256, f"[ -s '{path}' ]", deadline=20, purpose="load")
+    assert CHUNK <= told[0] <= 4 * CHUNK
+    use_upload(host, config, source, f"[ -s '{path}' ]", deadline=20, purpose="load")
 
 
 def test_a_session_that_breaks_is_reopened(
@@ -123,7 +125,7 @@ def test_a_session_that_breaks_is_reopened(
     path = upload(host, config, source, room=0, purpose="load", report_progress=cut)
     assert len(broken) == 2
     assert sshd.handshakes == 3
-    use_upload(host, config, source.sha256, f"[ -s '{path}' ]", deadline=20, purpose="load")
+    use_upload(host, config, source, f"[ -s '{path}' ]", deadline=20, purpose="load")
     assert not folder.exists()
 
 
@@ -134,8 +136,7 @@ def test_a_session_that_breaks_again_and_again_ends_it(
         (folder / "sessions").write_text(" ".join(map(str, sshd.sessions())))
 
     # The script breaks its own session: one that is cut between two scripts may be opened anew before it is missed.
-    broken = 'append() { kill -KILL $(cat "$folder/sessions"); }'
-    monkeypatch.setattr(uploads, "load_scripts", lambda *path, **values: f"{load_scripts(*path, **values)}\n{broken}")
+    prepend(monkeypatch, 'receive() { cat >/dev/null; kill -KILL $(cat "$folder/sessions"); }')
     with pytest.raises(ConnectionLost):
         upload(host, config, Bytes(b"never brought"), room=0, purpose="load", report_progress=point_out)
     assert sshd.handshakes == uploads.MAX_BROKEN_SESSIONS
@@ -151,7 +152,7 @@ def test_a_partial_file_with_other_content_is_not_resumed(
     told: list[int] = []
     path = bring(host, config, source, told)
     assert told[0] == 0
-    use_upload(host, config, source.sha256, f"[ -s '{path}' ]", deadline=20, purpose="load")
+    use_upload(host, config, source, f"[ -s '{path}' ]", deadline=20, purpose="load")
 
 
 def test_a_file_of_another_sha256_is_never_used(host: Host, config: Config, folder: Path, source: Bytes) -> None:
@@ -160,7 +161,7 @@ def test_a_file_of_another_sha256_is_never_used(host: Host, config: Config, fold
     content[-1] ^= 1  # it is random, so any fixed value may be the one that it has
     part.write_bytes(content)
     with pytest.raises(CommandFailed, match=r"SHA-256.*removed"):
-        use_upload(host, config, source.sha256, "touch /nowhere/used", deadline=20, purpose="load")
+        use_upload(host, config, source, "touch /nowhere/used", deadline=20, purpose="load")
     assert not part.exists()
 
 
@@ -169,11 +170,95 @@ def test_a_file_whose_use_failed_stays_for_the_next_attempt(
 ) -> None:
     bring(host, config, source)
     with pytest.raises(CommandFailed, match="no space left"):
-        use_upload(host, config, source.sha256, "echo no space left >&2; false", deadline=20, purpose="load")
+        use_upload(host, config, source, "echo no space left >&2; false", deadline=20, purpose="load")
     told: list[int] = []
     bring(host, config, source, told)
     assert told == [source.size]
     assert folder.exists()
+
+
+@pytest.mark.parametrize(
+    ("functions", "share"),
+    [
+        ("", 0.55),
+        ("zstd() { return 127; }", 0.6),
+        ("zstd() { return 127; }; gzip() { return 127; }", 1),
+        ('zstd() { return 127; }; gzip() { busybox gzip "$@"; }; dd() { busybox dd "$@"; }', 0.6),
+    ],
+    ids=["zstd", "gzip", "neither", "busybox"],
+)
+def test_only_the_rest_is_sent_in_a_format_that_the_host_reads(  # noqa: PLR0913, PLR0917 - fixtures
+    host: Host,
+    config: Config,
+    folder: Path,
+    source: Bytes,
+    monkeypatch: pytest.MonkeyPatch,
+    functions: str,
+    share: float,
+) -> None:
+    prepend(monkeypatch, functions)
+    sizes = []
+
+    def counted(*arguments: object) -> Iterator[bytes]:
+        for frame in frames.frames(*arguments):
+            sizes.append(len(frame))
+            yield frame
+
+    monkeypatch.setattr(uploads, "frames", counted)
+    folder.mkdir()
+    part = folder / f"{source.sha256}.part"
+    part.write_bytes(source.content[: CHUNK + 7])
+    bring(host, config, source)
+    assert part.read_bytes() == source.content
+    assert sum(sizes) == pytest.approx(share * (source.size - CHUNK - 7), rel=0.1)
+
+
+def test_a_receiver_that_outlives_its_link_does_not_damage_the_file(
+    host: Host, config: Config, folder: Path, source: Bytes
+) -> None:
+    folder.mkdir()
+    part = folder / f"{source.sha256}.part"
+    script = uploads._build_script(source, "receive", 0, "cat")
+    with subprocess.Popen(["/bin/sh", "-c", script], stdin=subprocess.PIPE, bufsize=0) as late:  # noqa: S603 - our script
+        late.stdin.write(source.content[:1000])
+        wait_for(lambda: part.exists() and part.stat().st_size == 1000, "the beginning is written")
+        bring(host, config, source)
+        late.stdin.write(source.content[1000:2000])
+    assert part.read_bytes() == source.content
+
+
+def test_a_slow_upload_outlives_the_deadline_and_a_stalled_one_does_not(
+    host: Host, config: Config, folder: Path, source: Bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(uploads, "UNTIL_STALLED", ProgressDeadline(3))
+    # The six frames take longer than the deadline and the watchdog's margin together.
+    upload(host, config, source, room=0, purpose="load", report_progress=lambda _: time.sleep(1.7))
+    assert (folder / f"{source.sha256}.part").read_bytes() == source.content
+    prepend(monkeypatch, "write_at() { sleep 60; }")
+    with pytest.raises(CommandTimeout, match="3 s without progress"):
+        bring(host, config, Bytes(os.urandom(20 * CHUNK)))
+
+
+@pytest.mark.parametrize("functions", ["", "zstd() { return 127; }"], ids=["zstd", "gzip"])
+def test_a_disk_that_fills_up_is_named(
+    host: Host, config: Config, folder: Path, monkeypatch: pytest.MonkeyPatch, functions: str
+) -> None:
+    prepend(monkeypatch, f'{functions}\nwrite_at() {{ eval "$2" >/dev/full; }}')
+    with pytest.raises(CommandFailed, match=f"{folder}.*cannot be written.*No space left"):
+        bring(host, config, Bytes(os.urandom(20 * CHUNK).hex().encode()))
+
+
+def test_another_snapshot_is_not_used_although_it_matches_its_own_checksum(
+    host: Host, config: Config, folder: Path, tmp_path: Path
+) -> None:
+    ours, other = (Bytes(data + hashlib.sha256(data).digest()) for data in (b"a" * 512, b"b" * 512))
+    bring(host, config, ours)
+    (folder / f"{ours.sha256}.part").write_bytes(other.content)
+    with pytest.raises(CommandFailed, match=r"SHA-256.*removed"):
+        use_upload(
+            host, config, ours, f"touch {tmp_path}/used", deadline=20, purpose="load", own_checksum=ours.content[-32:]
+        )
+    assert not (tmp_path / "used").exists()
 
 
 def test_a_host_without_room_gets_nothing(host: Host, config: Config, folder: Path, source: Bytes) -> None:

@@ -18,7 +18,8 @@ from nornir.core.state import GlobalState
 from nornir.core.task import Result, Task
 from nornir.plugins.runners import ThreadedRunner
 
-from nornir_etcd.cli.progress import LABELS, ProgressProcessor, ResultProcessor, _Transfer
+from nornir_etcd.cli.progress import LABELS, ProgressProcessor, ResultProcessor
+from nornir_etcd.cli.transfer_meter import TransferMeter
 from nornir_etcd.observe import containers, disks, examination, host, member
 from nornir_etcd.observe.activity import cluster as activity
 from nornir_etcd.plan.actions import Action
@@ -197,19 +198,40 @@ def test_how_far_a_cluster_is_shows_hosts_then_steps_and_no_total_that_is_not_kn
     assert shown == ["blue: 0 of 1 step"]
 
 
-def test_a_transfer_shows_bytes_total_and_rate(monkeypatch: pytest.MonkeyPatch) -> None:
-    clock = iter([0.0, 1.0, 3.0])
-    monkeypatch.setattr("nornir_etcd.cli.progress.time.monotonic", lambda: next(clock))
-    transfer = _Transfer()
-    assert transfer.shown(2**20, 2**30) == "1.00 MiB of 1.00 GiB, 1.00 MiB/s"
-    assert transfer.shown(5 * 2**20, 2**30) == "5.00 MiB of 1.00 GiB, 2.00 MiB/s"
-    monkeypatch.undo()
+def test_a_resumed_transfer_shows_the_time_left_from_its_own_rate() -> None:
+    meter = TransferMeter()
+    assert meter.shown(500 * 2**20, 2**30, 7.0) == "500 MiB of 1.00 GiB"
+    assert meter.shown(504 * 2**20, 2**30, 9.0) == "504 MiB of 1.00 GiB, 2.00 MiB/s, 4 min 20 s left"
+    assert meter.shown(2**30, 2**30, 10.0) == "1.00 GiB transferred"
+
+
+def test_the_time_left_follows_the_recent_rate_and_begins_again_with_the_transfer() -> None:
+    meter = TransferMeter()
+    meter.shown(0, 1000, 0.0)
+    texts = [meter.shown(900 + second, 1000, second) for second in range(1, 41)]
+    assert texts[-1].endswith("1 B/s, 1 min 0 s left")
+    assert "left" not in meter.shown(5, 1000, 50.0)
+    assert "left" not in meter.shown(5, 1000, 51.0)
+    assert "left" not in meter.shown(6, 2000, 52.0)
+
+
+def test_a_transfer_on_the_controller_is_named_and_removed_with_its_step() -> None:
+    progress = ProgressProcessor()
+    announce = Announcer(progress.show_event, "restore", "blue")
+    announce("step-progress", step="controller/fetch-backup", done=2, total=4)
+    (line,) = progress._display.tasks
+    assert (line.description, line.fields["doing"]) == ("controller", "2 B of 4 B")
+    announce("step-finished", step="controller/fetch-backup", status="done")
+    assert not line.fields["doing"]
+
+
+def test_a_transfer_is_shown_on_the_line_of_its_host() -> None:
     progress = ProgressProcessor()
     drawn: list[tuple[str, list[str]]] = []
     progress._display.show_host = lambda name, doing: drawn.append((name, list(doing)))  # type: ignore[method-assign]
     Announcer(progress.show_event, "backup create", "blue")("step-progress", host="a", done=2, total=4)
     ((name, (shown,)),) = drawn
-    assert (name, shown.startswith("2 B of 4 B, ")) == ("a", True)
+    assert (name, shown) == ("a", "2 B of 4 B")
 
 
 def nornir(*names: str) -> Nornir:

@@ -18,7 +18,7 @@ from nornir_etcd.runbooks.catalogue import commands
 from tests.unit.commands import command_of
 
 NAMES = sorted(commands().keys() - {"usage"})
-ADDED_DURING_THE_RUN = {"ChosenObjects", "ControllerFiles"}
+ADDED_DURING_THE_RUN = {"ChosenObjects", "ControllerFiles", "UnpackedData"}
 
 
 def names_in(code: CodeType) -> set[str]:

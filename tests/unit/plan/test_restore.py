@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 import pytest
 
 from nornir_etcd.model.backup_manifest import BackedUpMember, File
 from nornir_etcd.model.ids import bootstrap_ids
-from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostDetails, Volume
 from nornir_etcd.model.paths import layout
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import backup_being_restored, interrupted_hosts
-from nornir_etcd.plan.data.restoration import REVISION_BUMP
+from nornir_etcd.plan.data.restoration import REVISION_BUMP, RestoreTarget
 from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK, undo_restore
+from nornir_etcd.plan.data.restore_transfer import space_refusals
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.builders import Node, World, deployed, empty_store
@@ -249,3 +254,43 @@ def test_a_controller_that_has_lost_the_cas_gets_those_of_the_backup_and_makes_n
     assert steps[:2] == ["fetch-backup", "restore-cas"]
     assert steps.count("fetch-backup") == 1
     assert not {"make-ca", "make-etcd-ca"} & set(steps)
+
+
+TARGET = RestoreTarget(
+    "linux/amd64", has_zstd=True, upload_folder="/up", free=2**40, uploaded=0, abandoned=0, is_on_data_disk=True
+)
+MIB = 2**20
+
+
+def member_with_free_space(free: int) -> MemberState:
+    member = deployed().state.members[0]
+    details = HostDetails(volumes={member.paths.data: Volume("/", free, writable=True, mount="/")})
+    return MemberState.of(member, replace(member.host, host_details=details))
+
+
+@pytest.mark.parametrize(
+    ("changes", "needed_mib"),
+    [({}, 2128), ({"is_on_data_disk": False}, 1128), ({"uploaded": 400 * MIB}, 1728), ({"abandoned": 900 * MIB}, 1228)],
+)
+def test_the_data_disk_needs_room_for_what_is_not_there_yet(changes: dict[str, int], needed_mib: int) -> None:
+    restoration = BACKUP._replace(size=1000 * MIB, targets={"master-1": TARGET._replace(**changes)})
+    assert not list(space_refusals([member_with_free_space(needed_mib * MIB)], restoration))
+    (refusal,) = space_refusals([member_with_free_space(needed_mib * MIB - 1)], restoration)
+    assert refusal.code == "restore.space"
+
+
+def test_no_space_is_asked_for_once_the_hosts_have_the_data() -> None:
+    world = running()
+    restoration, plan = planned(world)
+    targets = dict.fromkeys(world.nodes, TARGET._replace(free=0))
+    full = BACKUP._replace(targets=targets, controller_refusal=Refusal("restore.space", "example", "full"))
+    assert [refusal.code for refusal in planned(world, full)[1].refusals] == ["restore.space"] * 4
+    for step in takewhile(lambda step: step.action is not Action.START_RESTORED_MEMBER, plan.steps):
+        carry_out(world, step, restoration.token)
+    assert planned(world, full)[1].steps[0].action is Action.START_RESTORED_MEMBER
+
+
+def test_the_question_comes_with_the_amount_that_is_still_to_send() -> None:
+    targets = {"master-1": TARGET._replace(uploaded=500 * MIB), "master-2": TARGET._replace(has_zstd=False)}
+    _, plan = planned(deployed(), BACKUP._replace(size=1000 * MIB, compressed_size=100 * MIB, targets=targets))
+    assert Mentions("250 MiB", "1000 MiB", "3 hosts", "zstd", "master-2") in plan.consents[0].warnings

@@ -1,0 +1,187 @@
+"""Holds the data of a restore on the controller, so that it is read and verified only once.
+
+The database is in an unnamed file, and the CAs are in memory. So no decrypted copy remains, however the run ends.
+"""
+
+import os
+import shutil
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from nornir_etcd.backups.archive import unpack_archive
+from nornir_etcd.backups.checksum import checksum_size
+from nornir_etcd.backups.encryption import identities_in
+from nornir_etcd.backups.folder import file_errors
+from nornir_etcd.backups.snapshot import Snapshot, file_status, open_snapshot
+from nornir_etcd.backups.store import backup_store
+from nornir_etcd.backups.stream import CHUNK_BYTES, USABLE_PERCENT
+from nornir_etcd.backups.unpack import Write
+from nornir_etcd.etcd.database import file_reader, read_meta
+from nornir_etcd.exceptions import BackupError
+from nornir_etcd.model.backup_manifest import CONTROLLER, DATABASE, BackupManifest, File
+from nornir_etcd.report.figures import size as size_text
+from nornir_etcd.settings import Settings
+
+
+class VerifiedSnapshot(NamedTuple):
+    """A snapshot whose checksums were verified, as the source of an upload.
+
+    Attributes:
+        snapshot: the open file.
+        sha256: the SHA-256 of the whole file, in hexadecimal.
+        own_checksum: the 32 bytes at its end; empty for the database of a data directory, which has no checksum.
+    """
+
+    snapshot: Snapshot
+    sha256: str
+    own_checksum: bytes
+
+    @classmethod
+    def of(cls, snapshot: Snapshot, sha256: str) -> "VerifiedSnapshot":
+        """Return the source for a snapshot that has just been verified."""
+        length = checksum_size(snapshot.size)
+        with file_errors(snapshot.path):
+            own_checksum = os.pread(snapshot.file.fileno(), length, snapshot.size - length)
+        return cls(snapshot._replace(is_verified=True), sha256, own_checksum)
+
+    @property
+    def size(self) -> int:
+        """The size of the file in bytes."""
+        return self.snapshot.size
+
+    def pieces(self, start: int, stop: int) -> Iterator[bytes]:
+        """Yield the bytes from `start` to `stop`. Several threads may do this at once.
+
+        Raises:
+            BackupError: the file cannot be read, or has become shorter.
+        """
+        while start < stop:
+            with file_errors(self.snapshot.path):
+                piece = os.pread(self.snapshot.file.fileno(), min(CHUNK_BYTES, stop - start), start)
+            if not piece:
+                raise BackupError(self.snapshot.name, found="it has changed while it was read", remedy="run again")
+            start += len(piece)
+            yield piece
+
+
+class UnpackedData:
+    """The data that one run restores to one cluster. It is empty until a file or a backup is read.
+
+    Attributes:
+        database: the database.
+        controller_files: the backup's files for the controller's certificate folder, by their path in that folder.
+    """
+
+    def __init__(self) -> None:
+        self.database: VerifiedSnapshot | None = None
+        self.controller_files: dict[str, bytearray] = {}
+        self._opened = ExitStack()
+
+    def close(self) -> None:
+        """Release the data and its space."""
+        self.database = None
+        self.controller_files = {}
+        self._opened.close()
+
+    def read_file(
+        self, settings: Settings, path: Path, name: str, begin: Callable[[int], Callable[[int], None]]
+    ) -> VerifiedSnapshot:
+        """Unpack and verify the snapshot in a file or folder.
+
+        Args:
+            settings: the cluster's settings.
+            path: the file or folder.
+            name: what messages call it.
+            begin: called with the bytes of each pass. Returns a function that is then called with the bytes read.
+
+        Raises:
+            BackupError: see `open_snapshot`.
+        """
+        self.close()
+        identities = partial(identities_in, _identity(settings), ())
+        snapshot = self._opened.enter_context(open_snapshot(path, name, identities, begin(file_status(path).st_size)))
+        self.database = VerifiedSnapshot.of(snapshot, snapshot.verified_sha256(begin(snapshot.size)))
+        return self.database
+
+    def read_backup(
+        self, settings: Settings, manifest: BackupManifest, begin: Callable[[int], Callable[[int], None]]
+    ) -> VerifiedSnapshot:
+        """Download, unpack and verify a whole backup, unless that is already done. See `read_file` for `begin`.
+
+        Raises:
+            BackupError: the backup is damaged, the private key is wrong, the store does not work, or there is no space.
+        """
+        if self.database is not None:
+            return self.database
+        self.close()  # An earlier attempt may have failed.
+        entry = database_entry(manifest)
+        folder = folder_with_room(settings, entry.size)
+        with file_errors(folder):
+            file = self._opened.enter_context(tempfile.TemporaryFile(dir=folder, buffering=0))  # noqa: SIM115 - see close
+        controller_files: dict[str, bytearray] = {}
+
+        @contextmanager
+        def create_file(name: str) -> Iterator[Write]:
+            if name == DATABASE:
+                with file_errors(folder), os.fdopen(file.fileno(), "wb", closefd=False) as buffered:
+                    yield file_errors(folder)(buffered.write)
+            elif name.startswith(f"{CONTROLLER}/"):
+                yield controller_files.setdefault(name.removeprefix(f"{CONTROLLER}/"), bytearray()).extend
+            else:
+                yield len
+
+        report_progress = begin(manifest.archive.size if manifest.archive else 0)
+        unpack_archive(backup_store(settings), manifest, _identity(settings), create_file, report_progress)
+        is_big_endian = False
+        with file_errors(folder), suppress(ValueError):  # If it is no database, etcd's restore tool reports that.
+            is_big_endian = read_meta(file_reader(file)).layout.is_big_endian
+        path = Path(f"/proc/self/fd/{file.fileno()}")
+        snapshot = Snapshot(file, f"backup {manifest.backup.id}", path, entry.size, is_big_endian)
+        self.database = VerifiedSnapshot.of(snapshot, entry.sha256)
+        self.controller_files = controller_files
+        return self.database
+
+
+def database_entry(manifest: BackupManifest) -> File:
+    """Return the entry for the database in a backup's manifest, or raise BackupError."""
+    entry = next((file for file in manifest.files if file.name == DATABASE), None)
+    if entry is None:
+        raise BackupError(f"backup {manifest.backup.id} has no file {DATABASE}", remedy="use another backup")
+    return entry
+
+
+def folder_with_room(settings: Settings, size: int) -> Path:
+    """Return a folder in which to unpack a database. The workspace comes first, because TMPDIR is often in memory.
+
+    Raises:
+        BackupError: neither has enough space.
+    """
+    certificates = Path(settings.generate_certs_dir).absolute()
+    folders = [next(filter(os.path.isdir, (certificates, *certificates.parents)))]
+    with suppress(OSError):  # gettempdir() raises if no folder can be written.
+        folders.append(Path(tempfile.gettempdir()))
+    needed = size * 100 // USABLE_PERCENT
+    reasons = []
+    for folder in dict.fromkeys(folders):
+        if not os.access(folder, os.W_OK):
+            reasons.append(f"no permission to write in {folder}")
+            continue
+        with file_errors(folder):
+            free = shutil.disk_usage(folder).free
+        if free >= needed:
+            return folder
+        reasons.append(f"{size_text(free)} in {folder}")
+    raise BackupError(
+        "the controller has no room to unpack the backup",
+        expected=f"{size_text(needed)} free",
+        found=" and ".join(reasons),
+        remedy="free space there, or set TMPDIR to a folder on another disk",
+    )
+
+
+def _identity(settings: Settings) -> Path | None:
+    return Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
