@@ -265,7 +265,7 @@ MIB = 2**20
 def member_with_free_space(free: int) -> MemberState:
     member = deployed().state.members[0]
     details = HostDetails(volumes={member.paths.data: Volume("/", free, writable=True, mount="/")})
-    return MemberState.of(member, replace(member.host, host_details=details))
+    return replace(member, host=replace(member.host, host_details=details))
 
 
 @pytest.mark.parametrize(
