@@ -2,7 +2,8 @@
 
 When a part ends, it saves every run in benchmarks/results/ and rewrites its table; commit both, and the plot. Text
 outside the page's HTML comments stays. Sizes are rounded to clusters of three. A run that fails is repeated, and the
-table reports it. The third failure in a row ends the benchmark.
+table reports it. The third failure in a row ends the benchmark. BENCH_PROGRAM names another nornir-etcd than the one
+that `make bench` installs.
 """
 
 from __future__ import annotations
@@ -10,14 +11,16 @@ from __future__ import annotations
 import argparse
 import os
 import platform
+import shlex
+import shutil
 import subprocess
 from dataclasses import asdict
 from datetime import datetime, timezone
-from importlib.metadata import distributions, version
+from importlib.metadata import distributions
 from pathlib import Path
 from typing import Any
 
-from benchmarks import compare, imports, restarts, scale, tables, usage
+from benchmarks import compare, imports, restarts, restore, scale, tables, usage
 from benchmarks.cost import run
 from benchmarks.figures import ANSIBLE, MEMBERS, OURS, PROGRAMS, PYINFRA, RESULTS, load, read, save
 from benchmarks.page import with_block
@@ -26,7 +29,7 @@ from benchmarks.subject import PROGRAM, on_new_lab
 
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs/project/performance.md"
-ALL = "--hosts 3 30 --distance --scale 10 100 1000 3000 5000 --imports --usage"
+ALL = "--hosts 3 30 --distance --scale 10 100 1000 3000 5000 --imports --usage --restore"
 
 
 def main() -> None:
@@ -62,6 +65,8 @@ def main() -> None:
         (subject_text, runs) = usage.measure(options.runs)
         save("usage", {"setting": f"{setting}, {subject_text}", "runs": runs}, RESULTS)
         _write_usage()
+    if options.restore:
+        _measure_restore(options.restore, options.runs)
     if options.redraw:
         _redraw()
 
@@ -75,6 +80,10 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--restarts", action="store_true", help="only print the pauses of stand-ins for API servers")
     parser.add_argument("--imports", action="store_true", help="measure imports; needs no root")
     parser.add_argument("--usage", action="store_true", help="count a million keys; needs no root, and 15 GiB of disk")
+    size: dict[str, Any] = {"type": int, "nargs": "?", "const": restore.DEFAULT_MB, "metavar": "MB"}
+    parser.add_argument(
+        "--restore", **size, help="compare backup and restore with etcd's tools (default: %(const)s MB)"
+    )
     parser.add_argument("--redraw", action="store_true", help="write the plot and the tables from the saved figures")
     parser.add_argument("--runs", type=int, default=5, help="rounds of each part that has some (default: 5)")
     fewer = "give another program only the first N rounds, as in ansible-core=1; 0 leaves it out"
@@ -82,10 +91,15 @@ def _options() -> argparse.Namespace:
     options = parser.parse_args()
     if options.runs < 1:
         parser.error(f"--runs: expected at least 1, found {options.runs}")
-    parts = ("hosts", "distance", "scale", "restarts", "imports", "usage", "redraw")
+    if options.restore is not None and options.restore < 1:
+        parser.error(f"--restore: expected at least 1, found {options.restore}")
+    parts = ("hosts", "distance", "scale", "restarts", "imports", "usage", "restore", "redraw")
     if not any(getattr(options, part) for part in parts):
         options = parser.parse_args(ALL.split(), options)
-    for folder in (BIN, PROGRAM.parent):
+    if options.restore and not shutil.which("zstd", path="/usr/bin"):
+        parser.error("zstd is missing; `make bench` installs it")
+    draws = options.hosts or options.distance or options.scale or options.redraw
+    for folder in (BIN, PROGRAM.parent) if draws else (PROGRAM.parent,):
         if not folder.is_dir():
             parser.error(f"{folder.parent} is missing; `make bench` creates it")
     return options
@@ -107,11 +121,19 @@ def _whole_clusters(sizes: list[int], least: int) -> list[int]:
 def _setting(*rivals: str) -> str:
     """Return the date, the machine and the versions."""
     # Ask git first, because a checkout's package version names the commit at which it was installed.
-    commit = subprocess.getoutput("git rev-parse --short HEAD 2>/dev/null") or version(OURS)  # noqa: S605, S607 - fixed text
+    git = shlex.join(["git", "-C", str(PROGRAM.parent), "rev-parse", "--short", "HEAD"])
+    version = shlex.join([str(PROGRAM), "--version"])
+    commit = subprocess.getoutput(f"{git} 2>/dev/null || {version}").removeprefix(f"{OURS} ")  # noqa: S605 - quoted above
     packages = distributions(path=[str(path) for path in BIN.parent.glob("lib/*/site-packages")])
     versions = sorted(f"{package.name} {package.version}" for package in packages if package.name in rivals)
     machine = f"{datetime.now(tz=timezone.utc):%Y-%m-%d}, {os.cpu_count()} cores, Python {platform.python_version()}"
     return ", ".join([machine, f"{OURS} {commit}", *versions])
+
+
+def _measure_restore(megabytes: int, rounds: int) -> None:
+    for figures in restore.measure(megabytes, rounds, _setting()):
+        save(f"restore-{figures.hosts}", asdict(figures), RESULTS)
+        _write_restore()
 
 
 def _write(name: str, text: str) -> None:
@@ -125,6 +147,11 @@ def _write_comparisons() -> None:
         _write(f"compare-{figures.hosts}", tables.comparison(figures))
     for figures in load("distance", RESULTS):
         _write("distance", tables.distance(figures))
+
+
+def _write_restore() -> None:
+    for figures in load("restore", RESULTS):
+        _write("restore", tables.restore(figures))
 
 
 def _write_imports() -> None:
@@ -156,6 +183,7 @@ def _redraw() -> None:
         _draw()
     _write_imports()
     _write_usage()
+    _write_restore()
     _write("optimizations", tables.optimizations(read("optimizations", RESULTS)))
 
 

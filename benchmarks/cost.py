@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import resource
 import subprocess
 import tempfile
@@ -52,13 +53,23 @@ def environment() -> dict[str, str]:
     return kept | {"LC_ALL": "C.UTF-8"}  # Ansible needs UTF-8.
 
 
-def run(argv: Sequence[str | Path], directory: Path, seconds: float = SECONDS) -> Cost:
+def run(
+    argv: Sequence[str | Path],
+    directory: Path,
+    seconds: float = SECONDS,
+    *,
+    log: Path | None = None,
+    own_memory: bool = False,
+) -> Cost:
     """Run a program and return its cost on this machine.
+
+    Its output is kept in `log`. With `own_memory`, the peak RSS leaves out its child processes, such as a temporary
+    etcd, and the RSS of this process, which the kernel counts for a child too.
 
     Raises:
         RunFailed: the exit code was not 0.
     """
-    with tempfile.TemporaryFile() as output:
+    with log.open("w+b") if log else tempfile.TemporaryFile() as output:
         started = time.monotonic()
         process = subprocess.Popen(  # noqa: S603 - the programs under test
             argv, cwd=directory, env=environment(), stdin=subprocess.DEVNULL, stdout=output, stderr=output
@@ -66,6 +77,7 @@ def run(argv: Sequence[str | Path], directory: Path, seconds: float = SECONDS) -
         limit = threading.Timer(seconds, process.kill)
         limit.daemon = True
         limit.start()
+        peak_kib = _watch_memory(process.pid) if own_memory else 0
         _, status, usage = os.wait4(process.pid, 0)
         wall = time.monotonic() - started
         limit.cancel()
@@ -74,7 +86,16 @@ def run(argv: Sequence[str | Path], directory: Path, seconds: float = SECONDS) -
             output.seek(0)
             last_lines = output.read()[-6000:].decode(errors="replace")
             raise RunFailed(f"{' '.join(map(str, argv))[:300]}: exit code {process.returncode}\n{last_lines}")
-    return Cost(wall, usage.ru_utime + usage.ru_stime, memory=usage.ru_maxrss / 1024)
+    return Cost(wall, usage.ru_utime + usage.ru_stime, memory=(peak_kib or usage.ru_maxrss) / 1024)
+
+
+def _watch_memory(pid: int) -> int:
+    """Wait until a child process exits, and return the last peak RSS that it has shown, in KiB."""
+    peak = 0
+    while match := re.search(rb"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_bytes()):
+        peak = int(match[1])
+        time.sleep(0.05)
+    return peak
 
 
 def retried(who: str, attempt: Callable[[], _Result], failures: list[str]) -> _Result:
@@ -99,9 +120,9 @@ def measured(lab: Lab) -> Iterator[Cost]:
     host_cpu = _sessions_cpu(servers)
     sizes = [log.stat().st_size for log in logs]
     cost = Cost()
-    cpu = _children_cpu()
+    cpu = children_cpu()
     yield cost
-    cost.cpu += _children_cpu() - cpu
+    cost.cpu += children_cpu() - cpu
     cost.host_cpu = _sessions_cpu(servers) - host_cpu
     for log, size in zip(logs, sizes, strict=True):
         with log.open("rb") as file:
@@ -138,6 +159,7 @@ def _sessions_cpu(servers: set[int]) -> float:
     return sum(process.children_cpu for process in processes() if process.pid in servers)
 
 
-def _children_cpu() -> float:
+def children_cpu() -> float:
+    """Return the CPU seconds of all child processes that this process has waited for."""
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime

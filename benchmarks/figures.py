@@ -17,6 +17,10 @@ IMPORTS = "imports"
 WITH_SSH, WITHOUT_SSH = MODES = ("with SSH", "without SSH")
 START = "one cluster"
 FLEET = "all clusters"
+RESTORE, SLOW_RESTORE, BACKUP = DATA_CASES = ("restore", "restore, slow link", "backup")
+BY_HAND = "by hand"
+GZIP_ONLY = "hosts without zstd"
+MB = 1_000_000
 
 
 @dataclass
@@ -29,6 +33,7 @@ class Cost:
     memory: float = 0.0  # Peak RSS of the controller's largest process in MiB; not measured for plain SSH.
     handshakes: int = 0  # The highest number of SSH logins on any host.
     commands: int = 0  # The highest number of SSH commands on any host.
+    sent: int = 0  # Bytes from the controller to all hosts; only measured for restores.
 
 
 @dataclass
@@ -43,6 +48,7 @@ class Figures:
         failures: the program's name for each attempt that failed and was discarded.
         round_trip_ms: the measured round trip between controller and hosts; 0 on a LAN.
         round_trips: the number of round trips that a run waits for, by program and case.
+        megabits: the measured Mbit/s of a limited link; 0 without a limit.
     """
 
     hosts: int
@@ -51,6 +57,7 @@ class Figures:
     failures: list[str] = field(default_factory=list)
     round_trip_ms: float = 0.0
     round_trips: dict[str, dict[str, int]] = field(default_factory=dict)
+    megabits: float = 0.0
 
     def add(self, case: str, who: str, cost: Cost) -> None:
         """Store the cost of a run, and print it."""
@@ -81,7 +88,7 @@ def read(name: str, folder: Path) -> dict[str, Any]:
 
 
 def load(part: str, folder: Path) -> list[Figures]:
-    """Return the saved figures of `compare`, `distance` or `scale`, fewest hosts first."""
+    """Return the saved figures of `compare`, `distance`, `restore` or `scale`, fewest hosts first."""
     saved = []
     for path in folder.glob(f"{part}-*.json"):
         content = read(path.stem, folder)

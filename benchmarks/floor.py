@@ -8,6 +8,7 @@ no report.
 from __future__ import annotations
 
 import io
+import os
 import subprocess
 import tarfile
 import tempfile
@@ -16,12 +17,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from benchmarks.cost import SECONDS, RunFailed, measured
+from benchmarks.cost import SECONDS, RunFailed, children_cpu, measured
+from benchmarks.figures import Cost
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
-    from benchmarks.figures import Cost
     from nornir_etcd.lab import Lab, Node
 
 PKI = "/etc/kubernetes/pki"
@@ -56,11 +57,7 @@ class Floor:
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
         self._files: dict[str, bytes] = {}
-        self._options = [
-            *("-F", "none", "-i", str(lab.key_file), "-l", "root"),
-            *("-o", f"UserKnownHostsFile={lab.known_hosts}", "-o", "StrictHostKeyChecking=yes"),
-            *("-o", "IdentitiesOnly=yes", "-o", "BatchMode=yes", "-o", "KexAlgorithms=curve25519-sha256"),
-        ]
+        self._options = _ssh_options(lab)
 
     def keep_files(self) -> None:
         """Store the current files of the hosts, for `deploy` to copy."""
@@ -115,6 +112,34 @@ class Floor:
         if done.returncode:
             raise RunFailed(f"floor: {address}: exit code {done.returncode}: {done.stderr.decode()}")
         return done.stdout
+
+
+def ssh_everywhere(lab: Lab, command: Callable[[Node], str], stdin: Path = Path(os.devnull)) -> Cost:
+    """Log in to all hosts at once, and run each host's command with a file as its input.
+
+    Raises:
+        RunFailed: an exit code was not 0.
+    """
+
+    def on_one(node: Node) -> None:
+        argv = ["ssh", *_ssh_options(lab), node.address, command(node)]
+        with stdin.open("rb") as file:
+            done = subprocess.run(argv, stdin=file, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 - as above
+        if done.returncode:
+            raise RunFailed(f"ssh: {node.name}: exit code {done.returncode}: {done.stderr.decode()}")
+
+    cpu = children_cpu()
+    started = time.monotonic()
+    lab.each(on_one)
+    return Cost(time.monotonic() - started, children_cpu() - cpu)
+
+
+def _ssh_options(lab: Lab) -> list[str]:
+    return [
+        *("-F", "none", "-i", str(lab.key_file), "-l", "root"),
+        *("-o", f"UserKnownHostsFile={lab.known_hosts}", "-o", "StrictHostKeyChecking=yes"),
+        *("-o", "IdentitiesOnly=yes", "-o", "BatchMode=yes", "-o", "KexAlgorithms=curve25519-sha256"),
+    ]
 
 
 def _staged(archive: bytes) -> bytes:

@@ -20,8 +20,9 @@ from nornir_etcd.util import yaml_writer
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-PROGRAM = Path(__file__).parent.parent / ".venv/.wheel/bin/nornir-etcd"
-"""The nornir-etcd executable that is measured. `make bench` installs it from a wheel of the checkout."""
+_FROM_WHEEL = Path(__file__).parent.parent / ".venv/.wheel/bin/nornir-etcd"
+PROGRAM = Path(os.environ.get("BENCH_PROGRAM") or _FROM_WHEEL).absolute()
+"""The nornir-etcd executable that is measured. `make bench` installs the default from a wheel of the checkout."""
 PYTHON = PROGRAM.with_name("python")
 
 

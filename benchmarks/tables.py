@@ -6,7 +6,21 @@ from collections import Counter
 from statistics import median
 from typing import TYPE_CHECKING, Any
 
-from benchmarks.figures import CASES, FIRST, FLEET, IMPORTS, MODES, OURS, PROGRAMS, RSA, Figures
+from benchmarks.figures import (
+    BY_HAND,
+    CASES,
+    DATA_CASES,
+    FIRST,
+    FLEET,
+    GZIP_ONLY,
+    IMPORTS,
+    MB,
+    MODES,
+    OURS,
+    PROGRAMS,
+    RSA,
+    Figures,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -60,6 +74,26 @@ def distance(figures: Figures) -> str:
     ]
     caption = f"{_caption(figures)} Measured round trip: {figures.round_trip_ms:.1f} ms."
     return "\n\n".join((caption, markdown(["case", "program", "wall, s", "ratio", "round trips"], rows)))
+
+
+def restore(figures: Figures) -> str:
+    """Return the figures of backups and restores, each beside the same work by hand."""
+    columns = ["case", "rounds", "nornir-etcd, s", "by hand, s", "ratio", "CPU, s", "peak RSS, MiB"]
+    columns += ["sent, MB", "by hand, MB"]
+    sides = [(case, who) for case in DATA_CASES for who in (OURS, GZIP_ONLY) if who in figures.runs.get(case, {})]
+    caption = f"{figures.setting}. {_discarded(figures.failures)}"
+    if figures.megabits:
+        caption += f" Measured slow link: {figures.megabits:.0f} Mbit/s of data, {figures.round_trip_ms:.1f} ms."
+    return "\n\n".join((caption, markdown(columns, (_restore_row(figures, case, who) for case, who in sides))))
+
+
+def _restore_row(figures: Figures, case: str, who: str) -> list[str]:
+    ours, by_hand = (figures.values(case, side, "wall") for side in (who, BY_HAND))
+    cells = [case if who == OURS else f"{case}, {who}", str(len(ours)), spread(ours, 1), spread(by_hand, 1)]
+    cells.append(f"**{median(own / other for own, other in zip(ours, by_hand, strict=True)):.2f}**")
+    cells += [f"{median(figures.values(case, who, quantity)):.1f}" for quantity in ("cpu", "memory")]
+    sent = (median(figures.values(case, side, "sent")) for side in (who, BY_HAND))
+    return cells + [f"{size / MB:,.0f}" if size else "" for size in sent]
 
 
 def scale(sizes: Sequence[Figures]) -> str:

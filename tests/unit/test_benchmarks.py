@@ -8,12 +8,17 @@ import pytest
 from benchmarks import tables
 from benchmarks.figures import (
     ANSIBLE,
+    BACKUP,
+    BY_HAND,
     CASES,
     FLEET,
+    GZIP_ONLY,
     IMPORTS,
+    MB,
     OURS,
     PROGRAMS,
     PYINFRA,
+    RESTORE,
     RESULTS,
     RSA,
     START,
@@ -84,6 +89,16 @@ def test_the_distance_has_the_measured_delay_and_the_round_trips() -> None:
     assert row(table, "verify | pyinfra") == ["pyinfra", "2.00", "0.50", "9"]
 
 
+def test_restores_with_and_without_zstd_are_paired_with_the_same_runs_by_hand() -> None:
+    seconds = {OURS: [1, 2, 9], BY_HAND: [2, 1, 10], GZIP_ONLY: [4, 3, 10]}
+    restores = {who: [Cost(wall, sent=walls[0] * MB) for wall in walls] for who, walls in seconds.items()}
+    backups = {OURS: [Cost(3, cpu=2, memory=90)], BY_HAND: [Cost(2)]}
+    table = tables.restore(Figures(3, "today", {RESTORE: restores, BACKUP: backups}))
+    assert row(table, "restore |")[3:] == ["**0.90**", "0.0", "0.0", "1", "2"]
+    assert row(table, f"restore, {GZIP_ONLY}")[3:] == ["**2.00**", "0.0", "0.0", "4", "2"]
+    assert row(table, BACKUP) == ["1", "3.0", "2.0", "**1.50**", "2.0", "90.0", "", ""]
+
+
 def test_discarded_attempts_are_reported() -> None:
     figures = compared(30, [1], [1])
     figures.failures += [OURS, OURS]
@@ -98,6 +113,7 @@ def test_the_page_has_the_saved_figures() -> None:
     page = PAGE.read_text(encoding="utf-8")
     saved = [*map(tables.comparison, load("compare", RESULTS)), tables.scale(load("scale", RESULTS))]
     saved += map(tables.distance, load("distance", RESULTS))
+    saved += map(tables.restore, load("restore", RESULTS))
     saved.append(tables.optimizations(read("optimizations", RESULTS)))
     assert [table for table in saved if table not in page] == []
 
@@ -110,7 +126,9 @@ def test_saved_figures_load_with_the_fewest_hosts_first(tmp_path: Path) -> None:
     assert load("scale", tmp_path) == []
 
 
-@pytest.mark.parametrize("name", ["plot", "compare-3", "compare-30", "distance", "scale", "imports", "usage"])
+@pytest.mark.parametrize(
+    "name", ["plot", "compare-3", "compare-30", "distance", "scale", "imports", "usage", "restore"]
+)
 def test_a_part_replaces_only_its_own_block_of_the_page(name: str) -> None:
     page = PAGE.read_text(encoding="utf-8")
     before = page.partition(f"<!-- {name} -->")[0]
