@@ -27,7 +27,7 @@ BYTES_PER_KEY = 8540
 _VALUE_BYTES = (5700, 8400)
 _APPLICATIONS = 40
 _ID_BYTES = 16
-_PERCENTS = (22, 15, 63)
+_PERCENTS = (21, 18, 61)
 """How many variables have an ID of the Pod, an ID of the application, and words."""
 _WORDS = ("cache", "config", "database", "endpoint", "metrics", "payments", "service", "timeout")
 _TOGETHER = 64
