@@ -96,8 +96,8 @@ class Services:
         Raises:
             RunFailed: the exit code was not 0.
         """
-        path = f"{self.programs}:{os.environ['PATH']}" if with_etcd else os.environ["PATH"]
-        argv = ["env", f"PATH={path}", str(PROGRAM), *words]
+        prefix = ["env", f"PATH={self.programs}:{os.defpath}"] if with_etcd else []
+        argv = [*prefix, str(PROGRAM), *words]
         return run(argv, self.directory, RUN_SECONDS, log=self.output, own_memory=True)
 
     def run_with_steps(self, *words: str) -> Cost:
