@@ -27,7 +27,12 @@ MANIFEST_COPY_NAME = "manifest.json"
 """Name of the manifest's copy at the end of the archive. The copy names the cluster, and helps to unpack by hand."""
 _TAR_END_BYTES = 2 * tarfile.BLOCKSIZE
 """Number of zero bytes that end a tar."""
-_ZSTD_OPTIONS: dict[int, int] = {CompressionParameter.compression_level: 3, CompressionParameter.checksum_flag: 1}
+_ZSTD_OPTIONS: dict[int, int] = {
+    CompressionParameter.compression_level: 2,
+    CompressionParameter.window_log: 21,
+    CompressionParameter.checksum_flag: 1,
+}
+"""Level 2 takes about half the time of level 3. With that level's window of 2 MiB, it compresses nearly as well."""
 
 
 class SourceFile(NamedTuple):
