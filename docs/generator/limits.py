@@ -7,7 +7,7 @@ from typing import Final
 from docs.generator.markdown import blocks, table
 from nornir_etcd.ansible import ask, playbook
 from nornir_etcd.apply.undelete.search import all_sources, listing, one_source, reader
-from nornir_etcd.backups import containers, files, snapshot, stream
+from nornir_etcd.backups import containers, files, folder, snapshot, stream
 from nornir_etcd.backups.containers import _MAX_PADDING_BYTES, _MAX_ZIP_DIRECTORY_BYTES
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
 from nornir_etcd.cli import saved_report
@@ -93,6 +93,7 @@ def _archives() -> dict[str, str]:
         "a packed database": f"{_size(snapshot.MAX_DATABASE_BYTES)}, and {_size(_SPARE_BYTES)} after its last page",
         "a page of a database, with its large values": _size(database.MAX_PAGE_BYTES),
         "what is unpacked into `TMPDIR`": f"{stream.USABLE_PERCENT} % of its free space",
+        "a backup in a folder": f"its free space, less {_size(folder.RESERVE_BYTES)}",
         "other files in a tar; a zip inside another file": _size(snapshot.MAX_OTHER_BYTES),
         "files in a folder, or in its archives": f"{containers.MAX_FILES:,}",
         "all headers of a tar": _size(containers.MAX_TAR_HEADER_BYTES),

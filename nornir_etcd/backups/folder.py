@@ -7,7 +7,7 @@ replaces such a file.
 For example, `with store.writing("shop/ID.tar.zst") as file:` takes these steps:
 
 1. `create` creates the hidden file `shop/.ID.tar.zst.incomplete` and locks it. It fails if either name exists.
-2. `write_to` appends the data in parts of about 4 MiB, and syncs each part.
+2. `write_to` appends the data in parts of about 4 MiB, and syncs each part. It fails before the disk is full.
 3. `complete` renames the file to `shop/ID.tar.zst`, and syncs the folder.
 4. `close` releases the lock. If an error prevented step 3, it removes the hidden file.
 
@@ -45,6 +45,9 @@ from nornir_etcd.signers import private_files
 _INCOMPLETE_SUFFIX = ".incomplete"
 PART_BYTES = 4 * 1024 * 1024
 """Bytes to write and sync in one step. Otherwise a slow disk would have to write everything in the last step's time."""
+RESERVE_BYTES = 64 * 1024 * 1024
+"""Space that a large file must leave free. Other programs use the disk too, and etcd exits if its disk is full."""
+NO_SPACE_REMEDY = "free space there, or set etcd_backup_store"
 _MIN_IDLE_SECONDS = 10.0
 """Seconds without new data after which an incomplete file that nobody has locked counts as abandoned."""
 
@@ -89,8 +92,7 @@ class FolderStore:
             existing = next(path for path in (self._root / folder, self._root, *self._root.parents) if path.exists())
             if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK, effective_ids=True):
                 raise BackupError(self.place, found=f"{existing} is not a folder that this user can write to")
-            system = os.statvfs(existing)
-            return system.f_bavail * system.f_frsize
+            return _free_bytes(existing)
 
     def read(self, path: str) -> bytes:
         """Return the content of a small file, such as a manifest."""
@@ -158,6 +160,8 @@ class FolderStore:
         """Add data to a file, and wait until they are on the disk."""
         file, target, _ = self._files[handle]
         with file_errors(target):
+            if len(data) >= PART_BYTES:  # The end of an archive and its manifest may use the reserve.
+                _check_reserve(target, len(data))
             file.write(data)
             file.flush()
             os.fsync(file.fileno())
@@ -261,6 +265,20 @@ def file_errors(path: Path) -> Iterator[None]:
         raise BackupError(error.thing, expected=error.expected, found=error.found, remedy=error.remedy) from error
     except OSError as error:
         raise BackupError(f"{path}", found=error.strerror or str(error)) from error
+
+
+def _free_bytes(folder: Path) -> int | None:
+    """Return the free bytes in a folder; None if its file system reports no size, as some of FUSE do."""
+    system = os.statvfs(folder)
+    return system.f_bavail * system.f_frsize if system.f_blocks else None
+
+
+def _check_reserve(target: Path, size: int) -> None:
+    """Raise BackupError if adding this many bytes to a file would leave less than the reserve."""
+    free = _free_bytes(target.parent)
+    if free is not None and free < size + RESERVE_BYTES:
+        problem = f"the disk is almost full, and a backup must leave {RESERVE_BYTES // 2**20} MiB free"
+        raise BackupError(f"{target}", found=problem, remedy=NO_SPACE_REMEDY)
 
 
 def _names_in(folder: Path, is_listed: Callable[[os.DirEntry[str]], bool]) -> tuple[str, ...]:

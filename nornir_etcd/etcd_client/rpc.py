@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, MemberStatus
 from nornir_etcd.etcd_client import messages
 from nornir_etcd.etcd_client.errors import LEADER_CHANGED, NOT_LEADER, explain_rpc_error, is_refusal, refusal_cause
+from nornir_etcd.etcd_client.stall import StallTimer
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout
 
 if TYPE_CHECKING:
@@ -33,6 +34,12 @@ _AUTH_IS_OFF = "etcdserver: authentication is not enabled"
 _LOGIN_FAILED = "etcdserver: authentication failed"
 ELECTION_PAUSE_SECONDS = 0.1
 """Seconds before a read is repeated after an election interrupted it. An election takes one to two seconds."""
+MIN_SNAPSHOT_BYTES_PER_SECOND = 50_000
+"""The average speed below which a snapshot is given up, even if it still advances.
+
+While a snapshot is open, the member cannot reuse free pages or defragment. So the call has a deadline, with which etcd
+ends it even if the controller is suspended.
+"""
 
 
 def member_status(client: MultiEndpointEtcd3Client, *, timeout: float) -> MemberStatus:
@@ -297,17 +304,18 @@ def timed_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> TimedRead
         return TimedRead(time.monotonic() - start, is_denied=False)
 
 
-def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[Any, None, None]:
+def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float, size: int = 0) -> Generator[Any, None, None]:
     """Stream a snapshot of one member's database, with all applied entries, followed by its SHA-256.
 
     Data is not buffered: if the caller reads slowly, etcd waits. Close the generator to end the call early.
 
     If etcd cannot read its database to the end, it reports no error, but sends empty chunks forever (Snapshot in
-    server/etcdserver/api/v3rpc/maintenance.go, 3.4 to 3.6, treats EOF as a short read). The deadline ends that.
+    server/etcdserver/api/v3rpc/maintenance.go, 3.4 to 3.6, treats EOF as a short read). They do not count as data.
 
     Args:
         client: the client of the connection plugin `etcd`.
-        timeout: the time limit in seconds for the whole stream.
+        timeout: seconds to wait for the next data. Without `size`, it also limits the whole stream.
+        size: the database's approximate size in bytes, for which the stream gets time even on a very slow link.
 
     Yields:
         Chunks with `blob`, and with `remaining_bytes` of the database that are still to come. The last one has the
@@ -318,28 +326,38 @@ def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[A
     """
     import grpc  # noqa: PLC0415 - importing gRPC costs 0.1 s of CPU
 
-    stream = start_call(client.channel.unary_stream, "Maintenance/Snapshot", timeout)
+    total_seconds = timeout + size // MIN_SNAPSHOT_BYTES_PER_SECOND
+    stream = start_call(client.channel.unary_stream, "Maintenance/Snapshot", total_seconds)
+    timer = StallTimer(timeout, stream.cancel)
     remaining = None
     try:
         for answer in stream:
+            if answer.blob:
+                timer.stop()
             remaining = answer.remaining_bytes
             yield answer
+            timer.start()
     except grpc.RpcError as error:
-        cause = explain_error(client, error, timeout)
-        raise cause if remaining is None else _broken_snapshot_error(cause, remaining, timeout) from error
+        if timer.has_expired:
+            cause = explain_rpc_error("DEADLINE_EXCEEDED", "", endpoint=client.endpoint_in_use.netloc, timeout=timeout)
+            limit = f"{timeout:g} s without progress,"
+        else:
+            cause = explain_error(client, error, total_seconds)
+            limit = f"{total_seconds:g} s"
+        raise cause if remaining is None else _broken_snapshot_error(cause, remaining, limit) from error
     finally:
+        timer.close()
         stream.cancel()
 
 
-def _broken_snapshot_error(cause: EtcdError, remaining: int, timeout: float) -> EtcdError:
+def _broken_snapshot_error(cause: EtcdError, remaining: int, limit: str) -> EtcdError:
     """Return the error for a snapshot stream that ended early."""
-    is_timeout = isinstance(cause, EtcdTimeout)
-    outcome = f"timed out after {timeout:g} s" if is_timeout else "broke off"
-    return type(cause)(
-        f"snapshot from {cause.thing}",
-        found=f"{outcome} with {remaining} bytes still to come" + ("" if is_timeout else f" ({cause.found})"),
-        remedy="raise etcd_snapshot_timeout" if is_timeout else cause.remedy,
-    )
+    subject = f"snapshot from {cause.thing}"
+    missing = f"with {remaining} bytes still to come"
+    if isinstance(cause, EtcdTimeout):
+        remedy = "check the member and the network, or raise etcd_snapshot_timeout"
+        return EtcdTimeout(subject, found=f"timed out after {limit} {missing}", remedy=remedy)
+    return type(cause)(subject, found=f"broke off {missing} ({cause.found})", remedy=cause.remedy)
 
 
 def call_etcd(client: MultiEndpointEtcd3Client, path: str, timeout: float, **fields: Any) -> Any:

@@ -242,7 +242,7 @@ def test_a_member_that_is_killed_or_hangs_while_it_sends_leaves_nothing(
         assert process is not None
         line = _interrupted(cluster, tmp_path / "store", monkeypatch, lambda: suspend(process))
         assert line == Mentions("snapshot", f"{node.address}:2379", "timed out", "3 s")
-        assert line.endswith(" bytes still to come; raise etcd_snapshot_timeout")
+        assert line == Mentions("without progress", "bytes still to come", "etcd_snapshot_timeout")
         process.send_signal(signal.SIGCONT)
         monkeypatch.undo()
         line = _interrupted(cluster, tmp_path / "store", monkeypatch, lambda: node.stop(signal.SIGKILL))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import os
+import shutil
 import struct
 import subprocess
 import sys
@@ -15,7 +16,7 @@ import pytest
 
 from nornir_etcd.backups import watched
 from nornir_etcd.backups.archive import fetch, save_archive
-from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.backups.folder import RESERVE_BYTES, FolderStore
 from nornir_etcd.exceptions import BackupError
 from tests.lab.conftest import need_root
 from tests.mentions import Mentions
@@ -56,9 +57,30 @@ def test_a_full_disk_leaves_the_former_backups_and_no_part_of_the_new_one(disk: 
     before = list(store.names("east"))
     files = set((disk / "east").iterdir())
     with pytest.raises(BackupError, match=": No space left on device"):
-        stored(store, hours=1, content=database(8 * MIB))
+        stored(store, hours=1, content=database(3 * MIB))
     assert list(store.names("east")) == before
     assert set((disk / "east").iterdir()) == files
+
+
+def test_a_backup_that_does_not_fit_ends_before_the_disk_is_full(disk: Path) -> None:
+    _run("mount", "-o", f"remount,size={RESERVE_BYTES + 10 * MIB}", str(disk))
+    (source, *_) = sources(database(RESERVE_BYTES + 16 * MIB))
+
+    def chunks() -> Iterator[bytes]:
+        for chunk in source.chunks:
+            assert shutil.disk_usage(disk).free >= RESERVE_BYTES
+            yield chunk
+
+    with pytest.raises(BackupError, match=r"64 MiB.*etcd_backup_store"):
+        save_archive(watched.WatchedFolder(disk), manifest(), [source._replace(chunks=chunks())], [])
+    assert not list(disk.rglob("*.tar*"))
+
+
+def test_a_file_system_without_a_size_is_not_full(disk: Path) -> None:
+    _run("mount", "-o", "remount,size=0", str(disk))
+    store = FolderStore(disk)
+    assert store.room("east") is None
+    stored(store, content=database(8 * MIB))
 
 
 def test_a_full_disk_keeps_no_part_of_what_is_unpacked(disk: Path, tmp_path: Path) -> None:
@@ -112,7 +134,7 @@ def frozen(tmp_path: Path) -> Iterator[Path]:
     image = tmp_path / "image"
     place.mkdir()
     with image.open("wb") as file:
-        file.truncate(64 * MIB)
+        file.truncate(RESERVE_BYTES + 64 * MIB)
     _run("mkfs.ext4", "-q", str(image))
     _run("mount", "-o", "loop", str(image), str(place))
     try:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.apply.data.backup import RESERVE_BYTES
+from nornir_etcd.backups.folder import RESERVE_BYTES
 from nornir_etcd.etcd.versions import parse_version
 from tests.faults.boundaries import Watched
 from tests.faults.faults import MANIFEST, NODES, Faults, nothing_is_half, reads, wait_for

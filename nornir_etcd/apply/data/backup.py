@@ -22,6 +22,7 @@ from nornir_etcd.backups.catalogue import (
     read_backup_history,
     read_backup_manifest,
 )
+from nornir_etcd.backups.folder import NO_SPACE_REMEDY, RESERVE_BYTES
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.etcd_client.route import etcd_client
@@ -49,8 +50,8 @@ from nornir_etcd.settings import Settings
 from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
-RESERVE_BYTES = 64 * 1024 * 1024
-"""Space to keep free besides the backup: the database may still grow, and other programs use the disk too."""
+GOOD_COMPRESSION = 0.1
+"""The share of its size that a database keeps if it compresses well. Encrypted values do not compress at all."""
 
 
 class SavedBackup(NamedTuple):
@@ -241,17 +242,27 @@ def check_store(settings: Settings, cluster: str, database: int) -> None:
     free = store.room(cluster)
     if free is None:
         return
-    needed = float(database)
+    previous = None
     with suppress(BackupError):  # `backup check` reports a damaged manifest.
-        last_manifest = read_backup_manifest(store, saved_backups[-1]) if saved_backups else None
-        unpacked = sum(file.size for file in last_manifest.files if file.name == DATABASE) if last_manifest else 0
-        # Assume the last backup's ratio. A database compresses to a fifth, but less well if its values are encrypted.
-        if last_manifest and last_manifest.archive and unpacked:
-            needed *= last_manifest.archive.size / unpacked
-    if free < needed + RESERVE_BYTES:
-        expected = f"{size(needed + RESERVE_BYTES)} free for a backup"
-        remedy = "free space there, or set etcd_backup_store"
-        raise BackupError(store.place, expected=expected, found=size(free), remedy=remedy)
+        previous = read_backup_manifest(store, saved_backups[-1]) if saved_backups else None
+    needed = estimate_archive_size(database, previous) + RESERVE_BYTES
+    if free < needed:
+        expected = f"{size(needed)} free for a backup"
+        raise BackupError(store.place, expected=expected, found=size(free), remedy=NO_SPACE_REMEDY)
+
+
+def estimate_archive_size(database: int, previous: BackupManifest | None) -> int:
+    """Return about how many bytes the backup of a database of this size needs.
+
+    As much data as the previous backup had compresses as it did then. For the rest, the estimate is low, so as not to
+    refuse a backup that would fit. If it does not fit after all, the store stops it before the disk is full.
+    """
+    previous_size = sum(file.size for file in previous.files if file.name == DATABASE) if previous else 0
+    if not (previous and previous.archive and previous_size):
+        return round(database * GOOD_COMPRESSION)
+    ratio = previous.archive.size / previous_size
+    growth = max(0, database - previous_size)
+    return round((database - growth) * ratio + growth * min(ratio, GOOD_COMPRESSION))
 
 
 def _await_unused_time(store: Store, cluster: str) -> datetime:

@@ -14,8 +14,11 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.lineage import read_key_sample
 from nornir_etcd.backups.checksum import Checksum
+from nornir_etcd.backups.folder import NO_SPACE_REMEDY
+from nornir_etcd.backups.stream import CHUNK_BYTES
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.route import etcd_client
@@ -74,8 +77,8 @@ def stream_database(
 
     Args:
         client: the member's client; if authentication is on, its user needs the role root.
-        timeout: seconds for the whole stream, and for the hash, for which the member reads its whole database.
-        patience: seconds for every other request.
+        timeout: seconds to wait for the next data. The hash and the count of keys get more time for a larger database.
+        patience: seconds for each quick request before the stream.
         report_progress: called with the bytes that have arrived, and their total.
 
     Raises:
@@ -85,16 +88,19 @@ def stream_database(
     rpc.linearizable_read(client, timeout=patience)
     members = rpc.member_list(client, linearizable=True, timeout=patience).members
     alarms = tuple(sorted({alarm.kind for alarm in rpc.alarms(client, timeout=patience)}))
+    db_size = rpc.member_status(client, timeout=patience).db_size
+    read_seconds = timeout + seconds_to_read(db_size)
     for _ in range(MAX_ATTEMPTS):
-        hashed = rpc.hash_kv(client, revision=0, timeout=timeout)
-        with closing(rpc.snapshot(client, timeout=timeout)) as stream:
+        hashed = rpc.hash_kv(client, revision=0, timeout=read_seconds)
+        with closing(rpc.snapshot(client, timeout=timeout, size=db_size)) as stream:
             first = next(stream)  # With the first chunk, etcd has fixed the snapshot's content.
-            status = rpc.member_status(client, timeout=patience)
+            # From now on, an answer may queue behind megabytes of the snapshot, so `patience` is not enough.
+            status = rpc.member_status(client, timeout=timeout)
             try:
-                keys = rpc.count_keys(client, revision=hashed.revision, timeout=timeout)
-                sample = read_key_sample(client, revision=hashed.revision, timeout=timeout)
+                keys = rpc.count_keys(client, revision=hashed.revision, timeout=read_seconds)
+                sample = read_key_sample(client, revision=hashed.revision, timeout=read_seconds)
                 # This read fails if etcd has compacted again: it refuses revisions before its compact revision.
-                rpc.call_etcd(client, "KV/Range", patience, key=b"health", revision=max(1, hashed.compact_revision))
+                rpc.call_etcd(client, "KV/Range", timeout, key=b"health", revision=max(1, hashed.compact_revision))
             except EtcdRefused as error:
                 if is_refusal(error, COMPACTED):
                     continue
@@ -113,19 +119,27 @@ def stream_database(
 def _read_chunks(
     answers: Iterator[Any], size: int, endpoint: str, report_progress: Callable[[int, int], None]
 ) -> Iterator[bytes]:
-    """Yield the bytes of etcd's snapshot responses, and report the progress to `report_progress`."""
+    """Yield the bytes of etcd's snapshot responses, and report the progress to `report_progress`.
+
+    A response has only 32 KiB. They are joined, because changing between gRPC, hash and compression so often is slow.
+    """
     arrived = 0
+    chunk = bytearray()
     for answer in answers:
         # If etcd cannot read its database to the end, it sends empty chunks forever: see rpc.snapshot.
-        if not answer.blob:
+        if not (blob := answer.blob):
             raise BackupError(
                 f"the database of etcd at {endpoint}",
                 found=f"the member can read only {arrived} of its {size} bytes",
                 remedy=f"check its disk, and save the backup from another member with {argument('hosts')}",
             )
-        arrived += len(answer.blob)
+        arrived += len(blob)
         report_progress(arrived, size)
-        yield answer.blob
+        chunk += blob
+        if len(chunk) >= CHUNK_BYTES:
+            yield bytes(chunk)
+            chunk.clear()
+    yield bytes(chunk)
 
 
 class SavedSnapshot(NamedTuple):
@@ -165,7 +179,7 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
 
     Raises:
         EtcdError: the member does not answer, there is no quorum, or the stream ended early.
-        BackupError: the store is not a folder or does not work, or the snapshot is incomplete.
+        BackupError: the store is not a folder, is too small or does not work, or the snapshot is incomplete.
         PkiError: the controller has no client certificate.
         RemoteError: the tunnel to the member cannot be opened.
     """
@@ -185,6 +199,9 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
     with stream_database(
         client, timeout=timeout, patience=patience, report_progress=lambda _arrived, _total: None
     ) as database:
+        if (free := store.room("")) is not None and free < database.size:
+            expected = f"{size_text(database.size)} free for a snapshot"
+            raise BackupError(store.place, expected=expected, found=size_text(free), remedy=NO_SPACE_REMEDY)
         revision = database.hashed.revision
         name = f"etcd-{cluster.name}-{datetime.now(tz=timezone.utc):%Y%m%dT%H%M%SZ}-rev{revision}.db"
         path = Path(store.place, name)

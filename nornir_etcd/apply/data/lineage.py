@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.rpc import ALL_KEYS, call_etcd
 from nornir_etcd.exceptions import EtcdRefused
@@ -97,7 +98,7 @@ def _has_other_data(
     client: MultiEndpointEtcd3Client, previous: BackupManifest, status: MemberStatus, member: Member
 ) -> bool:
     """Return whether the member's keys at a backup's revision differ from the keys that the backup recorded."""
-    timeout = member.settings.etcd_snapshot_timeout
+    timeout = member.settings.etcd_snapshot_timeout + seconds_to_read(status.db_size)
     if previous.line is not None:
         sample = read_key_sample(client, revision=0, timeout=timeout)
         if samples_contradict(previous.line.sample, previous.revision, sample):

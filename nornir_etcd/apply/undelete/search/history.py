@@ -50,7 +50,7 @@ def open_history(
 
     Args:
         client: the member's client; if authentication is on, its user needs the role root.
-        timeout: seconds for the whole snapshot.
+        timeout: seconds to wait for the next data.
         prefix: --etcd-prefix, between slashes.
         begin: the function that starts a progress report.
 
@@ -59,8 +59,9 @@ def open_history(
         BackupError: the snapshot is damaged, or TMPDIR is full.
     """
     name = f"the database of etcd at {client.endpoint_in_use.netloc}"
+    size = rpc.member_status(client, timeout=timeout).db_size
     with ExitStack() as stack:
-        with closing(rpc.snapshot(client, timeout=timeout)) as messages:
+        with closing(rpc.snapshot(client, timeout=timeout, size=size)) as messages:
             download = _SnapshotStream(messages)
             snapshot = stack.enter_context(unpack_snapshot(download, name, list, begin(download.size)))
         with file_errors(snapshot.path):
