@@ -13,6 +13,7 @@ from nornir_etcd.apply.temporary_etcd.on_controller import MEMBER_FLAGS, WAL_BYT
 from nornir_etcd.deployment.runtimes import Runtime
 from nornir_etcd.deployment.runtimes.identity import LAUNCH
 from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.paths import Layout
@@ -35,12 +36,18 @@ _CLIENT_URLS = '"--listen-client-urls=https://127.0.0.1:$port" "--advertise-clie
 
 
 class RestoreJob(NamedTuple):
-    """The parameters of a test restore: the snapshot's etcd release and size, the quota, and the time limit."""
+    """The parameters of a test restore: the snapshot's etcd release, size and hash, the quota, and the time limit."""
 
     release: Version
     size: int  # the snapshot's size in bytes
+    sha256: str  # the hash of the whole snapshot
     quota: int  # the database's quota in bytes
-    seconds: int  # the time limit for each of upload, restore and start
+    seconds: int  # the time for which the upload may stall
+
+    @property
+    def work_seconds(self) -> int:
+        """The time limit for each of restore, start and hash, which read the whole database and show no progress."""
+        return self.seconds + seconds_to_read(self.size)
 
     @property
     def space(self) -> int:
@@ -117,6 +124,7 @@ def _serve_script(job: RestoreJob, folder: str, clean: str, *, space: int, memor
         size=job.size,
         space_mib=math.ceil(space / _MIB),
         memory_mib=math.ceil(memory / _MIB),
-        seconds=job.seconds,
+        stall_seconds=job.seconds,
+        seconds=job.work_seconds,
         clean=clean,
     )

@@ -9,9 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
-from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from nornir.core import Nornir
 from nornir.core.configuration import Config
@@ -19,6 +18,7 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.apply.temporary_etcd import on_controller
 from nornir_etcd.apply.temporary_etcd.host_scripts import RestoreJob, script_with_image, script_with_member_binaries
+from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.deployment.modes import DEPLOY_MODES
 from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.deployment.runtimes import Runtime, runtime
@@ -33,6 +33,8 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan.stop_start.base import tools_of
 from nornir_etcd.settings import Settings
+from nornir_etcd.ssh.deadline import ProgressDeadline
+from nornir_etcd.ssh.frames import FIND_DECOMPRESSOR, Codec, UploadSource, choose_codec, frames
 from nornir_etcd.ssh.relay import RelayingTunnel
 from nornir_etcd.ssh.run import run_script, start_script
 from nornir_etcd.ssh.timeout import add_timeout_remedy
@@ -43,9 +45,24 @@ if TYPE_CHECKING:
 
 _PURPOSE = "test-restore the backup"
 _DIAL_SECONDS = 30.0
-_PIECE_BYTES = 256 * 1024
+_GRACE_SECONDS = 60
+"""The controller waits this much longer than the host, which can report what has stalled."""
 _PROBLEMS = {"restore": on_controller.NOT_RESTORED, "start": on_controller.NOT_STARTED}
 """The error message for each stage that on_host.sh can report as failed, by the first word of its output."""
+
+
+class _SnapshotFile(NamedTuple):
+    """A snapshot to upload. Its SHA-256 is known from the backup's manifest."""
+
+    path: Path
+    size: int
+    sha256: str
+
+    def pieces(self, start: int, stop: int) -> Iterator[bytes]:
+        """Yield the bytes from `start` to `stop` at once, because a frame is small."""
+        with file_errors(self.path), self.path.open("rb") as file:
+            file.seek(start)
+            yield file.read(stop - start)
 
 
 @contextmanager
@@ -123,11 +140,13 @@ def _upload_and_restore(  # noqa: PLR0913, PLR0917 - as above
     """Send a snapshot to a script of `host_scripts`, and connect to its etcd. Remove everything at the end."""
     files = on_controller.write_one_day_certificates(scratch.folder)
     certificates = [Path(files[name]).read_text() for name in ("cacert", "cert", "key")]
-    script = f"{functions}\n{shell_call('serve', *certificates)}"
-    with snapshot.open("rb") as file:
-        pieces = iter(partial(file.read, _PIECE_BYTES), b"")
-        deadline = 3 * job.seconds + 60
-        channel, line = start_script(host, config, script, deadline=deadline, purpose=_PURPOSE, payload=pieces)
+    source = _SnapshotFile(snapshot, job.size, job.sha256)
+    deadline = ProgressDeadline(job.seconds + _GRACE_SECONDS)
+    decompressor = run_script(host, config, FIND_DECOMPRESSOR, deadline=deadline, purpose=_PURPOSE).stdout
+    codec = choose_codec(decompressor.decode(errors="replace").strip(), source)
+    script = f"{functions}\n{shell_call('serve', *certificates, codec.command)}"
+    payload = frames_with_lengths(source, codec)
+    channel, line = start_script(host, config, script, deadline=deadline, purpose=_PURPOSE, payload=payload)
     try:
         port = _parse_port(line, host.name)
         with closing(RelayingTunnel(host, config)) as tunnel:
@@ -142,6 +161,14 @@ def _upload_and_restore(  # noqa: PLR0913, PLR0917 - as above
             channel.shutdown_write()
         channel.status_event.wait(job.seconds)  # Wait until the script has removed everything.
         channel.close()
+
+
+def frames_with_lengths(source: UploadSource, codec: Codec) -> Iterator[bytes]:
+    """Yield a file as `read_frames` in on_host.sh expects it."""
+    for frame in frames(source, codec, 0, lambda _: None):
+        yield f"{len(frame)}\n".encode()
+        yield frame
+    yield b"0\n"
 
 
 def _parse_port(line: bytes, host: str) -> int:

@@ -3,8 +3,9 @@
 # or the time is over. The host needs `space_mib` and `memory_mib` free. The script prints one of these lines:
 #   port NUMBER: etcd serves clients                    unfit REASON: this host cannot run the test restore
 #   restore LINE: the tool has failed with this line    start LINE: etcd has failed with this line
+# The upload may stall for `stall_seconds`. The tool and the start of etcd may take `seconds` each.
 # host_scripts.py adds the functions `run_tool`, `run_etcd` and `find_programs`, which sets `owner`.
-: "${folder?}" "${size?}" "${space_mib?}" "${memory_mib?}" "${seconds?}" "${clean?}" "${owner=}"
+: "${folder?}" "${size?}" "${space_mib?}" "${memory_mib?}" "${stall_seconds?}" "${seconds?}" "${clean?}" "${newline?}" "${owner=}"
 
 log=$folder/log
 unfit() { printf 'unfit %s\n' "$1"; exit 1; }
@@ -26,6 +27,13 @@ free_port() {
     while grep -qi ":$(printf %04x "$port") " /proc/net/tcp /proc/net/tcp6 2>/dev/null; do port=$((port + 1)); done
     echo "$port"
 }
+# read_frames: prints the compressed snapshot. Its end cannot be that of stdin, which stays open. So each frame follows a
+# line with its length, and the length 0 marks the end. Unlike head, dd never reads more than it prints.
+read_frames() {
+    # shellcheck disable=SC2016 # the inner shell expands it
+    read_frame='read -r length && [ "$length" -gt 0 ] && exec dd iflag=fullblock bs="$length" count=1'
+    while timeout "$stall_seconds" sh -c "$read_frame" 2>/dev/null; do :; done
+}
 # begin FUNCTION: starts a program in the background. clean.sh waits for it.
 begin() {
     : >"$log"
@@ -33,15 +41,18 @@ begin() {
     child=$!
     echo "$child" >"$folder/pid"
     deadline=$(($(date +%s) + seconds))
+    pauses=0
 }
 # is_running: pauses briefly, and succeeds if the program that `begin` has started still runs.
 is_running() {
-    [ "$(date +%s)" -lt "$deadline" ] || unfit "it took longer than etcd_snapshot_timeout ($seconds s)"
+    [ "$(date +%s)" -lt "$deadline" ] || unfit "it took longer than etcd_snapshot_timeout allows for its size ($seconds s)"
+    pauses=$((pauses + 1))
+    [ $((pauses % 50)) -ne 0 ] || echo >&2 # This shows the controller that the host still answers.
     sleep 0.1 2>/dev/null || sleep 1
     kill -0 "$child" 2>/dev/null
 }
 
-# serve CA CERTIFICATE KEY: receives the snapshot, restores it, and runs etcd on the data.
+# serve CA CERTIFICATE KEY COMMAND: receives the snapshot, decompresses it with COMMAND, restores it, and runs etcd on the data.
 serve() {
     find_programs
     # The user that runs the binaries only owns the inner folder, and root writes nothing there after handing it over.
@@ -52,8 +63,8 @@ serve() {
     printf %s "$1" >cacert.pem
     printf %s "$2" >cert.pem
     printf %s "$3" >key.pem
-    timeout "$seconds" head -c "$size" >etcd.db
-    [ "$(wc -c <etcd.db)" -eq "$size" ] || unfit 'the snapshot did not arrive completely'
+    why=$(read_frames | eval "$4" 2>&1 >etcd.db) && [ "$(stat -c %s etcd.db)" -eq "$size" ] ||
+        unfit "the snapshot did not arrive completely${why:+: ${why##*"$newline"}}"
     attempt "$folder" chown "$owner" ./* .
     begin run_tool
     while is_running; do :; done

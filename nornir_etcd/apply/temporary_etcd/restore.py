@@ -26,6 +26,7 @@ from nornir_etcd.apply.temporary_etcd.scratch import NO_SPACE_REMEDY, ScratchDir
 from nornir_etcd.backups import archive
 from nornir_etcd.backups.catalogue import save_test_restore_result
 from nornir_etcd.backups.encrypted_values import count_encryption
+from nornir_etcd.backups.folder import RESERVE_BYTES
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
@@ -73,11 +74,13 @@ def run_test_restore(
     """
     settings = cluster.members[0].settings
     store = backup_store(settings)
-    timeout = settings.etcd_snapshot_timeout
     name = settings.etcd_rehearsal_host
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     quota = manifest.quota or NO_QUOTA  # A guessed quota could fail a good backup.
-    job = RestoreJob(parse_version(manifest.etcd_version), _database_size(manifest), quota, timeout)
+    release = parse_version(manifest.etcd_version)
+    sha256 = next((file.sha256 for file in manifest.files if file.name == DATABASE), "")
+    job = RestoreJob(release, _database_size(manifest), sha256, quota, settings.etcd_snapshot_timeout)
+    timeout = job.work_seconds
     binaries = None if name else _find_installed_binaries(job.release)
     if binaries:
         restore: Restore = partial(restore_on_controller, programs=binaries, quota=quota, timeout=timeout)
@@ -169,9 +172,9 @@ def restore_and_compare(  # noqa: PLR0913 - backup, programs and progress
     """
     start = time.monotonic()
     unpacked = sum(file.size for file in manifest.files)
-    database = 0 if on_host else WAL_BYTES + _database_size(manifest)
+    extra = RESERVE_BYTES if on_host else WAL_BYTES + _database_size(manifest)
     try:
-        with ScratchDirectory(unpacked + database) as scratch:
+        with ScratchDirectory(unpacked + extra) as scratch:
             files = archive.fetch(store, manifest, identity, scratch.folder / "backup", report_progress)
             fetched = time.monotonic()
             encryption = _try_count_encryption(files[DATABASE])  # Count first, because the restore deletes the file.
@@ -195,12 +198,12 @@ def _database_size(manifest: BackupManifest) -> int:
 
 
 def _try_count_encryption(database: Path) -> tuple[EncryptionCount, ...] | None:
-    """Count the database's values by how they are encrypted.
+    """Count the values of a database that `archive.fetch` has verified, by how they are encrypted.
 
     Return None if that fails, as with a full TMPDIR, because the test restore can still succeed.
     """
     with suppress(BackupError, OSError), open_snapshot(database, DATABASE, list, lambda _: None) as snapshot:
-        return count_encryption(snapshot, lambda _: None)
+        return count_encryption(snapshot._replace(is_verified=True), lambda _: None)
     return None
 
 
