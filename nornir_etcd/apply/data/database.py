@@ -15,7 +15,6 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.data.lineage import read_key_sample
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.folder import NO_SPACE_REMEDY
-from nornir_etcd.backups.stream import CHUNK_BYTES
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
 from nornir_etcd.etcd.durations import seconds_to_read
@@ -40,6 +39,8 @@ An API server compacts every five minutes (--etcd-compaction-interval).
 """
 CHECKSUM_BYTES = 32
 """Size of the SHA-256 checksum that follows the database in a snapshot."""
+_BLOBS_PER_CHUNK = 32
+"""etcd sends 32 KiB at a time. Hashing and compressing a MiB at once saves a seventh of the CPU time."""
 
 
 class DatabaseStream(NamedTuple):
@@ -119,12 +120,9 @@ def stream_database(
 def _read_chunks(
     answers: Iterator[Any], size: int, endpoint: str, report_progress: Callable[[int, int], None]
 ) -> Iterator[bytes]:
-    """Yield the bytes of etcd's snapshot responses, and report the progress to `report_progress`.
-
-    A response has only 32 KiB. They are joined, because changing between gRPC, hash and compression so often is slow.
-    """
+    """Yield the bytes of etcd's snapshot responses, and report the progress to `report_progress`."""
     arrived = 0
-    chunk = bytearray()
+    blobs: list[bytes] = []
     for answer in answers:
         # If etcd cannot read its database to the end, it sends empty chunks forever: see rpc.snapshot.
         if not (blob := answer.blob):
@@ -135,11 +133,11 @@ def _read_chunks(
             )
         arrived += len(blob)
         report_progress(arrived, size)
-        chunk += blob
-        if len(chunk) >= CHUNK_BYTES:
-            yield bytes(chunk)
-            chunk.clear()
-    yield bytes(chunk)
+        blobs.append(blob)
+        if len(blobs) == _BLOBS_PER_CHUNK:
+            yield b"".join(blobs)
+            blobs.clear()
+    yield b"".join(blobs)
 
 
 class SavedSnapshot(NamedTuple):
