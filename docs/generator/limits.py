@@ -6,7 +6,10 @@ from typing import Final
 
 from docs.generator.markdown import blocks, table
 from nornir_etcd.ansible import ask, playbook
+from nornir_etcd.apply.data import recovery, restore
+from nornir_etcd.apply.members.clear import PURGE_DEADLINE_SECONDS
 from nornir_etcd.apply.undelete.search import all_sources, listing, one_source, reader
+from nornir_etcd.apply.upgrade.rehearsal import MIN_BYTES_PER_SECOND
 from nornir_etcd.backups import containers, files, snapshot, stream
 from nornir_etcd.backups.containers import _MAX_PADDING_BYTES, _MAX_ZIP_DIRECTORY_BYTES
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
@@ -15,6 +18,7 @@ from nornir_etcd.deployment.files import config_file, pod, unit
 from nornir_etcd.deployment.files.pod import _MAX_BRACKETS
 from nornir_etcd.engine import groups
 from nornir_etcd.etcd import database
+from nornir_etcd.etcd.durations import SLOWEST_BYTES_PER_SECOND, seconds_to_read
 from nornir_etcd.etcd_client import watch
 from nornir_etcd.images import archive, blob
 from nornir_etcd.model import encryption_config
@@ -27,6 +31,7 @@ from nornir_etcd.settings.layers import _MAX_REFERENCES
 from nornir_etcd.settings.values import _MAX_PATH_LENGTH
 from nornir_etcd.signers.passphrase import _MAX_BYTES as MAX_PASSPHRASE
 from nornir_etcd.ssh import known_hosts
+from nornir_etcd.ssh.deadline import UNTIL_STALLED
 from nornir_etcd.util import quantities, textfile, yaml_limits, yaml_text
 from nornir_etcd.util.yaml_text import _MAX_NODES
 
@@ -43,6 +48,19 @@ each variable.
 MEMORY: Final = """
 A report is read into memory: `report diff` of two files of 40 MB needs about 500 MiB. If the process cannot get that
 much, it prints one line and exits with 2 as well.
+"""
+TIME: Final = f"""
+Work that shows its progress only fails when it stalls. etcd shows none while it reads its database, so such work gets
+*time by size*: 1 s for every {SLOWEST_BYTES_PER_SECOND // 10**6} MB, or {seconds_to_read(8 * 2**30) / 60:.0f} minutes
+for 8 GiB. A member that has exited gets none.
+"""
+OTHER_TIME: Final = """
+The kubelet has its own limit. With the template's `startupProbe`, which has kubeadm's times, it restarts an etcd that
+has not read its database after about 4 minutes. For 8 GiB, the disk must read 36 MB/s: on a slower one, raise
+`failureThreshold` in `templates/etcd.yaml.j2`. The template's systemd unit has no such limit. In another tool's unit,
+check `TimeoutStartSec`.
+
+While a member hashes its database, as for `verify`, its clients wait.
 """
 HEADER: Final = ("what", "limit")
 
@@ -104,6 +122,26 @@ def _archives() -> dict[str, str]:
     }
 
 
+def _times() -> dict[str, str]:
+    return {
+        "copying, flushing or hashing a file on a host": f"{UNTIL_STALLED.seconds:.0f} s without progress",
+        "a started member's first answer": "`etcd_health_timeout` and time by size; both start again while it receives "
+        "the leader's database",
+        "the promotion of a learner": "`etcd_health_timeout` and time by size",
+        "a member's return after its turn in a runbook": "`etcd_start_timeout` and time by size",
+        "the copy for an upgrade rehearsal": "`etcd_snapshot_timeout` and `etcd_start_timeout` without progress; below "
+        f"{_size(MIN_BYTES_PER_SECOND)}/s, the copy may become unusable",
+        "etcd's start on that copy": "`etcd_start_timeout` and time by size",
+        "replaying the WAL in `recover`": f"{recovery.START_SECONDS} s and time by size",
+        "rebuilding the data in `recover`": f"{recovery.START_SECONDS} s and {recovery.TOOL_PASSES} times the time by "
+        "size",
+        "counting the restored keys": f"{restore.COUNT_TIMEOUT_SECONDS:.0f} s and time by size",
+        "a member's hash": "`etcd_timeout` and time by size",
+        "a compaction or defragmentation": "`etcd_maintenance_timeout` and time by size",
+        "`--purge`": f"{PURGE_DEADLINE_SECONDS:.0f} s and time by size",
+    }
+
+
 def _objects() -> dict[str, str]:
     return {
         "objects of a namespace or a definition": f"{one_source.MAX_OBJECTS:,}",
@@ -140,6 +178,10 @@ def page() -> str:
         "## Snapshots and archives",
         table(HEADER, _archives().items()),
         "A database has its size in its first page, so one that is too large is refused before it is unpacked.",
+        "## Time for large databases",
+        TIME,
+        table(HEADER, _times().items()),
+        OTHER_TIME,
         "## undelete",
         table(HEADER, _objects().items()),
         "## diagnose",

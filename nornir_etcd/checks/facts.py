@@ -24,6 +24,7 @@ class Concern(NamedTuple):
 
     written: frozenset[str] = frozenset()  # The hosts on which the plan writes files, including all in `started`.
     started: frozenset[str] = frozenset()  # The hosts on which the plan prepares or starts a member, or waits for it.
+    joining: frozenset[str] = frozenset()  # The hosts in `started` that need free space for the leader's database.
 
 
 @dataclass(frozen=True)

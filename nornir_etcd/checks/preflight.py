@@ -17,6 +17,7 @@ from nornir_etcd.checks.facts import ClusterFacts, Concern
 from nornir_etcd.checks.hosts import fitness, kubelet, network
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.model import Finding, Severity
 
@@ -36,7 +37,10 @@ def affected_hosts(desired: DesiredState, plan: Plan, *, starts_members: bool = 
     # data from being renamed.
     written = {step for step in plan.steps if step.action.touches in {"nothing", "image", "files", "manifest"}}
     started = {step for step in written if step.action.touches != "files" or step.action is Action.PREPARE_MEMBER}
-    return Concern(frozenset(step.host for step in written), frozenset(step.host for step in started))
+    joining = frozenset(step.host for step in plan.steps if step.action is Action.ADD_LEARNER)
+    if desired.get(Removal, default=Removal()).purge:  # The deleted data makes room.
+        joining -= {step.host for step in plan.steps if step.action is Action.SET_DATA_ASIDE}
+    return Concern(frozenset(step.host for step in written), frozenset(step.host for step in started), joining)
 
 
 def preflight(facts: ClusterFacts, concerned: Concern) -> list[Finding]:

@@ -10,6 +10,7 @@ from typing import TypeVar
 from nornir_etcd.deployment.files.pod import Mount
 from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.etcd.numbers import MAX_INT64, quota_in
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
@@ -237,6 +238,16 @@ class MemberState(Member):
     def status(self) -> MemberStatus | None:
         """The status that etcd reports, or None if it is unknown."""
         return known_status(self.endpoint)
+
+    @property
+    def database_bytes(self) -> int:
+        """The size of the database that etcd reports, or 0 if it is unknown."""
+        return self.status.db_size if self.status else 0
+
+    @property
+    def maintenance_seconds(self) -> int:
+        """The time limit for compacting or defragmenting the member's database."""
+        return self.settings.etcd_maintenance_timeout + seconds_to_read(self.database_bytes)
 
     @property
     def host_details(self) -> HostDetails:

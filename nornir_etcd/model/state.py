@@ -83,6 +83,11 @@ class ClusterState:
         """The entries of etcd's member list that are not learners."""
         return [info for info in self.listed if not info.is_learner]
 
+    @property
+    def database_bytes(self) -> int:
+        """The size of the largest database that a member reports, or 0 if none answers."""
+        return max((member.database_bytes for member in self.hosts), default=0)
+
     def on(self, hosts: Container[str]) -> list[MemberState]:
         """Return the members on these hosts, in inventory order."""
         return [member for member in self.members if member.name in hosts]

@@ -8,6 +8,7 @@ from http import HTTPStatus
 from nornir.core.task import Task
 
 from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
 from nornir_etcd.etcd.metrics import cluster_version_in
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
@@ -32,8 +33,6 @@ from nornir_etcd.util.threads import ThreadPool
 
 VERSION_PATH = "/version"
 """Every release answers this path, even without a quorum (server/etcdserver/api/etcdhttp/version.go)."""
-HASH_BYTES_PER_SECOND = 50 * 2**20
-"""The assumed speed of hashing. The timeout for a hash grows by one second for this many bytes of database."""
 NO_ANSWER = 0
 """The value that is recorded in place of an HTTP status if no response came in time."""
 REFUSED = Unknown("not asked: the client port refuses connections")
@@ -87,20 +86,27 @@ def examine(
     if endpoint.blind is not None or endpoint.client_port is not True or endpoint.replaced_cluster:
         causes = (endpoint.blind, endpoint.replaced_cluster and endpoint.status, endpoint.client_port, REFUSED)
         return unexamined_endpoint(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
+    is_hash_pending = False
     # This is a second attempt, now that the member's flags are known. The gRPC queries need not be repeated.
     if isinstance(endpoint.probes, NoHttp):
         endpoint, last_scrape = _query_probes(endpoint, route)
     else:
+        # A hash holds up the member's next commit, and reads wait behind that. So a long one must follow all else.
+        is_hash_pending = _seconds_to_hash(endpoint) >= route.timeout
         with ThreadPool(max_workers=2) as pool:
-            hashing = pool.submit(_add_hash, endpoint, route, revision)
+            hashing = None if is_hash_pending else pool.submit(_add_hash, endpoint, route, revision)
             auth = pool.submit(_query_auth_enabled, endpoint, route)
             endpoint, last_scrape = _query_probes(endpoint, route)
-        hashed = hashing.result()
+        hashed = hashing.result() if hashing else endpoint
         endpoint = endpoint._replace(hash=hashed.hash, refusal=hashed.refusal, auth=auth.result())
-    # The disk is measured last, because that may have to wait for another scrape.
-    return endpoint._replace(
-        metrics=read_or_unknown(lambda: measure_metrics(route, last_scrape, first, measure=measure))
-    )
+    # The disk is measured after the queries, because that may have to wait for another scrape.
+    metrics = read_or_unknown(lambda: measure_metrics(route, last_scrape, first, measure=measure))
+    endpoint = endpoint._replace(metrics=metrics)
+    return _add_hash(endpoint, route, revision) if is_hash_pending else endpoint
+
+
+def _seconds_to_hash(endpoint: EndpointObservation) -> int:
+    return 0 if isinstance(endpoint.status, Unknown) else seconds_to_read(endpoint.status.db_size)
 
 
 def _query_probes(endpoint: EndpointObservation, route: Route) -> tuple[EndpointObservation, Maybe[Scrape]]:
@@ -144,8 +150,7 @@ def _add_hash(endpoint: EndpointObservation, route: Route, revision: int | None)
     """Ask the member for its hash, and return the observation with the hash or the reason why there is none."""
     if revision is None:
         return endpoint._replace(hash=Unknown("no member reports a revision at which to compare the hashes"))
-    size = 0 if isinstance(endpoint.status, Unknown) else endpoint.status.db_size
-    timeout = route.timeout + size / HASH_BYTES_PER_SECOND
+    timeout = route.timeout + _seconds_to_hash(endpoint)
     is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)
     hash_kv = read_or_unknown(lambda: _query_hash(route, revision, timeout, is_full=is_full))
     if isinstance(hash_kv, Unknown) and endpoint.refusal is None and not isinstance(endpoint.read_seconds, Unknown):

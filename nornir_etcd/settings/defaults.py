@@ -189,9 +189,11 @@ class Settings(BaseModel):
     # kubeadm's budgets: 5 minutes for the new container (UpgradeManifestTimeout), 10 tries of 15 s for the cluster
     # (performEtcdStaticPodUpgrade), both in cmd/kubeadm/app/phases/upgrade/staticpods.go.
     etcd_start_timeout: Seconds = 300
-    """Seconds to wait for a new container or service to start."""
+    """Seconds to wait for a new container or service to start. A wait that includes reading the database, as in an
+    upgrade rehearsal, gets more time for its size."""
     etcd_health_timeout: Seconds = 150
-    """Seconds to wait for the cluster to become healthy."""
+    """Seconds to wait for the cluster to become healthy. A starting member gets more time to receive and read its
+    database."""
     # With less than 2.5 s, a kubelet 1.36 had not forgotten the old Pod in 2 of 8 restarts, and took 15 to 17 s.
     etcd_restart_pause_ms: Annotated[int, BeforeValidator(values.duration(0, 60000, "milliseconds"))] = 3000
     """To restart a static Pod, its manifest is taken out and put back. This is the time between the end of the
@@ -199,7 +201,7 @@ class Settings(BaseModel):
     etcd_snapshot_timeout: Seconds = 600
     """Seconds to wait until a member has sent its whole database for a backup."""
     etcd_maintenance_timeout: Seconds = 600
-    """Seconds to wait until a member has compacted or defragmented its database."""
+    """Seconds to wait until a member has compacted or defragmented its database. Time for its size is added."""
     etcd_divert_clients: Literal["auto", "always", "never"] = "auto"
     """Whether a firewall rule rejects a member's clients while it is defragmented, so that they use the other members.
     `auto`: only if API servers on the members' hosts use this member, and each of them also has another one."""

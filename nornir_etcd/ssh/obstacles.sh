@@ -63,8 +63,10 @@ staging_for() {
     why="the kubelet's folder $2 is on another file system than $3"
     [ "$mount" = "$watched_mount" ]
 }
+# checksum PATH: prints the line of sha256sum for the content of a file.
+checksum() { sha256sum 2>/dev/null <"$1"; }
 # has_content PATH SHA256: succeeds if PATH is a regular file with this digest.
-has_content() { [ -f "$1" ] && [ "$(sha256sum 2>/dev/null <"$1")" = "$2  -" ]; }
+has_content() { [ -f "$1" ] && [ "$(checksum "$1")" = "$2  -" ]; }
 
 # can_write PATH BYTES [SHA256 WATCHED STAGING KEPT]: prints a line if `stage_rewrite` of push.sh would fail.
 can_write() {

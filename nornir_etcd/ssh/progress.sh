@@ -16,3 +16,29 @@ sha256_of() {
     digest=$(read_with_progress "$1" "$2" | head -c "$2" | sha256sum) || return
     echo "${digest%% *}"
 }
+
+# with_progress MEASURE COMMAND...: runs a silent command. Its work advances whenever the function MEASURE prints a
+# higher number than ever before. So a number that only goes up and down cannot keep a stuck command alive.
+with_progress() {
+    watch_measure "$1" 3>&2 </dev/null >/dev/null 2>&1 &
+    watcher=$!
+    shift
+    ("$@")
+    set -- $?
+    { kill -KILL "$watcher"; wait "$watcher"; } 2>/dev/null
+    return "$1"
+}
+# The watcher's children do not get stderr, because sshd would wait for them to close it.
+watch_measure() {
+    highest=
+    while sleep 1 3>&- && kill -0 $$; do
+        measured=$(exec 3>&-; "$1")
+        [ -n "$measured" ] || continue
+        [ -z "$highest" ] || [ "$measured" -gt "$highest" ] || continue
+        highest=$measured
+        echo >&3
+    done
+}
+
+# flushed: the MEASURE for `sync` and fsync. It prints the KiB that the kernel has yet to write, as a negative number.
+flushed() { awk '/^(Dirty|Writeback):/ { left += $2 } END { printf "-%.0f\n", left }' /proc/meminfo; }

@@ -17,7 +17,7 @@ link_can_stand() {
 }
 stage_file() {
     why=$(set -C; { take "$3" conv=fsync >"$2"; } 2>&1) || fail "$1" "cannot be written: ${why%%"$newline"*}"
-    if command -v sha256sum >/dev/null; then sum=$(sha256sum <"$2"); [ "${sum%% *}" = "$4" ]
+    if command -v sha256sum >/dev/null; then sum=$(checksum "$2"); [ "${sum%% *}" = "$4" ]
     else [ "$(wc -c <"$2")" -eq "$3" ]; fi || fail "$1" 'its content arrived incomplete'
     attempt "$1" chmod "$5" "$2"
 }

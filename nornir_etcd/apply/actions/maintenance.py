@@ -17,7 +17,8 @@ from nornir_etcd.plan.data.space import nospace_alarms
 )
 def _compact(task: Task, work: StepWork) -> Result:
     """Compact etcd's history up to the step's revision."""
-    return maintenance.compact(task, work.cluster.member(task.host.name), work.step.revision)
+    member = cluster_state(work.cluster, work.observation).member(task.host.name)
+    return maintenance.compact(task, member, work.step.revision)
 
 
 @carries_out(

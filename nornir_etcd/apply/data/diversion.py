@@ -69,7 +69,7 @@ def divert_clients(task: Task, member: MemberState, connect: Callable[[], object
     config = task.nornir.config
     port = member.client_port
     addresses = client_addresses(member)
-    seconds = member.settings.etcd_maintenance_timeout
+    seconds = member.maintenance_seconds
     sources = " or ".join(f"src [{address}]" if ":" in address else f"src {address}" for address in addresses)
     sockets = f"sport = :{port}" + (f" and ( {sources} )" if sources else "")
     script = load_scripts("ssh/finally.sh", "apply/data/diversion.sh", sockets=sockets)

@@ -53,11 +53,11 @@ def convert_etcd_errors(member: Member, work: str) -> Iterator[None]:
         raise StepFailed(thing, host=member.name, expected=error.expected, found=error.found, remedy=remedy) from error
 
 
-def compact(task: Task, member: Member, revision: int) -> Result:
+def compact(task: Task, member: MemberState, revision: int) -> Result:
     """Compact the cluster's history: discard all revisions before `revision`."""
     client = etcd_client(task.host, task.nornir.config, member)
     with convert_etcd_errors(member, "compaction"):
-        maintenance_rpc.compact(client, revision=revision, timeout=member.settings.etcd_maintenance_timeout)
+        maintenance_rpc.compact(client, revision=revision, timeout=member.maintenance_seconds)
     return Result(task.host, changed=True)
 
 
@@ -73,7 +73,7 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
     """
     settings = member.settings
     client = partial(etcd_client, task.host, task.nornir.config, member)
-    timeout = settings.etcd_maintenance_timeout
+    timeout = member.maintenance_seconds
     request_timeout = settings.etcd_timeout
 
     def connect() -> None:

@@ -78,7 +78,7 @@ def _run_offline_script(task: Task, member: MemberState, call: str) -> None:
     clean = load_scripts("plan/stop_start/database.sh", "apply/data/offline_finish.sh", **paths)
     finish = f"{clean}\n{stop_start_for(member).start(member)}"
     parts = ("ssh/failing.sh", "ssh/finally.sh", "plan/stop_start/database.sh", "apply/data/offline.sh")
-    seconds = settings.etcd_maintenance_timeout
+    seconds = member.maintenance_seconds
     script = f"{load_scripts(*parts, work=WORK, finish=finish, seconds=seconds, **paths)}\n{call}"
     deadline = settings.etcd_start_timeout + seconds + 3 * PUSH_DEADLINE_SECONDS
     run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="defragment the database")
@@ -103,4 +103,4 @@ def _await_compaction(task: Task, state: ClusterState, compacted: int) -> None:
     member = state.member(task.host.name)
     with convert_etcd_errors(member, WORK):
         client = etcd_client(task.host, task.nornir.config, member)
-        maintenance_rpc.compact(client, revision=compacted, timeout=member.settings.etcd_maintenance_timeout)
+        maintenance_rpc.compact(client, revision=compacted, timeout=member.maintenance_seconds)

@@ -10,14 +10,11 @@ from functools import partial
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.restore_data import (
-    RESTORE_DEADLINE_SECONDS,
-    RestoreArguments,
-    restore_script,
-    restored_folder,
-)
+from nornir_etcd.apply.data.restore_data import RestoreArguments, restore_script, restored_folder
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.database import last_applied_entry
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.etcd_client import rpc, write_again
 from nornir_etcd.etcd_client.route import etcd_client
@@ -28,9 +25,11 @@ from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.own_keys import uncommitted_writes
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import initial_cluster
+from nornir_etcd.observe.database_sizes import read_database_sizes
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.recovery import recovery_token
 from nornir_etcd.plan.data.restoration import REVISION_BUMP
+from nornir_etcd.ssh.deadline import UNTIL_STALLED, ProgressDeadline
 from nornir_etcd.ssh.download import read_part
 from nornir_etcd.ssh.result import script_error
 from nornir_etcd.ssh.run import run_script
@@ -39,14 +38,14 @@ from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 WRITE_TIMEOUT_SECONDS = 10.0
 """Timeout of one request while uncommitted writes are repeated."""
-COPY_DEADLINE_SECONDS = 1800.0
-"""Time limit for copying the member's data: enough for 8 GiB at 5 MB/s."""
+TOOL_PASSES = 3
+"""How often etcd's tool goes through the database: to check it, to copy it, and to find its newest revision."""
 EXIT_NO_SPACE = 6
 """The exit code of recovery.sh if the disk has no space for the copy."""
 START_SECONDS = 600
-"""Seconds for etcd to read a database of 8 GiB."""
+"""Seconds for etcd or its tool to work on the copy, in addition to the time for the size of the database."""
 REPLAY_SECONDS = (2, 4, 8, 16, 32, 64, 128)
-"""Time that etcd gets to apply WAL entries, per attempt. There are at most 100,000 (--snapshot-count of 3.5)."""
+"""Minimum time for etcd to apply WAL entries, per attempt. There are at most 100,000 (--snapshot-count of 3.5)."""
 
 
 def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) -> Result:
@@ -68,33 +67,35 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     copy = f"{member.settings.etcd_data_dir}/.replay-{token}"
     run = partial(run_script, task.host, task.nornir.config)
     state = MemberState.of(member, observation.hosts[member.name])
+    size = max(read_database_sizes(task, member))
     _copy_data(task, state, copy)
-    database = _replay_log(task, member, copy, disk.log.written)
+    database = _replay_log(task, member, copy, disk.log.written, size)
     new = RestoreArguments(database, token, initial_cluster([state]), checksum=False)
-    run(restore_script(member, new), deadline=RESTORE_DEADLINE_SECONDS, purpose="restore the snapshot")
-    run(shell_call("rm", "-rf", copy), deadline=PUSH_DEADLINE_SECONDS, purpose="remove the copy of the data")
+    restoring = ProgressDeadline(START_SECONDS + seconds_to_read(TOOL_PASSES * size))
+    run(restore_script(member, new), deadline=restoring, purpose="restore the snapshot")
+    removing = PUSH_DEADLINE_SECONDS + seconds_to_read(size)
+    run(shell_call("rm", "-rf", copy), deadline=removing, purpose="remove the copy of the data")
     return Result(task.host, changed=True, result=restored_folder(member, token))
 
 
 def _script_functions(member: Member, copy: str) -> str:
     folders = {"member": layout(member.settings).guard, "copy": copy}
-    return load_scripts("ssh/failing.sh", "apply/data/recovery.sh", work="replay", **folders)
+    parts = ("ssh/failing.sh", "ssh/progress.sh", *IDENTITY, "apply/data/recovery.sh")
+    return load_scripts(*parts, work="replay", **folders)
 
 
 def _copy_data(task: Task, member: MemberState, copy: str) -> None:
     """Copy the data of the host's member, which must be stopped."""
     script = f"{_script_functions(member, copy)}\ncopy_data"
     purpose = "copy the data to replay its WAL"
-    copied = run_script(
-        task.host, task.nornir.config, script, deadline=COPY_DEADLINE_SECONDS, purpose=purpose, check=False
-    )
+    copied = run_script(task.host, task.nornir.config, script, deadline=UNTIL_STALLED, purpose=purpose, check=False)
     if error := script_error(copied, member.name, purpose):
         if copied.exit_status == EXIT_NO_SPACE:
             error.remedy = room_remedy(member, "make room")
         raise error
 
 
-def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
+def _replay_log(task: Task, member: Member, copy: str, written: int, size: int) -> str:
     """Apply the committed entries of a member's WAL to the copy of its data.
 
     Args:
@@ -102,6 +103,7 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
         member: the host's member.
         copy: path of the copy.
         written: index of the last committed entry that may change a key. If the database has it, etcd is not needed.
+        size: the size of the database in bytes.
 
     Returns:
         Path of the database.
@@ -117,8 +119,9 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
     _, before = last_applied_entry(read)
     if before >= written:
         return database
+    limit = START_SECONDS + seconds_to_read(size)
     for seconds in REPLAY_SECONDS:
-        run(f"{functions}\n{_replay_call(member, copy, seconds)}", deadline=START_SECONDS + seconds + 60)
+        run(f"{functions}\n{_replay_call(member, copy, seconds, limit)}", deadline=limit + seconds + 60)
         _, reached = last_applied_entry(read)
         # The last entry may have changed nothing, like a transaction whose condition did not hold. Then etcd does not
         # save its index, and a replay makes no difference.
@@ -133,17 +136,18 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
     )
 
 
-def _replay_call(member: Member, copy: str, seconds: int) -> str:
-    """Return the shell command that runs an isolated etcd on the copy, and kills it `seconds` after it has started."""
+def _replay_call(member: Member, copy: str, seconds: int, limit: int) -> str:
+    """Return the shell command that runs an isolated etcd on the copy: see `replay` in recovery.sh."""
     name = f"replay-{secrets.token_hex(4)}"
     runtime = member.deploy_mode.runtime
     client_url = "http://127.0.0.1:2379"
     peer_url = "http://127.0.0.1:2380"
     flags = [f"--name={member.etcd_name}", f"--data-dir={copy}", "--logger=zap", f"--listen-client-urls={client_url}"]
     flags += [f"--listen-peer-urls={peer_url}", f"--advertise-client-urls={client_url}"]
+    # A larger database loses nothing: etcd applies a committed write anyway, and raises no alarm without a leader.
     flags += [f"--quota-backend-bytes={member.settings.etcd_quota_backend_bytes}"]
     command = runtime.run(member.settings.etcd_image, name, [copy], "etcd", *flags, isolated=True)
-    return shell_call("replay", command, runtime.kill(name), str(seconds), str(START_SECONDS))
+    return shell_call("replay", command, runtime.kill(name), str(seconds), str(limit))
 
 
 def write_lost_writes(task: Task, cluster: Cluster, observation: ClusterObservation) -> Result:

@@ -11,23 +11,24 @@ from nornir_etcd.apply.apiserver.pod import await_ready, read_pod
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
 from nornir_etcd.apply.members.change import RETRY_PAUSE_SECONDS, RPC_TIMEOUT_SECONDS
 from nornir_etcd.deployment.modes import require_changeable
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.etcd_client.membership_rpc import disarm_alarms_of_removed_members
+from nornir_etcd.etcd_client.revisions import newest_revision, oldest_revision
 from nornir_etcd.etcd_client.route import etcd_client
-from nornir_etcd.etcd_client.rpc import count_keys, hash_kv
+from nornir_etcd.etcd_client.rpc import count_keys
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout, layout
 from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.ssh.deadline import UNTIL_STALLED
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-MOVE_DEADLINE_SECONDS = 300.0
-"""Time limit for renaming folders and flushing the host's page cache to disk."""
 COUNT_TIMEOUT_SECONDS = 60.0
-"""Seconds for a member to hash its database and to count its keys: 8 GiB at 150 MB/s."""
+"""Seconds for a member to count its keys, in addition to the time for the size of its database."""
 
 
 def stop_apiserver(task: Task, cluster: Cluster) -> Result:
@@ -133,20 +134,23 @@ def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Resu
     manifest = restoration.manifest
     client = etcd_client(task.host, task.nornir.config, member)
     bump = restoration.bump if has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION) else 0
+    timeout = COUNT_TIMEOUT_SECONDS + seconds_to_read(restoration.size)
     if manifest is None:
-        if not count_keys(client, revision=0, timeout=COUNT_TIMEOUT_SECONDS):
+        if not count_keys(client, revision=0, timeout=timeout):
             raise StepFailed("the restored database has no keys", host=member.name, remedy="use another backup")
         return Result(task.host)
-    hashed = hash_kv(client, revision=0, timeout=COUNT_TIMEOUT_SECONDS)
     last_revision = manifest.last_revision
     # The database may end before the backup's revision, if all that came later was deleted and compacted.
-    first_revision = hashed.compact_revision if bump else min(hashed.revision, manifest.revision)
+    if bump:
+        first_revision = oldest_revision(client, timeout=timeout)
+    else:
+        first_revision = min(newest_revision(client, timeout=timeout), manifest.revision)
     if bump and first_revision <= last_revision:
         raise _mismatch_error(member, "revision", f"more than {last_revision}", first_revision)
     if first_revision > last_revision + bump:  # etcd has compacted again, so the first revision is gone
         return Result(task.host)
     try:
-        keys = count_keys(client, revision=first_revision, timeout=COUNT_TIMEOUT_SECONDS)
+        keys = count_keys(client, revision=first_revision, timeout=timeout)
     except EtcdRefused:  # The revision has just been compacted.
         return Result(task.host)
     # The database may also have writes that came while the backup began.
@@ -176,12 +180,11 @@ def _run_functions(task: Task, member: Member, *lines: str) -> Result:
         "removed": REMOVED_INFIX,
     }
     stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-    functions = load_scripts(
-        "ssh/failing.sh", "ssh/rename.sh", "apply/data/restore.sh", work="restore", stamp=stamp, **values
-    )
+    parts = ("ssh/failing.sh", "ssh/progress.sh", "ssh/rename.sh", "apply/data/restore.sh")
+    functions = load_scripts(*parts, work="restore", stamp=stamp, **values)
     script = "\n".join((functions, *lines))
     completed = run_script(
-        task.host, task.nornir.config, script, deadline=MOVE_DEADLINE_SECONDS, purpose="move files for the restore"
+        task.host, task.nornir.config, script, deadline=UNTIL_STALLED, purpose="move files for the restore"
     )
     diff = completed.stdout.decode(errors="replace")
     return Result(task.host, changed=bool(diff), diff=diff)

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Stops static Pods for a restore, and swaps a member's data. `member` is the folder `member` of the data directory. For
 # each move, the functions print the old path after `- ` and the new path after `+ `. Each function can be repeated
-# after an interruption at any point.
+# after an interruption at any point. They need progress.sh.
 : "${member?}" "${restored?}" "${replaced?}" "${removed?}" "${stamp?}"
 
 is_there() { [ -L "$1" ] || [ -e "$1" ]; }
@@ -52,7 +52,7 @@ exchange() {
     fi
     ! is_there "$member$restored$1" || move "$member$restored$1" "$member"
     [ -d "$member/wal" ] || fail "$member" 'has no restored data'
-    sync
+    with_progress flushed sync
 }
 # put_back MANIFEST KEPT: brings back a member's previous data and manifest. If there is no data, the manifest stays
 # outside the kubelet's folder, because members that start empty could form a quorum without any keys.
@@ -62,7 +62,7 @@ put_back() {
         ! is_there "$member" || set_aside "$member" "$member$removed$stamp"
         if [ -z "$(ls -A "$old")" ]; then attempt "$old" rmdir "$old"; else move "$old" "$member"; fi
     done
-    sync
+    with_progress flushed sync
     if [ -d "$member/wal" ]; then put_in "$2" "$1"; elif is_there "$2"; then set_aside "$2" "$2-$stamp"; fi
 }
 # keep KEPT [MANIFEST CLEARED]: gives the previous data its final name, and removes the previous manifest. If the host

@@ -6,7 +6,7 @@ still answers. If a run took that answer for success, it would stop the next mem
 The invariant: a restart only counts as complete after these three checks, in this order.
 
 1. A container exists that was not there before the restart (`await_container`, up to etcd_start_timeout).
-2. The member answers a linearizable read, so it has caught up with the leader (up to etcd_health_timeout).
+2. The member answers a linearizable read, so it has caught up with the leader (until its `StartDeadline`).
 3. The client port belongs neither to an old container nor to another service (`_require_own_port`).
 
 For example, container A runs when a manifest with a mistyped flag is written. A's answers are ignored until container B
@@ -22,27 +22,29 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.deployment.start_deadline import StartDeadline
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state
 from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.deployment.runtimes.base import PULL_DEADLINE_SECONDS
-from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.deployment.runtimes.systemd import ETCD
 from nornir_etcd.etcd.log import rejected_peer_addresses
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.route import etcd_client
-from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, ImageError, NornirEtcdError, StepFailed
+from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, ImageError, NornirEtcdError, RemoteError, StepFailed
 from nornir_etcd.images.provide import public_registry_advice, upload_etcd_binaries
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import STABLE_AFTER_SECONDS, MemberState
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.containers import read_container_log, truncated_lines
+from nornir_etcd.observe.database_sizes import read_database_sizes
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.scripts.listeners import parse_listeners, ports_script
 from nornir_etcd.plan.deployment.origin import belongs_to_other_unit, listening_process
@@ -243,27 +245,30 @@ def _await_answers(
     tunnel = existing_tunnel(task.host)
     # Crashes from before this wait do not count, because their cause may have been fixed.
     earlier_attempts = 0 if restarted else None
-    seconds = member.settings.etcd_health_timeout
-    deadline = time.monotonic() + seconds
+    deadline = StartDeadline(member.settings.etcd_health_timeout, time.monotonic())
     next_check = time.monotonic() + CONTAINER_POLL_SECONDS
-    while error := _probe_member(client, min(3.0, max(0.1, deadline - time.monotonic())), learner=learner):
-        if time.monotonic() >= deadline:
-            _require_pod(task, cluster)
-            symptom = "does not answer or has no leader" if learner else "does not answer a linearizable read"
-            raise StepFailed(
-                f"the member {symptom} after {seconds} s",
-                host=member.name,
-                found=str((tunnel.last_error() if tunnel else None) or error),
-                remedy="check its log and the state of the other members",
-            ) from error
-        if (check_began := time.monotonic()) >= next_check:
-            container: Container | None = observe_host(task, cluster).result.container
-            if container is not None:
+    while error := _probe_member(client, min(3.0, max(0.1, deadline.end - time.monotonic())), learner=learner):
+        if (now := time.monotonic()) >= min(next_check, deadline.end):
+            host: HostObservation = observe_host(task, cluster).result
+            if (container := host.container) is not None:
                 earlier_attempts = container.attempt if earlier_attempts is None else earlier_attempts
                 if not container.running and container.attempt - earlier_attempts >= MAX_CRASHES:
                     cause = f"{container.state} after {container.attempt} restarts"
                     raise _crash_loop_error(member.deploy_mode.run_noun, member, cause)
-            next_check = next_check_time(check_began, time.monotonic())
+            if host.error is None:
+                deadline.is_running = not host.is_idle
+                with suppress(RemoteError):  # A busy host may miss a reading. The earlier ones still hold.
+                    deadline.record(read_database_sizes(task, member), now)
+            next_check = next_check_time(now, time.monotonic())
+        if now >= deadline.end:
+            _require_pod(task, cluster)
+            symptom = "does not answer or has no leader" if learner else "does not answer a linearizable read"
+            raise StepFailed(
+                f"the member {symptom} after {deadline.allowed_seconds:.0f} s",
+                host=member.name,
+                found=str((tunnel.last_error() if tunnel else None) or error),
+                remedy="check its log and the state of the other members",
+            ) from error
         time.sleep(HEALTH_POLL_SECONDS)
     return earlier_ids
 

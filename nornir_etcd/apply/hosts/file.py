@@ -136,7 +136,7 @@ def replace_file(task: Task, expected: ExpectedFile, change: FileChange, source:
 
 
 def _script(path: str, function: str, *arguments: object) -> str:
-    scripts = ("ssh/failing.sh", "ssh/obstacles.sh", "ssh/push.sh", "apply/hosts/file.sh")
+    scripts = ("ssh/failing.sh", "ssh/obstacles.sh", "ssh/progress.sh", "ssh/push.sh", "apply/hosts/file.sh")
     return f"{load_scripts(*scripts, work=_WORK, path=path)}\n{shell_call(function, *map(str, arguments))}"
 
 

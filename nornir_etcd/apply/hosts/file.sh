@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# These functions read and replace the file `path` for the task `put_file`. They need obstacles.sh and push.sh.
+# These functions read and replace the file `path` for the task `put_file`. They need obstacles.sh, progress.sh and push.sh.
 : "${path?}"
 private=''
 
@@ -37,12 +37,20 @@ describe() {
     # shellcheck disable=SC2154 # `locate` sets it
     printf '%s:%s\n%s\n' "$(id_of passwd "$1")" "$(id_of group "$2")" "$(obstacle "$real" "$3")"
     [ -e "$path" ] || return 0
-    sum=$(sha256sum <"$path") || exit
+    sum=$(checksum "$path") || exit
     stat -c "${sum%% *}:%s:%a:%u:%U:%g:%G" "$path" && head -c "$4" "$path"
 }
 
 # The usual `take` needs memory for the whole file. head may read too far, but nothing follows the content here.
-take() { head -c "$1" | dd bs=65536 "$2"; }
+# `replace` flushes the file, because it can show the progress of that.
+take() { head -c "$1" | dd bs=65536; }
+# The usual `checksum` is silent, so a large file would look like a stalled script.
+checksum() {
+    bytes=$(stat -c %s "$1") || return
+    [ "$bytes" -gt 1048576 ] || { sha256sum <"$1"; return; }
+    digest=$(sha256_of "$1" "$bytes") && echo "$digest  -"
+}
+flush() { why=$(dd if=/dev/null of=content conv=notrunc,fsync 2>&1) || fail "$path" "cannot be written: ${why%%"$newline"*}"; }
 clean() { [ -z "$private" ] || { rm -f content; rmdir "$private"; }; }
 
 # enter_private_folder: creates a folder beside the file that only this user can enter, and changes to it. So nobody
@@ -62,6 +70,7 @@ replace() {
     check_path
     enter_private_folder
     stage_file "$path" content "$1" "$2" 600
+    with_progress flushed flush || exit
     # A rename would lose the ACL, the SELinux context and other extended attributes. BusyBox cannot copy them.
     if [ -f "$path" ] && cp --help 2>&1 | grep -q -e --attributes-only; then
         attempt "$path" cp --attributes-only --preserve=all "$path" content

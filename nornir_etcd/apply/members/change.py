@@ -14,13 +14,15 @@ from typing import NamedTuple
 from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.urls import normal_url, urls_in
 from nornir_etcd.etcd_client import errors, membership_rpc
 from nornir_etcd.etcd_client.route import etcd_client
-from nornir_etcd.etcd_client.rpc import alarms
+from nornir_etcd.etcd_client.rpc import alarms, member_status
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.unknown import Unknown, read_or_unknown
 
 RPC_TIMEOUT_SECONDS = 10.0
 """Timeout of a membership request.
@@ -80,7 +82,8 @@ def promote_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: boo
         changed if it was promoted.
 
     Raises:
-        StepFailed: the learner is not in the member list, or was not in sync within etcd_health_timeout.
+        StepFailed: the learner is not in the member list, or was not in sync within etcd_health_timeout and the time
+            for the size of the database.
         EtcdError: etcd refuses the change, or cannot be reached.
     """
 
@@ -90,7 +93,12 @@ def promote_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: boo
     hex_id = hexadecimal(member_id)
     write = partial(membership_rpc.member_promote, member_id=member_id)
     change = _MembershipChange(f"promote learner {hex_id}", f"- learner {hex_id}\n+ voter {hex_id}\n", find, write)
-    return change.make(task, cluster, dry_run)
+    # The learner must catch up on all that was written while it received and read the database.
+    member = cluster.member(task.host.name)
+    client = etcd_client(task.host, task.nornir.config, member)
+    status = read_or_unknown(lambda: member_status(client, timeout=member.settings.etcd_timeout))
+    size = 0 if isinstance(status, Unknown) else status.db_size
+    return change.make(task, cluster, dry_run, seconds_to_read(size))
 
 
 def remove_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: bool | None = None) -> Result:
@@ -229,13 +237,13 @@ class _MembershipChange(NamedTuple):
     find: Callable[[MemberList], int | None]
     write: Callable[..., int | None]
 
-    def make(self, task: Task, cluster: Cluster, dry_run: bool | None) -> Result:
+    def make(self, task: Task, cluster: Cluster, dry_run: bool | None, extra_seconds: int = 0) -> Result:
         """Make the change, unless it is already made.
 
         Retries temporary errors for up to etcd_health_timeout: an election, a learner that is not in sync, and
         "unhealthy cluster", which etcd reports until the member has been connected to the other voters for 5 s
         (HealthInterval in server/etcdserver/server.go). Once the change was sent, it also retries any error when it
-        reads the list.
+        reads the list. `extra_seconds` are added to the time limit.
 
         Raises:
             StepFailed: the time is over, or the change cannot be made.
@@ -245,7 +253,7 @@ class _MembershipChange(NamedTuple):
         already_made = (errors.PEER_URL_EXISTS, errors.MEMBER_NOT_FOUND, errors.NOT_A_LEARNER)
         member = cluster.member(task.host.name)
         client = etcd_client(task.host, task.nornir.config, member)
-        seconds = member.settings.etcd_health_timeout
+        seconds = member.settings.etcd_health_timeout + extra_seconds
         sent = False
         is_doubtful = False
         deadline = time.monotonic() + seconds

@@ -14,11 +14,13 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state, write_to_host
 from nornir_etcd.deployment.modes import ChangeableMode
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import CA, CERTIFICATE, KEY, MANIFEST_MODE, PURGED_INFIX, REMOVED_INFIX, Layout
+from nornir_etcd.observe.database_sizes import read_database_sizes
 from nornir_etcd.plan.deployment.other_tools import unneeded_pki_files
 from nornir_etcd.ssh.push import RunScript, WriteFile
 from nornir_etcd.ssh.result import last_lines, script_error
@@ -27,7 +29,7 @@ from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PURGE_DEADLINE_SECONDS = 120.0
-"""Time limit for deleting a member's data, which is a few GB in a few files."""
+"""Time limit for deleting a member's data, in addition to the time for the size of its database."""
 _EXIT_TIMEOUT = 1
 CERTIFICATE_FILE_NAMES = (CERTIFICATE, KEY, CA)
 """The names of the certificate, key and CA files in etcd's certificate folder."""
@@ -114,9 +116,10 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     if not is_dry_run:
         _require_stop(task, member)
     stopped = member.deploy_mode.runtime.await_stop(0)
-    diff += _run_removal(
-        task, clear_script(paths, clearance, stopped=stopped, dry_run=is_dry_run), PURGE_DEADLINE_SECONDS
-    )
+    deadline = PURGE_DEADLINE_SECONDS
+    if purge and not is_dry_run:
+        deadline += seconds_to_read(sum(read_database_sizes(task, member)))
+    diff += _run_removal(task, clear_script(paths, clearance, stopped=stopped, dry_run=is_dry_run), deadline)
     return Result(task.host, changed=bool(diff), diff=diff)
 
 

@@ -20,6 +20,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.log import exit_reason, quoted_message
 from nornir_etcd.etcd.urls import METRICS_PORT
 from nornir_etcd.etcd.versions import parse_version, version_or_none
@@ -35,6 +36,7 @@ from nornir_etcd.model.paths import REHEARSAL_PREFIX
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.upgrade.rehearsal import flags_for_copy
+from nornir_etcd.ssh.deadline import ProgressDeadline
 from nornir_etcd.ssh.result import CompletedScript, last_lines
 from nornir_etcd.ssh.run import DeferredInput, run_script
 from nornir_etcd.util.shell_scripts import load_scripts
@@ -47,7 +49,7 @@ SMALL_SNAPSHOT_BYTES = 2 * LOOKAHEAD_BYTES
 gRPC may buffer all of such a snapshot. That ends the stream, which then no longer protects the pages during a copy.
 """
 MIN_BYTES_PER_SECOND = 2 * 1024 * 1024
-"""The slowest copy speed that the time limit of a rehearsal allows for."""
+"""The slowest copy speed for which the snapshot stays open. Meanwhile, the member cannot reuse freed pages."""
 MAX_ATTEMPTS = 2
 """Maximum attempts of a rehearsal, each on a new copy.
 
@@ -120,11 +122,12 @@ def _diagnose_failure(task: Task, member: MemberState, tried: CompletedScript) -
 
 def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -> CompletedScript:
     settings = member.settings
-    database = member.status.db_size if member.status else 0
-    deadline = settings.etcd_snapshot_timeout + database / MIN_BYTES_PER_SECOND + settings.etcd_start_timeout
+    database = member.database_bytes
+    deadline = ProgressDeadline(settings.etcd_snapshot_timeout + settings.etcd_start_timeout)
+    timeout = deadline.seconds + database / MIN_BYTES_PER_SECOND + seconds_to_read(database)
     client = etcd_client(task.host, task.nornir.config, member)
     script = _rehearsal_script(member, image, definition, database)
-    with closing(rpc.snapshot(client, timeout=deadline)) as chunks:  # The snapshot only begins at the first read.
+    with closing(rpc.snapshot(client, timeout=timeout)) as chunks:  # The snapshot only begins at the first read.
         reply = DeferredInput(f"{PROMPT}\n".encode(), partial(_snapshot_reply, chunks))
         tried = run_script(
             task.host,
@@ -194,7 +197,7 @@ def _rehearsal_script(member: MemberState, image: str, definition: str, size: in
         start=runtime.run(image, name, [copy], "etcd", *flags, isolated=True),
         clean=load_scripts("apply/temporary_etcd/clean.sh", copy=copy, kill=runtime.kill(name)),
         port=METRICS_PORT,
-        seconds=settings.etcd_start_timeout,
+        seconds=settings.etcd_start_timeout + seconds_to_read(size),
     )
 
 

@@ -29,7 +29,7 @@ copy_slowly() {
     while [ $((block * 1048576)) -lt "$bytes" ] && [ -e "$1" ]; do
         attempt "$2" dd if="$1" of="$2" bs=1048576 skip="$block" seek="$block" count=4 conv="fsync$sparse"
         before=$written written=$(stat -c %b "$2") block=$((block + 4))
-        [ $((written - before)) -ge 2048 ] || continue  # most of the newest WAL file is a hole
+        [ $((written - before)) -ge 2048 ] || { echo .; continue; }  # most of the newest WAL file is a hole
         copied=$((copied + 4))
         if [ "$copied" -gt 128 ]; then pause 0.05; else echo .; fi
     done

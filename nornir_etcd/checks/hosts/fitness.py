@@ -17,7 +17,7 @@ from nornir_etcd.checks.kinds import (
 from nornir_etcd.model.observation import MAX_CLOCK_OFFSET_SECONDS, ClockOffset
 from nornir_etcd.pki.authority import BACKDATE
 from nornir_etcd.plan.data.leftovers import room_remedy
-from nornir_etcd.plan.data.space import expected_quota
+from nornir_etcd.plan.data.space import RESERVE_BYTES, expected_quota
 from nornir_etcd.plan.deployment import images
 from nornir_etcd.report.figures import DAY
 from nornir_etcd.unknown import Maybe, Unknown
@@ -247,8 +247,8 @@ def _check_writable(check: Check, member: MemberState) -> Finding:
 def _check_space(check: Check, member: MemberState) -> Finding:
     """Is there enough space for the new files, and for the database to grow?
 
-    Severity: critical if a folder has less free space than its setting, or fewer than 100 free inodes; warning if the
-    database cannot grow to its quota.
+    Severity: critical if a folder has less free space than its setting, or fewer than 100 free inodes, or if a joining
+    member has no space for the cluster's database; warning if the database cannot grow to its quota.
 
     Cause: Logs, images or old data directories fill the file system, or it is too small for the quota.
 
@@ -267,6 +267,13 @@ def _check_space(check: Check, member: MemberState) -> Finding:
         return check.critical(f"too little space: {', '.join(short.values())}", space_remedy(member, short, remedy))
     if paths.data not in expected:
         return check.ok("there is enough space")
+    if member.name in check.facts.concern.joining:
+        needed = check.state.database_bytes + min(RESERVE_BYTES, settings.etcd_free_data_bytes)
+        _, short = short_of_space(check, member, {paths.data: needed})
+        if short:
+            fault = f"too little space for the cluster's database: {short[paths.data]}"
+            remedy = room_remedy(member, "free up space on that disk, or enlarge it")
+            return check.measuring(f"space in {paths.data}").critical(fault, remedy)
     return evaluate_growth(check, member, expected_quota(member, check.state))
 
 

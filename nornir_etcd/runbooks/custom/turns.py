@@ -31,6 +31,7 @@ from nornir_etcd.engine.changes import SETTLE_SECONDS, apply_context_for
 from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.situation import Situation
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.exceptions import LocksRefused, StepFailed
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
@@ -102,7 +103,8 @@ def _require_locks(session: RunbookSession, host: str, lost_reason: str) -> None
 
 def _await_serving(session: RunbookSession, host: str, before: Sequence[ClusterState]) -> None:
     """Add the step that waits for a host's member, and for all else that has served on its machine in `before`."""
-    seconds = session.cluster.member(host).settings.etcd_start_timeout
+    size = sum(state.database_bytes for state in before)
+    seconds = session.cluster.member(host).settings.etcd_start_timeout + seconds_to_read(size)
 
     def problem() -> str:
         with observe_machine(session, host) as machine:

@@ -16,9 +16,11 @@ from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd.apply.hosts import file
 from nornir_etcd.exceptions import ConnectionLost
+from nornir_etcd.ssh.deadline import ProgressDeadline
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.sudo import LOGIN_USER_LAUNCHER
 from nornir_etcd.tasks import put_file
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -151,3 +153,12 @@ def test_busybox_is_enough(
     for text in ("new\n", ""):
         assert put(sshd, path, text=text, mode="0604").result == ""
         assert (path.read_text(), access(path)[0]) == (text, 0o604)
+
+
+def test_a_slow_checksum_outlives_the_limit(sshd: Server, path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    slow = "sha256sum() { for _ in $(seq 6); do head -c 33554432; sleep 0.7; done | command sha256sum; }"
+    monkeypatch.setattr(file, "load_scripts", lambda *paths, **values: f"{load_scripts(*paths, **values)}\n{slow}")
+    monkeypatch.setattr(file, "UNTIL_STALLED", ProgressDeadline(3))
+    os.truncate(path, 6 * 32 * 2**20)
+    result = put(sshd, path, src=path)
+    assert (result.exception, result.changed) == (None, False)

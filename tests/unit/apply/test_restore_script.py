@@ -22,9 +22,8 @@ def run(root: Path, *words: str) -> None:
         "replaced": REPLACED_INFIX,
         "removed": REMOVED_INFIX,
     }
-    functions = load_scripts(
-        "ssh/failing.sh", "ssh/rename.sh", "apply/data/restore.sh", work="restore", stamp="20260102T030405Z", **values
-    )
+    parts = ("ssh/failing.sh", "ssh/progress.sh", "ssh/rename.sh", "apply/data/restore.sh")
+    functions = load_scripts(*parts, work="restore", stamp="20260102T030405Z", **values)
     script = f"{functions}\n{shell_call(*words)}"
     subprocess.run([need("sh", "dash"), "-c", script], check=True, capture_output=True, timeout=30)  # noqa: S603 - the script
 

@@ -13,12 +13,15 @@ from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.engine.preflight import check_ready_to_start
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Listener, Manifests, Volume
 from nornir_etcd.model.state import cluster_state
+from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.images import image_difference
+from nornir_etcd.plan.members.planner import Removal
+from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, deployed, differ
-from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING
-from tests.unit.commands import CERTS, DEPLOY, desired_by
+from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, status
+from tests.unit.commands import CERTS, DEPLOY, MEMBERS, desired_by
 
 if TYPE_CHECKING:
     from nornir_etcd.engine.command import Command
@@ -399,3 +402,20 @@ def test_an_image_that_the_registry_does_not_have_is_one_finding() -> None:
 def test_a_single_member_has_no_peers_to_reach() -> None:
     found = Ground(World(1)).findings()
     assert {code for code, _ in found} == (ALL - {"preflight.peer"}) | {"preflight.image"}
+
+
+@pytest.mark.parametrize(
+    ("gibibytes", "purge", "is_refused"), [(8, False, False), (50, False, True), (50, True, False)]
+)
+def test_a_joining_member_needs_space_for_the_database(gibibytes: int, purge: bool, is_refused: bool) -> None:
+    world = deployed()
+    status(world, "master-1", db_size=gibibytes * GIB)
+    observation = world.seen
+    assert observation is not None
+    observation.hosts["master-3"] = replace(observation.hosts["master-3"], host_details=GOOD)
+    actions = (Action.SET_DATA_ASIDE, Action.ADD_LEARNER, Action.START_LEARNER)
+    planned = Plan(tuple((Step("master-3", action, ""),) for action in actions))
+    desired = desired_by(MEMBERS, world.cluster, world.expected, world.names, NOW).with_inputs(Removal(purge=purge))
+    facts = ClusterFacts(cluster_state(world.cluster, observation), {}, NOW)
+    refusals = preflight_refusals(preflight(facts, affected_hosts(desired, planned)))
+    assert ("preflight.space" in {refusal.code for refusal in refusals}) == is_refused

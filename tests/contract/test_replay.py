@@ -1,0 +1,41 @@
+"""The script of `recover` lets a real etcd apply its WAL."""
+
+import shlex
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from tests.contract.clients import client_of, put
+from tests.contract.etcd_cluster import EtcdCluster, etcd_binary
+
+pytestmark = pytest.mark.contract
+
+
+def test_a_busy_etcd_finishes_its_replay_even_above_its_quota(tmp_path: Path) -> None:
+    with EtcdCluster(tmp_path, 2) as cluster:
+        node = cluster.nodes[0]
+        copy = tmp_path / node.name
+        database = copy / "member/snap/db"
+        cluster.wait_healthy()
+        node.stop()
+        empty = database.read_bytes()
+        node.start()
+        with client_of(cluster) as client:
+            for number in range(150):
+                put(client, b"key-%d-end" % number, bytes(10**6))
+            put(client, b"this write records that the others are committed")
+        node.stop(signal.SIGKILL)
+    database.write_bytes(empty)
+    url = f"http://{node.address}"
+    flags = [f"--data-dir={copy}", "--quota-backend-bytes=1048576", f"--listen-peer-urls={url}:2380"]
+    flags += [f"--listen-client-urls={url}:2379", f"--advertise-client-urls={url}:2379"]
+    call = shell_call("replay", shlex.join(["exec", str(etcd_binary()), *flags]), 'kill -KILL "$etcd"', "0", "60")
+    functions = load_scripts("ssh/failing.sh", *IDENTITY, "apply/data/recovery.sh", work="replay", member="", copy=copy)
+    hurry = 'sleep() { [ "$1" = 1 ] || command sleep "$1"; left=60; }'  # The start is noticed at once.
+    subprocess.run(["/bin/sh", "-c", f"{functions}\n{hurry}\n{call}"], check=True, timeout=90)  # noqa: S603 - our script
+    has_last_key = b"key-149-end" in database.read_bytes()
+    assert has_last_key
