@@ -15,15 +15,18 @@ from tests.lab.workspace import Workspace
 pytestmark = pytest.mark.lab
 
 SNAP = "/var/lib/etcd/member/snap"
-RECEIVING = f"for _ in $(seq 22); do echo >>{SNAP}/tmp123; sleep 1; done"
+RECEIVING = f"cd {SNAP}; for _ in $(seq 22); do echo >>tmp123; sleep 1; done"
 READING = f"truncate -s 500M {SNAP}/db; sleep 22"
 
 
-def test_only_a_member_with_work_outlives_the_limit(fresh_lab: Lab, tmp_path: Path) -> None:
+def test_only_a_member_with_work_outlives_the_limit(
+    fresh_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     workspace = Workspace(fresh_lab, tmp_path)
     workspace.inventory()
     workspace.deployed()
     workspace.inventory(data={"etcd_health_timeout": 12})
+    monkeypatch.chdir(workspace.directory)
     pid = int(fresh_lab.run("node-1", "pgrep -x etcd").stdout)
     with workspace.nornir() as nr:
         (cluster,), _ = clusters_in(nr.inventory)

@@ -160,5 +160,5 @@ def test_a_slow_checksum_outlives_the_limit(sshd: Server, path: Path, monkeypatc
     monkeypatch.setattr(file, "load_scripts", lambda *paths, **values: f"{load_scripts(*paths, **values)}\n{slow}")
     monkeypatch.setattr(file, "UNTIL_STALLED", ProgressDeadline(3))
     os.truncate(path, 6 * 32 * 2**20)
-    result = put(sshd, path, src=path)
+    result = put(sshd, path, file=path)
     assert (result.exception, result.changed) == (None, False)

@@ -404,12 +404,10 @@ def test_a_single_member_has_no_peers_to_reach() -> None:
     assert {code for code, _ in found} == (ALL - {"preflight.peer"}) | {"preflight.image"}
 
 
-@pytest.mark.parametrize(
-    ("gibibytes", "purge", "is_refused"), [(8, False, False), (50, False, True), (50, True, False)]
-)
-def test_a_joining_member_needs_space_for_the_database(gibibytes: int, purge: bool, is_refused: bool) -> None:
+@pytest.mark.parametrize(("gib", "purge", "is_refused"), [(8, False, False), (50, False, True), (50, True, False)])
+def test_a_joining_member_needs_space_for_the_database(gib: int, purge: bool, is_refused: bool) -> None:
     world = deployed()
-    status(world, "master-1", db_size=gibibytes * GIB)
+    status(world, "master-1", db_size=gib * GIB)
     observation = world.seen
     assert observation is not None
     observation.hosts["master-3"] = replace(observation.hosts["master-3"], host_details=GOOD)
