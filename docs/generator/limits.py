@@ -10,11 +10,7 @@ from nornir_etcd.apply.data import recovery, restore
 from nornir_etcd.apply.members.clear import PURGE_DEADLINE_SECONDS
 from nornir_etcd.apply.undelete.search import all_sources, listing, one_source, reader
 from nornir_etcd.apply.upgrade.rehearsal import MIN_BYTES_PER_SECOND
-from nornir_etcd.backups import containers
-from nornir_etcd.backups import files
-from nornir_etcd.backups import folder
-from nornir_etcd.backups import snapshot
-from nornir_etcd.backups import stream
+from nornir_etcd.backups import containers, files, folder, snapshot, stream
 from nornir_etcd.backups.containers import _MAX_PADDING_BYTES, _MAX_ZIP_DIRECTORY_BYTES
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
 from nornir_etcd.cli import saved_report

@@ -10,7 +10,7 @@ from functools import partial
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.restore_data import RestoreArguments, restore_script, restored_folder
+from nornir_etcd.apply.data.restore_data import RestoreArguments, restore_script, restored_folder, seconds_to_restore
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.database import last_applied_entry
@@ -38,12 +38,10 @@ from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 WRITE_TIMEOUT_SECONDS = 10.0
 """Timeout of one request while uncommitted writes are repeated."""
-TOOL_PASSES = 3
-"""How often etcd's tool goes through the database: to check it, to copy it, and to find its newest revision."""
 EXIT_NO_SPACE = 6
 """The exit code of recovery.sh if the disk has no space for the copy."""
 START_SECONDS = 600
-"""Seconds for etcd or its tool to work on the copy, in addition to the time for the size of the database."""
+"""Seconds for etcd to work on the copy, in addition to the time for the size of the database."""
 REPLAY_SECONDS = (2, 4, 8, 16, 32, 64, 128)
 """Minimum time for etcd to apply WAL entries, per attempt. There are at most 100,000 (--snapshot-count of 3.5)."""
 
@@ -71,7 +69,7 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     _copy_data(task, state, copy)
     database = _replay_log(task, member, copy, disk.log.written, size)
     new = RestoreArguments(database, token, initial_cluster([state]), checksum=False)
-    restoring = ProgressDeadline(START_SECONDS + seconds_to_read(TOOL_PASSES * size))
+    restoring = ProgressDeadline(seconds_to_restore(size))
     run(restore_script(member, new), deadline=restoring, purpose="restore the snapshot")
     removing = PUSH_DEADLINE_SECONDS + seconds_to_read(size)
     run(shell_call("rm", "-rf", copy), deadline=removing, purpose="remove the copy of the data")

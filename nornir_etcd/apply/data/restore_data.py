@@ -24,8 +24,10 @@ from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.upload import upload, use_upload
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
-RESTORE_DEADLINE_SECONDS = 1800.0
-"""Time limit for etcd's restore tool and for flushing the host's disks, in addition to the time for the data."""
+TOOL_SECONDS = 600
+"""Seconds for etcd's restore tool, in addition to the time for the size of the database."""
+TOOL_PASSES = 3
+"""How often that tool goes through the database: to copy it, to check it, and to find its newest revision."""
 _BIG_ENDIAN = ("linux/s390x", "linux/ppc64", "linux/sparc64")
 """The big-endian platforms. Among them, etcd has releases only for s390x."""
 
@@ -97,7 +99,7 @@ def restore_snapshot(  # noqa: PLR0913, PLR0917 - host, data and the new cluster
     )
     new = RestoreArguments(path, token, members, restoration.bump, checksum=bool(source.own_checksum))
     script = restore_script(member, new)
-    deadline = RESTORE_DEADLINE_SECONDS + seconds_to_read(size)
+    deadline = seconds_to_restore(size)
     use_upload(host, config, source, script, deadline=deadline, purpose=purpose, own_checksum=source.own_checksum)
     folder = restored_folder(member, token)
     return Result(task.host, changed=True, diff=f"+ {folder}\n", result=folder)
@@ -144,6 +146,11 @@ class RestoreArguments(NamedTuple):
     checksum: bool = True
 
 
+def seconds_to_restore(size: int) -> int:
+    """Return the time limit for etcd's tool, which shows no progress, on a database of this many bytes."""
+    return TOOL_SECONDS + seconds_to_read(TOOL_PASSES * size)
+
+
 def restored_folder(member: Member, token: str) -> str:
     """Return the path of a member's restored data. It replaces the folder `member` of the data directory."""
     return f"{layout(member.settings).guard}{RESTORED_INFIX}{token}"
@@ -174,5 +181,7 @@ def restore_script(member: Member, new: RestoreArguments) -> str:
     restore = run(image, name, folders, *tool, "restore", new.snapshot, *flags)
     check = "" if new.checksum else run(image, f"{name}-check", folders, *tool, "status", new.snapshot)
     paths = {"made": restored_folder(member, new.token), "staging": staging, "snapshot": new.snapshot}
-    functions = load_scripts("ssh/failing.sh", "apply/data/restore_data.sh", work="restore", token=new.token, **paths)
+    functions = load_scripts(
+        "ssh/failing.sh", "ssh/progress.sh", "apply/data/restore_data.sh", work="restore", token=new.token, **paths
+    )
     return "\n".join([functions, shell_call("restore", restore, check)])

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Restores the file `snapshot` into the folder `made`, as the data of a member. The tool writes to `staging`, so that
-# `made` only appears once it is complete.
+# `made` only appears once it is complete. It needs failing.sh and progress.sh.
 : "${made?}" "${token?}" "${staging?}" "${snapshot?}"
 
 # etcd allocates two WAL files of 64 MB each (server/storage/wal/file_pipeline.go).
@@ -34,7 +34,7 @@ restore() {
     output=$(eval "$2" 2>&1) || fail "$snapshot" "the database is damaged: $(printf '%s\n' "$output" | reason)"
     output=$(eval "$1" 2>&1) || fail "$staging" "the snapshot was not restored: $(printf '%s\n' "$output" | reason)"
     [ -d "$staging/data/member/wal" ] || fail "$staging" 'the tool of the image has restored no data'
-    sync
+    with_progress flushed sync
     # Another run may have been faster.
     mv -T "$staging/data/member" "$made" 2>/dev/null || is_made || fail "$made" 'cannot be created'
 }
