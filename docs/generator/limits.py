@@ -6,7 +6,7 @@ from typing import Final
 
 from docs.generator.markdown import blocks, table
 from nornir_etcd.ansible import ask, playbook
-from nornir_etcd.apply.data import recovery, restore
+from nornir_etcd.apply.data import recovery, restore, restore_data
 from nornir_etcd.apply.members.clear import PURGE_DEADLINE_SECONDS
 from nornir_etcd.apply.undelete.search import all_sources, listing, one_source, reader
 from nornir_etcd.apply.upgrade.rehearsal import MIN_BYTES_PER_SECOND
@@ -19,7 +19,7 @@ from nornir_etcd.deployment.files.pod import _MAX_BRACKETS
 from nornir_etcd.engine import groups
 from nornir_etcd.etcd import database
 from nornir_etcd.etcd.durations import SLOWEST_BYTES_PER_SECOND, seconds_to_read
-from nornir_etcd.etcd_client import watch
+from nornir_etcd.etcd_client import rpc, watch
 from nornir_etcd.images import archive, blob
 from nornir_etcd.model import encryption_config
 from nornir_etcd.observe.activity.log.read import MAX_DOCKER_LINES, MAX_LOG_SECONDS, MIN_LOG_SECONDS
@@ -125,7 +125,11 @@ def _archives() -> dict[str, str]:
 
 def _times() -> dict[str, str]:
     return {
-        "copying, flushing or hashing a file on a host": f"{UNTIL_STALLED.seconds:.0f} s without progress",
+        "sending a file to a host; copying, flushing or hashing it there": f"{UNTIL_STALLED.seconds:.0f} s without progress",
+        "receiving a member's snapshot": "`etcd_snapshot_timeout` without progress, and on average at least "
+        f"{rpc.MIN_SNAPSHOT_BYTES_PER_SECOND // 1000} kB/s",
+        "sending a snapshot for a test restore": "`etcd_snapshot_timeout` for every 4 MiB",
+        "a backup's hash; each step of a test restore": "`etcd_snapshot_timeout` and time by size",
         "a started member's first answer": "`etcd_health_timeout` and time by size; both start again while it receives "
         "the leader's database",
         "the promotion of a learner": "`etcd_health_timeout` and time by size",
@@ -134,8 +138,8 @@ def _times() -> dict[str, str]:
         f"{_size(MIN_BYTES_PER_SECOND)}/s, the copy may become unusable",
         "etcd's start on that copy": "`etcd_start_timeout` and time by size",
         "replaying the WAL in `recover`": f"{recovery.START_SECONDS} s and time by size",
-        "rebuilding the data in `recover`": f"{recovery.START_SECONDS} s and {recovery.TOOL_PASSES} times the time by "
-        "size",
+        "etcd's restore tool, in `restore` and `recover`": f"{restore_data.TOOL_SECONDS} s and "
+        f"{restore_data.TOOL_PASSES} times the time by size",
         "counting the restored keys": f"{restore.COUNT_TIMEOUT_SECONDS:.0f} s and time by size",
         "a member's hash": "`etcd_timeout` and time by size",
         "a compaction or defragmentation": "`etcd_maintenance_timeout` and time by size",
