@@ -125,7 +125,7 @@ def _archives() -> dict[str, str]:
 
 def _times() -> dict[str, str]:
     return {
-        "sending a file to a host; copying, flushing or hashing it there": f"{UNTIL_STALLED.seconds:.0f} s without progress",
+        "sending, copying, flushing or hashing a file": f"{UNTIL_STALLED.seconds:.0f} s without progress",
         "receiving a member's snapshot": "`etcd_snapshot_timeout` without progress, and on average at least "
         f"{rpc.MIN_SNAPSHOT_BYTES_PER_SECOND // 1000} kB/s",
         "sending a snapshot for a test restore": "`etcd_snapshot_timeout` for every 4 MiB",

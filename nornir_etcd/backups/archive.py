@@ -1,6 +1,5 @@
 """Writes and reads a backup's archive as a stream: a tar, compressed with zstd and optionally encrypted with age."""
 
-import sys
 import tarfile
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
@@ -12,6 +11,9 @@ from typing import NamedTuple, TypeVar
 from nornir_etcd.backups import encryption
 from nornir_etcd.backups.catalogue import list_complete_backups
 from nornir_etcd.backups.checksum import Checksum
+from nornir_etcd.backups.files import WritableFile
+from nornir_etcd.backups.store import Store
+from nornir_etcd.backups.stream import CHUNK_BYTES
 from nornir_etcd.backups.unpack import (
     ArchiveUnpacker,
     CreateFile,
@@ -23,15 +25,7 @@ from nornir_etcd.backups.unpack import (
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest, File
 from nornir_etcd.util.threads import ThreadPool
-
-if sys.version_info >= (3, 14):
-    from compression.zstd import CompressionParameter, ZstdCompressor
-else:
-    from backports.zstd import CompressionParameter, ZstdCompressor
-
-from nornir_etcd.backups.files import WritableFile
-from nornir_etcd.backups.store import Store
-from nornir_etcd.backups.stream import CHUNK_BYTES
+from nornir_etcd.util.zstd import ZSTD_OPTIONS, zstd
 
 _Value = TypeVar("_Value")
 
@@ -39,12 +33,6 @@ MANIFEST_COPY_NAME = "manifest.json"
 """Name of the manifest's copy at the end of the archive. The copy names the cluster, and helps to unpack by hand."""
 _TAR_END_BYTES = 2 * tarfile.BLOCKSIZE
 """Number of zero bytes that end a tar."""
-_ZSTD_OPTIONS: dict[int, int] = {
-    CompressionParameter.compression_level: 2,
-    CompressionParameter.window_log: 21,
-    CompressionParameter.checksum_flag: 1,
-}
-"""Level 2 takes about half the time of level 3. With that level's window of 2 MiB, it compresses nearly as well."""
 
 
 class SourceFile(NamedTuple):
@@ -237,7 +225,7 @@ def _tar_chunks(manifest: BackupManifest, sources: Iterable[SourceFile], files: 
 
 
 def _compress(chunks: Iterable[bytes]) -> Generator[bytes]:
-    compressor = ZstdCompressor(options=_ZSTD_OPTIONS)
+    compressor = zstd.ZstdCompressor(options=ZSTD_OPTIONS)
     for _, data in _in_background(compressor.compress, chunks):
         if data:
             yield data

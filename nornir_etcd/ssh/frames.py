@@ -5,7 +5,6 @@ can start at any byte, and hosts that get the same file at the same time can sha
 """
 
 import gzip
-import sys
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -13,10 +12,7 @@ from functools import lru_cache, partial
 from typing import NamedTuple, Protocol
 from weakref import WeakValueDictionary
 
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
+from nornir_etcd.util.zstd import ZSTD_OPTIONS, zstd
 
 BLOCK_BYTES = 4 * 1024 * 1024
 """The uncompressed size of a frame."""
@@ -55,7 +51,7 @@ class Codec(NamedTuple):
     command: str
 
 
-ZSTD = Codec(partial(zstd.compress, options={zstd.CompressionParameter.checksum_flag: 1}), "zstd -dcq")
+ZSTD = Codec(partial(zstd.compress, options=ZSTD_OPTIONS), "zstd -dcq")
 GZIP = Codec(partial(gzip.compress, compresslevel=1), "GZIP='' gzip -dc")
 UNCOMPRESSED = Codec(bytes, "cat")
 
