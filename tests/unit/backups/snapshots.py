@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING
 
 import pyrage
 
-from nornir_etcd.backups.archive import ZstdCompressor
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.etcd.database import BIG_ENDIAN, _fnv
+from nornir_etcd.util.zstd import zstd as zstd_library
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -33,7 +33,7 @@ OTHER_PROGRAM = DATABASE.replace(b"key", b"kez")
 
 
 def zstd(content: bytes) -> bytes:
-    return ZstdCompressor().compress(content, ZstdCompressor.FLUSH_FRAME)
+    return zstd_library.ZstdCompressor().compress(content, ZstdCompressor.FLUSH_FRAME)
 
 
 def age(content: bytes) -> bytes:
