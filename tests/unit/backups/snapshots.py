@@ -33,7 +33,7 @@ OTHER_PROGRAM = DATABASE.replace(b"key", b"kez")
 
 
 def zstd(content: bytes) -> bytes:
-    return zstd_library.ZstdCompressor().compress(content, ZstdCompressor.FLUSH_FRAME)
+    return zstd_library.compress(content)
 
 
 def age(content: bytes) -> bytes:
