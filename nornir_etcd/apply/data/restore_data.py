@@ -10,7 +10,7 @@ from typing import NamedTuple
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.host_files import is_ca_file
-from nornir_etcd.apply.data.unpacked import VerifiedSnapshot
+from nornir_etcd.apply.data.unpacked import SnapshotUpload
 from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version
@@ -67,7 +67,7 @@ def restore_snapshot(  # noqa: PLR0913, PLR0917 - host, data and the new cluster
     task: Task,
     cluster: Cluster,
     restoration: Restoration,
-    source: VerifiedSnapshot,
+    source: SnapshotUpload,
     report_progress: Callable[[int, int], None],
     members: str,
 ) -> Result:

@@ -27,7 +27,7 @@ from nornir_etcd.report.figures import size as size_text
 from nornir_etcd.settings import Settings
 
 
-class VerifiedSnapshot(NamedTuple):
+class SnapshotUpload(NamedTuple):
     """A snapshot whose checksums were verified, as the source of an upload.
 
     Attributes:
@@ -41,7 +41,7 @@ class VerifiedSnapshot(NamedTuple):
     own_checksum: bytes
 
     @classmethod
-    def of(cls, snapshot: Snapshot, sha256: str) -> "VerifiedSnapshot":
+    def of(cls, snapshot: Snapshot, sha256: str) -> "SnapshotUpload":
         """Return the source for a snapshot that has just been verified."""
         length = checksum_size(snapshot.size)
         with file_errors(snapshot.path):
@@ -77,7 +77,7 @@ class UnpackedData:
     """
 
     def __init__(self) -> None:
-        self.database: VerifiedSnapshot | None = None
+        self.database: SnapshotUpload | None = None
         self.controller_files: dict[str, bytearray] = {}
         self._opened = ExitStack()
 
@@ -89,7 +89,7 @@ class UnpackedData:
 
     def read_file(
         self, settings: Settings, path: Path, name: str, begin: Callable[[int], Callable[[int], None]]
-    ) -> VerifiedSnapshot:
+    ) -> SnapshotUpload:
         """Unpack and verify the snapshot in a file or folder.
 
         Args:
@@ -104,12 +104,12 @@ class UnpackedData:
         self.close()
         identities = partial(identities_in, _identity(settings), ())
         snapshot = self._opened.enter_context(open_snapshot(path, name, identities, begin(file_status(path).st_size)))
-        self.database = VerifiedSnapshot.of(snapshot, snapshot.verified_sha256(begin(snapshot.size)))
+        self.database = SnapshotUpload.of(snapshot, snapshot.verified_sha256(begin(snapshot.size)))
         return self.database
 
     def read_backup(
         self, settings: Settings, manifest: BackupManifest, begin: Callable[[int], Callable[[int], None]]
-    ) -> VerifiedSnapshot:
+    ) -> SnapshotUpload:
         """Download, unpack and verify a whole backup, unless that is already done. See `read_file` for `begin`.
 
         Raises:
@@ -141,7 +141,7 @@ class UnpackedData:
             is_big_endian = read_meta(file_reader(file)).layout.is_big_endian
         path = Path(f"/proc/self/fd/{file.fileno()}")
         snapshot = Snapshot(file, f"backup {manifest.backup.id}", path, entry.size, is_big_endian)
-        self.database = VerifiedSnapshot.of(snapshot, entry.sha256)
+        self.database = SnapshotUpload.of(snapshot, entry.sha256)
         self.controller_files = controller_files
         return self.database
 

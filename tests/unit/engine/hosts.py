@@ -12,6 +12,7 @@ from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd import WholeInventory
 from nornir_etcd.engine import changes, reading
+from nornir_etcd.plan.data.restoration import RestoreTarget
 from nornir_etcd.signers.store import store_of
 from tests.unit.builders import deployed
 
@@ -48,6 +49,14 @@ def _hosts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
     monkeypatch.setattr("nornir_etcd.runbooks.commands.upgrade.observe_v2store", lambda *_: {})
     monkeypatch.setattr(changes, "check_files_writable", lambda *_: [])
-    monkeypatch.setattr("nornir_etcd.runbooks.commands.restore.read_platform", lambda *_: "linux/s390x")
+    set_platform(monkeypatch, "linux/s390x")
     monkeypatch.setattr(Host, "open_connection", lambda *_, **__: pytest.fail("a host was contacted"))
     monkeypatch.setattr(socket.socket, "connect", lambda *_: pytest.fail("a host was contacted"))
+
+
+def set_platform(monkeypatch: pytest.MonkeyPatch, platform: str) -> None:
+    """Let a restore find hosts of this platform, with enough space."""
+    target = RestoreTarget(
+        platform, has_zstd=True, upload_folder="/up", free=2**40, uploaded=0, abandoned=0, is_on_data_disk=True
+    )
+    monkeypatch.setattr("nornir_etcd.runbooks.commands.restore.read_restore_target", lambda *_, **__: target)

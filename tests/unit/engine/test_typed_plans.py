@@ -17,6 +17,7 @@ from tests.unit.backups.snapshots import SNAPSHOT, WHOLE
 from tests.unit.engine.hosts import (
     _hosts,  # noqa: F401 - a fixture
     nornir,
+    set_platform,
 )
 
 if TYPE_CHECKING:
@@ -65,7 +66,7 @@ def test_newest_is_the_last_backup_and_an_oversized_manifest_does_not_hide_it(tm
 
 
 def test_hosts_of_the_other_byte_order_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nornir_etcd.runbooks.commands.restore.read_platform", lambda *_: "linux/amd64")
+    set_platform(monkeypatch, "linux/amd64")
     (tmp_path / "packed").write_bytes(WHOLE["gzip"])
     report = planned(file="packed")
     assert not report.plan
