@@ -38,6 +38,15 @@ stays() {
     ! { [ -w "$2" ] && [ -w "$2/etcd" ]; } && head -c 4 "$2/etcd" 2>/dev/null | grep -q ELF &&
         [ "$("$2/etcd" --version 2>/dev/null | head -n 1)" = "etcd Version: ${release%%-*}" ]
 }
+# is_installed BINARY PATH: whether PATH has the content of BINARY. cmp is much faster, but minimal systems lack it.
+is_installed() {
+    [ -f "$2" ] || return
+    if command -v cmp >/dev/null; then
+        cmp -s "$1" "$2"
+    else
+        [ "$(sha256sum <"$1")" = "$(sha256sum 2>/dev/null <"$2")" ]
+    fi
+}
 # can_install TAG FOLDER: prints why `install_release` would fail. File sizes are only known if the host already has the
 # release.
 can_install() {
@@ -45,8 +54,8 @@ can_install() {
     find_release "$1"
     [ -n "$folder" ] || { can_write "$2/etcd" 1; return; }
     for path in "$folder"/etcd*; do
-        digest=$(sha256sum <"$path")
-        can_write "$2/${path##*/}" "$(wc -c <"$path")" "${digest%% *}"
+        name=${path##*/}
+        is_installed "$path" "$2/$name" || can_write "$2/$name" "$(wc -c <"$path")"
     done
 }
 # install_release TAG FOLDER: installs the binaries of a release in FOLDER. Each binary is replaced by a rename.
@@ -58,7 +67,7 @@ install_release() {
     [ -d "$2" ] || attempt "$2" mkdir -p "$2"
     for path in "$folder"/etcd*; do
         name=${path##*/}
-        [ "$(sha256sum <"$path")" != "$(sha256sum 2>/dev/null <"$2/$name")" ] || continue
+        ! is_installed "$path" "$2/$name" || continue
         copy "$path" "$2/.$name.new"
         attempt "$2/$name" mv -fT "$2/.$name.new" "$2/$name"
     done

@@ -15,6 +15,7 @@ from nornir_etcd.deployment.modes.systemd import ETCD_BINARY
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.definition import UNIT_TEMPLATE, command_flags, image_of, trusted_ca
 from nornir_etcd.model.paths import layout
+from nornir_etcd.util.shell_scripts import load_scripts
 from nornir_etcd.workspace import templates
 from tests.unit.builders import authority, make_cluster, manifests
 from tests.unit.rendered import render
@@ -73,3 +74,15 @@ def test_the_unit_is_valid_and_confined(tmp_path: Path) -> None:
     assert found is not None, done.stdout + done.stderr
     assert float(found[1]) <= 3.0
     assert "Unknown" not in done.stderr
+
+
+@pytest.mark.parametrize("tool", ["cmp", "sha256sum"])
+def test_an_installed_binary_is_recognized_by_its_content_with_either_tool(tool: str, tmp_path: Path) -> None:
+    (tmp_path / tool).symlink_to(str(shutil.which(tool)))
+    for name, content in {"release": b"3.5.16", "same": b"3.5.16", "other": b"3.5.17", "cut": b"3.5"}.items():
+        (tmp_path / name).write_bytes(content)
+    loop = 'for name in other cut missing . same; do is_installed release "$name" && echo "$name"; done'
+    script = f"{load_scripts('deployment/modes/systemd.sh')}\n{loop}"
+    variables = {"PATH": str(tmp_path), "unit": "etcd", "releases": "."}
+    done = subprocess.run(["/bin/sh", "-c", script], cwd=tmp_path, env=variables, capture_output=True, check=True)  # noqa: S603 - our own script
+    assert (done.stdout, done.stderr) == (b"same\n", b"")
