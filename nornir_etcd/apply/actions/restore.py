@@ -1,5 +1,6 @@
 """The actions for backups, restores and recoveries."""
 
+import time
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -19,6 +20,13 @@ from nornir_etcd.model.state import cluster_state, initial_cluster
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
+
+LEADER_STOP_DELAY_SECONDS = 1.0
+"""Seconds by which the leader stops after its followers. This only saves time: any order is safe.
+
+A stopping leader hands over to a follower that is still connected. If that one is stopping too, the leader waits for
+etcd's request timeout, 7 s by default (TransferLeadership in server/etcdserver/server.go).
+"""
 
 
 @carries_out(
@@ -97,6 +105,9 @@ def _stop_apiserver(task: Task, work: StepWork) -> Result:
 def _stop_member(task: Task, work: StepWork) -> Result:
     """Stop the host's member."""
     keep_urls(task, MemberState.of(work.cluster.member(task.host.name), work.observation.hosts[task.host.name]))
+    state = cluster_state(work.cluster, work.observation)
+    if state.leader == task.host.name and len(state.members) > 1:
+        time.sleep(LEADER_STOP_DELAY_SECONDS)
     return restore.stop_member(task, work.cluster)
 
 
