@@ -1,7 +1,6 @@
 """Unpacks the archive of a backup while it arrives, and verifies each file."""
 
 import json
-import sys
 import tarfile
 from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
@@ -14,11 +13,7 @@ from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
 from nornir_etcd.signers import private_files
-
-if sys.version_info >= (3, 14):
-    from compression.zstd import ZstdDecompressor, ZstdError
-else:
-    from backports.zstd import ZstdDecompressor, ZstdError
+from nornir_etcd.util.zstd import zstd
 
 Write: TypeAlias = Callable[[memoryview], object]
 CreateFile: TypeAlias = Callable[[str], AbstractContextManager[Write]]
@@ -70,7 +65,7 @@ class ArchiveUnpacker:
         self._create_file = create_file
         self._is_complete = False
         self._cluster_in_copy = ""
-        self._zstd = ZstdDecompressor()
+        self._zstd = zstd.ZstdDecompressor()
         self._parts = self._parts_of_tar()
         self._missing_bytes, self._consume = next(self._parts)
 
@@ -84,7 +79,7 @@ class ArchiveUnpacker:
             self._unpack(self._zstd.decompress(data, _CHUNK_BYTES))
             while not (self._zstd.needs_input or self._zstd.eof):
                 self._unpack(self._zstd.decompress(b"", _CHUNK_BYTES))
-        except (ZstdError, EOFError) as error:
+        except (zstd.ZstdError, EOFError) as error:
             raise damaged_backup_error(self._name, "data compressed with zstd", "other data") from error
         return len(data)
 

@@ -52,7 +52,8 @@ class Codec(NamedTuple):
 
 
 ZSTD = Codec(partial(zstd.compress, options=ZSTD_OPTIONS), "zstd -dcq")
-GZIP = Codec(partial(gzip.compress, compresslevel=1), "GZIP='' gzip -dc")
+GZIP = Codec(partial(gzip.compress, compresslevel=2), "GZIP='' gzip -dc")
+"""On a database, level 2 takes as long as level 1, and its result is 8 % smaller."""
 UNCOMPRESSED = Codec(bytes, "cat")
 
 FIND_DECOMPRESSOR = (
