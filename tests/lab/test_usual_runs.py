@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+from difflib import unified_diff
 from typing import TYPE_CHECKING
 
 import pytest
@@ -54,6 +55,8 @@ class Transcript:
 
 @NEEDS_UPGRADE
 def test_the_usual_runs_print_what_was_saved(fresh_lab: Lab, tmp_path: Path) -> None:
+    for node in fresh_lab.nodes:  # Images from earlier tests would leave the pulls out of the plans.
+        node.run("ctr -n k8s.io images ls -q | grep /etcd | xargs -r ctr -n k8s.io images rm --sync")
     workspace = Workspace(fresh_lab, tmp_path)
     workspace.inventory(data=SETTINGS | {"etcd_version": FORMER})
     transcript = Transcript(workspace)
@@ -81,7 +84,10 @@ def test_the_usual_runs_print_what_was_saved(fresh_lab: Lab, tmp_path: Path) -> 
     transcript.add("12-member-down", "verify", code=1)
 
     saved = [path.read_text(encoding="utf-8") for path in sorted(FOLDER.glob("*.txt"))]
-    assert "\n".join(transcript.outputs.values()) == "\n".join(saved)
+    printed = "\n".join(transcript.outputs.values())
+    # pytest would cut its own comparison off before the first difference.
+    if difference := list(unified_diff("\n".join(saved).split("\n"), printed.split("\n"), lineterm="")):
+        pytest.fail("\n".join(difference))
 
 
 def let_the_first_member_lead(workspace: Workspace) -> None:
