@@ -75,7 +75,9 @@ def _terminate_apiserver(pod: ApiServerPod) -> bool:
     task = pod.task
     port = parse_apiserver(pod.text).port
     terminate = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id, "SIGTERM")
-    script = load_scripts("apply/apiserver/end.sh", terminate=terminate, port=f"{port:04X}", seconds=DRAIN_SECONDS)
+    script = load_scripts(
+        "ssh/uptime.sh", "apply/apiserver/end.sh", terminate=terminate, port=f"{port:04X}", seconds=DRAIN_SECONDS
+    )
     try:
         deadline = DRAIN_SECONDS + PUSH_DEADLINE_SECONDS
         run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="stop the API server")

@@ -78,7 +78,7 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
 
 def _script_functions(member: Member, copy: str) -> str:
     folders = {"member": layout(member.settings).guard, "copy": copy}
-    parts = ("ssh/failing.sh", "ssh/progress.sh", *IDENTITY, "apply/data/recovery.sh")
+    parts = ("ssh/failing.sh", "ssh/progress.sh", *IDENTITY, "ssh/uptime.sh", "apply/data/recovery.sh")
     return load_scripts(*parts, work="replay", **folders)
 
 

@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # Copies a stopped member's data, the folder `member`, and lets an etcd apply the committed WAL entries to the copy. The
-# original is only read. The folder `copy` only appears once it is complete. It needs progress.sh and identity.sh.
+# original is only read. The folder `copy` only appears once it is complete.
+# It needs progress.sh, identity.sh and uptime.sh.
 : "${member?}" "${copy?}"
 
 part=$copy.part
@@ -58,12 +59,12 @@ replay() {
 # were killed before its first commit, the unchanged database would look as if there had been nothing to apply.
 await_idle() {
     pid=$(database_holder "$copy/member/snap/db") || return 0
-    until_=$(($(date +%s) + $1))
+    until_=$(($(uptime_seconds) + $1))
     idle=0
     while [ "$idle" -lt 3 ]; do
         idle=$((idle + 1))
         if grep -qs '^State:.[RD]' "/proc/$pid"/task/*/status; then
-            [ "$(date +%s)" -lt "$until_" ] || return 1
+            [ "$(uptime_seconds)" -lt "$until_" ] || return 1
             idle=0
         fi
         sleep 0.15 2>/dev/null || sleep 1

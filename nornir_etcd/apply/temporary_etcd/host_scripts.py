@@ -118,6 +118,7 @@ def _serve_script(job: RestoreJob, folder: str, clean: str, *, space: int, memor
     return load_scripts(
         "ssh/failing.sh",
         "ssh/finally.sh",
+        "ssh/uptime.sh",
         "apply/temporary_etcd/on_host.sh",
         work="rehearsal",
         folder=folder,

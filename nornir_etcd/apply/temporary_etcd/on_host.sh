@@ -4,7 +4,7 @@
 #   port NUMBER: etcd serves clients                    unfit REASON: this host cannot run the test restore
 #   restore LINE: the tool has failed with this line    start LINE: etcd has failed with this line
 # The upload may stall for `stall_seconds`. The tool and the start of etcd may take `seconds` each.
-# host_scripts.py adds the functions `run_tool`, `run_etcd` and `find_programs`, which sets `owner`.
+# host_scripts.py adds uptime.sh, and the functions `run_tool`, `run_etcd` and `find_programs`, which sets `owner`.
 : "${folder?}" "${size?}" "${space_mib?}" "${memory_mib?}" "${stall_seconds?}" "${seconds?}" "${clean?}" "${newline?}" "${owner=}"
 
 log=$folder/log
@@ -40,12 +40,12 @@ begin() {
     "$1" >"$log" 2>&1 </dev/null &
     child=$!
     echo "$child" >"$folder/pid"
-    deadline=$(($(date +%s) + seconds))
+    deadline=$(($(uptime_seconds) + seconds))
     pauses=0
 }
 # is_running: pauses briefly, and succeeds if the program that `begin` has started still runs.
 is_running() {
-    [ "$(date +%s)" -lt "$deadline" ] || unfit "it took longer than etcd_snapshot_timeout allows for its size ($seconds s)"
+    [ "$(uptime_seconds)" -lt "$deadline" ] || unfit "it took longer than etcd_snapshot_timeout allows for its size ($seconds s)"
     pauses=$((pauses + 1))
     [ $((pauses % 50)) -ne 0 ] || echo >&2 # This shows the controller that the host still answers.
     sleep 0.1 2>/dev/null || sleep 1

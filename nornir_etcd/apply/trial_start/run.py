@@ -78,6 +78,7 @@ def _trial_script(start: NextStart) -> str:
     folder = f"/run/{name}"
     watch = load_scripts(
         "ssh/finally.sh",
+        "ssh/uptime.sh",
         "apply/trial_start/trial.sh",
         ready=_SERVES_TLS if "https:" in trial.flags().get("listen-client-urls", "") else _SERVES,
         clean=load_scripts("apply/temporary_etcd/clean.sh", copy=folder, kill=deploy_mode.runtime.kill(name)),

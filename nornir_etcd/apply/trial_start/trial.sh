@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Runs and watches a trial start in its own `folder`. pod.sh or service.sh provides `prepare`, and the command `start`
 # runs etcd. etcd has started when its log matches `ready`. `clean` stops etcd and removes the folder. This script needs
-# ssh/finally.sh.
+# ssh/finally.sh and ssh/uptime.sh.
 # Exits with 0 if etcd has started and with 3 if it has exited, with its log on stdout. Exits with 5 if the member would
 # fail in another way, and with 1 if there is no result, with the reason on stderr.
 : "${folder?}" "${start?}" "${ready?}" "${clean?}" "${seconds?}" "${new_ports?}"
@@ -21,9 +21,9 @@ try_start() {
     # shellcheck disable=SC2016,SC2154 # that shell expands it; finally.sh sets `detach`
     $detach sh -c 'echo $$ >"$1" && eval "$2"' trial "$folder/pid" "$start" </dev/null >"$folder/log" 2>&1 &
     runtime=$!
-    until_=$(($(date +%s) + seconds))
+    until_=$(($(uptime_seconds) + seconds))
     while is_running && ! grep -qE "$ready" "$folder/log"; do
-        [ "$(date +%s)" -lt "$until_" ] || would_fail "etcd did not serve clients within $seconds s (etcd_health_timeout)"
+        [ "$(uptime_seconds)" -lt "$until_" ] || would_fail "etcd did not serve clients within $seconds s (etcd_health_timeout)"
         pause 0.1
     done
     # Wait a moment longer, because etcd may still fail on another port.

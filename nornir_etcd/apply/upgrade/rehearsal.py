@@ -185,6 +185,7 @@ def _rehearsal_script(member: MemberState, image: str, definition: str, size: in
         "ssh/failing.sh",
         "ssh/finally.sh",
         *IDENTITY,
+        "ssh/uptime.sh",
         "apply/upgrade/rehearsal.sh",
         work="rehearsal",
         member=paths.guard,

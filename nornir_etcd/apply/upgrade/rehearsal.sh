@@ -3,7 +3,7 @@
 # `start`. The original is only read. Its database has about `size` bytes. After the line `prompt`, stdin has a line with
 # two numbers, `head` and `size`, and then the first `head` bytes of a snapshot of `size` bytes: see rehearsal.py.
 # Exits with 3 if etcd exits, with the end of its log on stdout, with 4 if it does not get through its entries, with 5 if
-# the copy is not consistent, and with 6 if there is no space for it. It needs identity.sh.
+# the copy is not consistent, and with 6 if there is no space for it. It needs identity.sh and uptime.sh.
 : "${member?}" "${wal?}" "${copies?}" "${copy?}" "${prompt?}" "${size?}" "${reserve?}" "${start?}" "${clean?}"
 : "${port?}" "${seconds?}"
 
@@ -114,9 +114,9 @@ copy_database
 # The runtime's client removes the container at its end, so it must outlive this script.
 # shellcheck disable=SC2016,SC2154 # that shell expands it; finally.sh sets `detach`
 $detach sh -c 'echo $$ >"$1" && eval "$2"' rehearsal "$copy/pid" "$start" </dev/null >"$log" 2>&1 &
-runtime=$! pid='' committed='' applied='' until_=$(($(date +%s) + seconds))
+runtime=$! pid='' committed='' applied='' until_=$(($(uptime_seconds) + seconds))
 while is_running && ! has_applied; do
-    if [ "$(date +%s)" -ge "$until_" ]; then
+    if [ "$(uptime_seconds)" -ge "$until_" ]; then
         echo "${applied:-none} of ${committed:-all} entries applied after $seconds s" >&2
         exit 4
     fi
