@@ -21,9 +21,13 @@ PKI = "/etc/kubernetes/pki"
 _HOLD = """\
 mkdir -p /run/fault && : >/run/fault/{tool} && cat >/usr/local/bin/{tool} <<'END'
 #!/bin/sh
-case "$*" in {arguments})
+hold() {{
     [ ! -e /run/fault/{tool} ] || echo $PPID >/run/fault/{tool}.reached
-    while [ -e /run/fault/{tool} ]; do sleep 0.02; done ;;
+    while [ -e /run/fault/{tool} ]; do sleep 0.02; done
+}}
+case "$*" in {arguments})
+    [ {passed_bytes} = 0 ] || {{ {{ head -c {passed_bytes}; hold; cat; }} | /usr/bin/{tool} "$@"; exit; }}
+    hold ;;
 esac
 exec /usr/bin/{tool} "$@"
 END
@@ -95,16 +99,26 @@ class Faults:
         if signal == "STOP":
             self._after(node, f"kill -CONT {targets}")
 
-    def hold(self, node: str, tool: str, arguments: str) -> None:
-        """Let the calls of a tool with such arguments (a pattern of sh's `case`) wait on a host, as on a slow disk."""
+    def hold(self, node: str, tool: str, arguments: str, passed_bytes: int = 0) -> None:
+        """Let the calls of a tool with such arguments (a pattern of sh's `case`) wait on a host, as on a slow disk.
+
+        With `passed_bytes`, the tool first gets so much of its input.
+        """
         self._after(node, f"rm -rf /run/fault /usr/local/bin/{tool}")
-        self.lab.run(node, _HOLD.format(tool=tool, arguments=arguments))
+        self.lab.run(node, _HOLD.format(tool=tool, arguments=arguments, passed_bytes=passed_bytes))
+
+    def is_held(self, node: str, tool: str) -> bool:
+        """Return whether a call of the tool waits."""
+        return bool(self._held_shell(node, tool))
 
     def held(self, node: str, tool: str) -> int:
         """Wait until a call of the tool is held; return the process ID of the shell that made it."""
+        wait_for(lambda: self.is_held(node, tool), f"{node}: {tool} is called")
+        return int(self._held_shell(node, tool))
+
+    def _held_shell(self, node: str, tool: str) -> str:
         reached = self.lab.root(node) / f"run/fault/{tool}.reached"
-        wait_for(lambda: reached.exists() and reached.read_text().strip(), f"{node}: {tool} is called")
-        return int(reached.read_text())
+        return reached.read_text().strip() if reached.exists() else ""
 
     def release(self, node: str, tool: str) -> None:
         """Let the tool go on, and from then on work as it always did."""

@@ -38,6 +38,12 @@ def _put(etcdctl: str, key: str, size: int = 1_000_000) -> str:
     return f"head -c {size} /dev/zero | tr '\\0' x | {etcdctl} put {key} >/dev/null"
 
 
+def put_hex_dumps(lab: Lab, count: int) -> None:
+    """Put keys of about 1 MB, which compression reduces to about half."""
+    dump = "head -c 300000 /dev/urandom | od -An -tx1"
+    lab.run("node-1", f"for key in $(seq {count}); do {dump} | {ETCDCTL} put key-$key; done")
+
+
 def fragment(lab: Lab, etcdctl: str = ETCDCTL, key: str = LOOPING) -> None:
     """Leave some 10 MiB of free space in every database."""
     lab.run("node-1", f"for n in $(seq 10); do {_put(etcdctl, key)} || exit; done; {etcdctl} put {key} small")

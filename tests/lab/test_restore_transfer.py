@@ -11,6 +11,7 @@ from nornir_etcd import runbooks
 from nornir_etcd.apply.data import restore_data
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.ssh.upload import UPLOAD_FOLDER
+from tests.lab.databases import put_hex_dumps
 from tests.lab.workspace import ETCDCTL, Workspace
 from tests.mentions import Mentions
 
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 NODE = "node-1"
-FILL = f"for key in $(seq 12); do head -c 300000 /dev/urandom | od -An -tx1 | {ETCDCTL} put key-$key; done"
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
     made = Workspace(fresh_lab, tmp_path)
     made.inventory()
     made.deployed()
-    fresh_lab.run(NODE, FILL)
+    put_hex_dumps(fresh_lab, 12)
     assert made.run("backup", "create").code == 0
     fresh_lab.run(NODE, f"{ETCDCTL} put later value")
     return made

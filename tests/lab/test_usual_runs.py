@@ -11,6 +11,7 @@ import pytest
 
 from nornir_etcd.report.document import from_json
 from nornir_etcd.report.fleet import without_ok_findings
+from tests.faults.images import forget_images
 from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
 from tests.lab.workspace import ETCDCTL, ONE_LEADER, Workspace
 from tests.usual_runs import FOLDER, REPORTS, with_fixed_values
@@ -55,8 +56,7 @@ class Transcript:
 
 @NEEDS_UPGRADE
 def test_the_usual_runs_print_what_was_saved(fresh_lab: Lab, tmp_path: Path) -> None:
-    for node in fresh_lab.nodes:  # Images from earlier tests would leave the pulls out of the plans.
-        node.run("ctr -n k8s.io images ls -q | grep /etcd | xargs -r ctr -n k8s.io images rm --sync")
+    forget_images(fresh_lab)  # Images from earlier tests would leave the pulls out of the plans.
     workspace = Workspace(fresh_lab, tmp_path)
     workspace.inventory(data=SETTINGS | {"etcd_version": FORMER})
     transcript = Transcript(workspace)

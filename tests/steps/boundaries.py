@@ -28,7 +28,10 @@ LONGEST_WAIT = 120
 
 
 class Boundary(NamedTuple):
-    """Before or after the step that is the `number`th of its action. Before it, the gate has already let it pass."""
+    """Before or after the step that is the `number`th of its action. Before it, the gate has already let it pass.
+
+    inside.py has those with the side `inside`.
+    """
 
     side: str
     action: str
@@ -114,14 +117,20 @@ class HeldRun:
     def host_at_boundary(self, timeout: float) -> str | None:
         """Wait for the boundary, and return the host of its step: empty for the controller, None if it never came."""
         end = time.monotonic() + timeout
-        while not self._reached.exists():
+        while (host := self._waiting_host()) is None:
             if self.process.poll() is not None or time.monotonic() > end:
                 return None
             time.sleep(0.02)
-        return self._reached.read_text(encoding="utf-8")
+        return host
+
+    def _waiting_host(self) -> str | None:
+        return self._reached.read_text(encoding="utf-8") if self._reached.exists() else None
 
     def release(self) -> None:
         self._reached.unlink(missing_ok=True)
+
+    def close(self) -> None:
+        self.process.kill()
 
     def actions(self) -> list[str]:
         """Return the actions of the steps that have begun."""

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
 SEED = os.environ.get("FAULT_SEED", "1")
-DRAWN = int(os.environ.get("FAULT_CASES", "312"))
+DRAWN = int(os.environ.get("FAULT_CASES", "330"))
 
 
 class Case(NamedTuple):

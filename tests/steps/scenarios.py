@@ -5,12 +5,16 @@ tests/unit/steps/test_cases.py fails if such a command has no scenario, or an ac
 
 from __future__ import annotations
 
+import hashlib
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from nornir_etcd.model.node import CORDON_ANNOTATION
+from nornir_etcd.model.own_keys import DIAGNOSE_KEY
 from tests.contract.releases import TAGS, programs
 from tests.faults.faults import wait_for
 from tests.faults.images import forget_image
+from tests.kubernetes.plane import Plane
 from tests.kubernetes.shop import Shop
 from tests.lab import apiserver, databases
 from tests.lab.certificates import start_apiserver
@@ -21,12 +25,15 @@ from tests.lab.releases import NO_UPGRADE, upgrade_paths
 from tests.lab.runs import WAIVED
 from tests.lab.workspace import ETCDCTL, MANIFEST, PROGRAM
 from tests.needs import cannot_run
+from tests.steps import drain, secret_file
+from tests.steps.inside import PUT_FILE, TRANSFER, TRIAL_START, WATCH
 from tests.steps.stage import THREE
 from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from tests.steps.boundaries import Boundary
     from tests.steps.stage import Stage
 
 SETTINGS = WAIVED | {"etcd_start_timeout": 30, "etcd_health_timeout": 25}
@@ -46,12 +53,14 @@ class Job(NamedTuple):
         is_done: whether the hosts show that it has done its work.
         members: the hosts of the members afterwards.
         staying: those of them that are members all the time.
+        is_intact: whether each thing that it changes is as before or as afterwards.
     """
 
     argv: tuple[str, ...]
     is_done: Callable[[], bool]
     members: Sequence[str] = THREE
     staying: Sequence[str] = THREE
+    is_intact: Callable[[], bool] = lambda: True
 
 
 class Scenario(NamedTuple):
@@ -64,6 +73,7 @@ class Scenario(NamedTuple):
         clients: `served` if the cluster accepts writes before the run, and `waiting` if not. `later` if the command
             takes writes back, so that they can only be judged afterwards.
         has_margin: whether the cluster can lose a member before the run.
+        inside: a moment inside a step or the command, which meets each fault.
     """
 
     command: str
@@ -71,6 +81,7 @@ class Scenario(NamedTuple):
     hosts: Literal["pods", "services", "kubernetes"] = "pods"
     clients: Literal["served", "waiting", "later"] = "served"
     has_margin: bool = True
+    inside: Boundary | None = None
 
     @property
     def words(self) -> str:
@@ -91,8 +102,8 @@ def want(stage: Stage, hosts: Sequence[str] = THREE, absent: str = "", **data: o
     stage.workspace.inventory(data=SETTINGS | data, hosts=others | former)
 
 
-def deployed(stage: Stage, **data: object) -> None:
-    want(stage, **data)
+def deployed(stage: Stage, hosts: Sequence[str] = THREE, **data: object) -> None:
+    want(stage, hosts, **data)
     if data.get("etcd_deploy_mode") == "systemd":  # only static Pods are saved
         stage.workspace.deploy()
     else:
@@ -190,14 +201,18 @@ def new_ca(stage: Stage) -> Job:
     return Job(program("certs rotate-ca --accept-downtime"), serves_other(stage, "-ext authorityKeyIdentifier"))
 
 
-def new_release(stage: Stage) -> Job:
+def new_release(stage: Stage, hosts: Sequence[str] = THREE) -> Job:
     if len(UPGRADE) < 2:
         cannot_run(NO_UPGRADE)
     former, later = UPGRADE
-    deployed(stage, etcd_version=former)
-    want(stage, etcd_version=later)
-    must_pull(stage, tag=later)
-    return Job(program("upgrade"), lambda: {f"{it['version']}-0" for it in stage.statuses().values()} == {later})
+    deployed(stage, hosts, etcd_version=former)
+    want(stage, hosts, etcd_version=later)
+    must_pull(stage, hosts, later)
+
+    def is_done() -> bool:
+        return {f"{status['version']}-0" for status in stage.statuses().values()} == {later}
+
+    return Job(program("upgrade"), is_done, hosts, hosts)
 
 
 def other_host(stage: Stage) -> Job:
@@ -241,6 +256,7 @@ def backup(stage: Stage) -> Job:
 def restore(stage: Stage) -> Job:
     deployed(stage)
     apiserver.place(stage.lab, "node-1")
+    databases.put_hex_dumps(stage.lab, 6)
     stage.lab.run("node-1", f"{ETCDCTL} put earlier value")
     succeed(stage, "backup create")
     stage.lab.run("node-1", f"{ETCDCTL} put later value")
@@ -331,9 +347,50 @@ def patches(stage: Stage) -> Job:
     return Job((str(ROOT / "runbooks/patch.py"), *commands), lambda: stage.holds_everywhere(is_patched))
 
 
+def drained_node(stage: Stage) -> Job:
+    plane = Plane(stage.lab, stage.workspace.directory.parent)
+    host = follower(stage, "node-2")
+    name = f"tenant-{stage.statuses()[host]['header']['revision']}"
+
+    def await_server() -> None:
+        wait_for(lambda: stage.holds("node-1", "kubectl get --raw /readyz"), "the API server is ready", 300)
+
+    await_server()
+    plane.kubectl("delete deployments --all")
+    plane.kubectl("cordon node-1 node-3")
+    assert plane.deploy_pod(name) == host
+    plane.kubectl("uncordon node-1 node-3")
+    stage.lab.run(host, f"rm -f {drain.SERVICED}")
+
+    def is_done() -> bool:
+        await_server()
+        nodes = plane.kubectl("get nodes --output json")
+        is_uncordoned = CORDON_ANNOTATION not in nodes and '"unschedulable": true' not in nodes
+        return is_uncordoned and plane.host_of(name) != host and stage.holds(host, f"test -e {drain.SERVICED}")
+
+    return Job((drain.__file__,), is_done)
+
+
+def new_file(stage: Stage) -> Job:
+    deployed(stage)
+    for host in THREE:
+        stage.lab.node(host).write(secret_file.PATH, "former", 0o600)
+
+    def has_one_of(*texts: str) -> Callable[[], bool]:
+        digests = "|".join(hashlib.sha256(text.encode()).hexdigest() for text in texts)
+        return lambda: stage.holds_everywhere(f"sha256sum {secret_file.PATH} | grep -E '{digests}'")
+
+    return Job((secret_file.__file__,), has_one_of(secret_file.TEXT), is_intact=has_one_of("former", secret_file.TEXT))
+
+
+def measured_writes(stage: Stage) -> Job:
+    deployed(stage)
+    return Job(program("diagnose --write --duration 15s"), lambda: not stage.has("node-1", DIAGNOSE_KEY.decode()))
+
+
 SCENARIOS = {
     "first deploy": Scenario("deploy", first_deploy, clients="waiting"),
-    "new flag": Scenario("deploy", new_flag),
+    "new flag": Scenario("deploy", new_flag, inside=TRIAL_START),
     "new name": Scenario("certs", new_name),
     "renewal": Scenario("certs_renew", renewal),
     "new CA": Scenario("certs_rotate_ca", new_ca),
@@ -342,7 +399,7 @@ SCENARIOS = {
     "dead host": Scenario("members_apply", dead_host, has_margin=False),
     "lost data": Scenario("members_apply", lost_data, has_margin=False),
     "backup": Scenario("backup", backup),
-    "restore": Scenario("restore", restore, clients="later"),
+    "restore": Scenario("restore", restore, clients="later", inside=TRANSFER),
     "lost quorum": Scenario("recover", lost_quorum, clients="waiting"),
     "free space": Scenario("maintain", free_space),
     "stopped defragmentation": Scenario("maintain", free_space_when_stopped),
@@ -351,7 +408,10 @@ SCENARIOS = {
     "night": Scenario("nightly", night),
     "all endpoints": Scenario("apiservers", all_endpoints),
     "patches": Scenario(OWN_RUNBOOK, patches),
-    "new flag of services": Scenario("deploy", new_flag_of_services, "services"),
+    "new file": Scenario(OWN_RUNBOOK, new_file, inside=PUT_FILE),
+    "measured writes": Scenario("diagnose", measured_writes, inside=WATCH),
+    "new flag of services": Scenario("deploy", new_flag_of_services, "services", inside=TRIAL_START),
     "services to pods": Scenario("deploy", services_to_pods, "services"),
     "deleted namespace": Scenario("undelete", deleted_namespace, "kubernetes"),
+    "drained node": Scenario(OWN_RUNBOOK, drained_node, "kubernetes"),
 }

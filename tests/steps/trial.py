@@ -16,6 +16,7 @@ from tests.lab.writer import Writer
 from tests.steps import leftovers
 from tests.steps.boundaries import HeldRun
 from tests.steps.cases import SEED
+from tests.steps.inside import held_run
 from tests.steps.stage import comes_true
 from tests.steps.strikes import CONTROLLER_KILLED, FAULTS, LINK_CUT, SSH_CUT, Moment
 
@@ -99,13 +100,13 @@ class Trial:
 
     def _first_run(self, job: Job) -> Run:
         case = self.case
-        held = HeldRun(self.stage.workspace, job.argv, case and case.boundary)
+        held = held_run(self.stage, job.argv, case and case.boundary)
         if case is None:
             run = self._finish(held)
             self.actions = held.actions()
             return run
         with ExitStack() as repairs:
-            repairs.callback(held.process.kill)
+            repairs.callback(held.close)
             host = held.host_at_boundary(RUN_TIMEOUT)
             assert host is not None, f"no {case.boundary} in {held.actions()}\n{self._finish(held).out}"
             random = Random(f"{SEED} {case}")  # noqa: S311 - no secret
@@ -118,6 +119,8 @@ class Trial:
         for name in self.stage.running:
             if self.scenario.hosts == "pods" and not self.stage.holds(name, "test -d /etc/kubernetes/stand-in"):
                 nothing_is_half(self.stage.lab, name)
+        if not job.is_intact():
+            self.wrong.append("the fault has left a change half done")
         if case.fault not in {CONTROLLER_KILLED, SSH_CUT}:
             self._let_members_return(case.fault)
         return run

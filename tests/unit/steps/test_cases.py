@@ -13,7 +13,7 @@ from nornir_etcd.runbooks.catalogue import commands
 from tests.reliability import PAGE
 from tests.steps.boundaries import SIDES, Boundary, action_of, boundaries_of, recorded
 from tests.steps.cases import all_cases, drawn
-from tests.steps.drawn import CASES
+from tests.steps.drawn import AT_STEPS, CASES
 from tests.steps.scenarios import OWN_RUNBOOK, SCENARIOS
 from tests.steps.strikes import FAULTS
 
@@ -22,11 +22,11 @@ STRUCK = {action for actions in recorded().values() for action in actions}
 
 def test_each_command_that_can_be_a_dry_run_has_a_scenario() -> None:
     changing = {name for name, command in commands().items() if "dry_run" in inspect.signature(command).parameters}
-    assert {scenario.command for scenario in SCENARIOS.values()} == changing | {OWN_RUNBOOK}
+    assert {scenario.command for scenario in SCENARIOS.values()} == changing | {OWN_RUNBOOK, "diagnose"}
 
 
 def test_each_scenario_has_recorded_steps() -> None:
-    assert {name for name, actions in recorded().items() if actions} == SCENARIOS.keys()
+    assert {name for name, actions in recorded().items() if actions or SCENARIOS[name].inside} == SCENARIOS.keys()
 
 
 def test_each_action_is_in_a_scenario_or_the_page_says_that_it_is_not() -> None:
@@ -37,7 +37,7 @@ def test_each_action_is_in_a_scenario_or_the_page_says_that_it_is_not() -> None:
 def test_the_cases_have_each_scenario_with_each_fault_and_both_sides_of_each_action() -> None:
     assert len(set(map(str, CASES))) >= 300
     assert {(case.scenario, case.fault) for case in CASES} == set(product(SCENARIOS, FAULTS))
-    assert {case.boundary[:2] for case in CASES} == set(product(SIDES.values(), STRUCK))
+    assert {case.boundary[:2] for case in AT_STEPS} == set(product(SIDES.values(), STRUCK))
 
 
 @pytest.mark.parametrize("count", [4, 1000])
