@@ -153,6 +153,13 @@ def compact_revision(read: Read) -> int:
     return max(int.from_bytes(meta.get(name, b"")[:8], "big") for name in _COMPACTION_KEYS)
 
 
+def current_revision(read: Read) -> int:
+    """Return the revision at which etcd would start on a database. A damaged file raises ValueError."""
+    newest, _ = next(read_bucket(read, b"key", reverse=True), (b"", b""))
+    # An empty etcd is at revision 1, and a compaction may have removed the newest revisions.
+    return max(1, int.from_bytes(newest[:8], "big"), compact_revision(read))
+
+
 def bucket_root(read: Read, name: bytes) -> tuple[Meta, bytes]:
     """Return the meta page and the root page of a bucket. The root page is empty if there is no such bucket.
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir_etcd.etcd_client import messages
+from nornir_etcd.etcd_client.revisions import oldest_revision
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.exceptions import EtcdRefused
 
@@ -32,10 +33,44 @@ class WriteOutcome(NamedTuple):
     reason: str
 
 
+class _Baseline:
+    """Knows for each key the revision after which a change must have come from another client.
+
+    Args:
+        since: that revision for the keys that the replay has not written.
+        oldest: the oldest revision that etcd can still read.
+    """
+
+    def __init__(self, since: int, oldest: int) -> None:
+        self.oldest = oldest
+        self._since = since
+        self._written: dict[KeyRange, int] = {}
+        self._ranges: set[KeyRange] = set()
+
+    def record(self, write: Write, revision: int) -> None:
+        """Note that the replay has made a write at this revision."""
+        self._written.update(dict.fromkeys(write.keys, revision))
+        self._ranges.update(keys for keys in write.keys if keys.end)
+
+    def revision_of(self, keys: KeyRange) -> int:
+        """Return the revision of the replay's last write to all of these keys, or else `since`."""
+        revisions = [self._written.get(keys, self._since)]
+        if not keys.end:
+            revisions += [self._written[written] for written in self._ranges if _contains(written, keys.key)]
+        return max(revisions)
+
+
+def _contains(keys: KeyRange, key: bytes) -> bool:
+    """Return whether a range contains a key. For etcd, a range that ends with a zero byte alone has no upper limit."""
+    return keys.key <= key and (key < keys.end or keys.end == b"\0")
+
+
 def repeat_writes(
     client: MultiEndpointEtcd3Client, writes: Iterable[Write], *, since: int, timeout: float
 ) -> list[WriteOutcome]:
     """Replay writes in order, each in its own transaction, and return their outcomes.
+
+    A deletion counts as a change, unless the key was also created after `since`, or the deletion has been compacted.
 
     Args:
         client: the client of the connection plugin `etcd`.
@@ -47,43 +82,51 @@ def repeat_writes(
     Raises:
         EtcdError: the member does not answer. It is safe to run again, because no write is applied twice.
     """
-    written_revisions: dict[bytes, int] = {}
+    baseline = _Baseline(since, oldest_revision(client, timeout=timeout))
     outcomes = []
     for write in writes:
         reason = "etcd does not allow repeating it"
         if write.operation:
             try:
-                reason = _repeat_write(client, write, since, written_revisions, timeout)
+                reason = _repeat_write(client, write, baseline, timeout)
             except EtcdRefused as error:  # For example, the key's lease has expired.
                 reason = f"etcd refuses it: {error.found}"
         outcomes.append(WriteOutcome(write, reason))
     return outcomes
 
 
-def _repeat_write(
-    client: MultiEndpointEtcd3Client, write: Write, since: int, written_revisions: dict[bytes, int], timeout: float
-) -> str:
+def _repeat_write(client: MultiEndpointEtcd3Client, write: Write, baseline: _Baseline, timeout: float) -> str:
     """Replay one write. Return why it was skipped; empty if it was applied, now or by an earlier run."""
     operation = messages.RequestOp.FromString(write.operation)
     reads = [{"request_range": {"key": key_range.key, "range_end": key_range.end}} for key_range in write.keys]
-    unchanged = [_unchanged_condition(key_range, since, written_revisions) for key_range in write.keys]
+    unchanged = [_unchanged_condition(client, key_range, baseline, timeout) for key_range in write.keys]
     answer = call_etcd(client, "KV/Txn", timeout, compare=unchanged, success=[operation], failure=reads)
     if not answer.succeeded:
-        return "" if _has_value(write, operation, answer) else "changed since"
+        return "" if _is_applied(write, operation, answer) else "changed since"
     if write.kind == "txn" and not answer.responses[0].response_txn.succeeded:
         return "its own condition does not hold"
-    written_revisions.update({key_range.key: answer.header.revision for key_range in write.keys if not key_range.end})
+    baseline.record(write, answer.header.revision)
     return ""
 
 
-def _unchanged_condition(keys: KeyRange, since: int, written_revisions: dict[bytes, int]) -> dict[str, Any]:
+def _unchanged_condition(
+    client: MultiEndpointEtcd3Client, keys: KeyRange, baseline: _Baseline, timeout: float
+) -> dict[str, Any]:
     """Return the transaction's comparison that holds if no other client has changed the keys."""
-    if keys.key in written_revisions and not keys.end:
-        return {"result": _EQUAL, "target": _MOD, "key": keys.key, "mod_revision": written_revisions[keys.key]}
-    return {"result": _LESS, "target": _MOD, "key": keys.key, "range_end": keys.end, "mod_revision": since + 1}
+    revision = baseline.revision_of(keys)
+    if not keys.end:
+        # A deleted key has the mod_revision 0, so only a comparison for equality notices a deletion.
+        readable = max(revision, baseline.oldest)
+        before = call_etcd(client, "KV/Range", timeout, key=keys.key, revision=readable, keys_only=True).kvs
+        if before:
+            expected = min(before[0].mod_revision, revision)  # After a compaction, even this version may be too new.
+            return {"result": _EQUAL, "target": _MOD, "key": keys.key, "mod_revision": expected}
+    return {"result": _LESS, "target": _MOD, "key": keys.key, "range_end": keys.end, "mod_revision": revision + 1}
 
 
-def _has_value(write: Write, operation: Any, answer: Any) -> bool:
-    """Return whether the key already has the write's value, which means that an earlier run replayed the write."""
+def _is_applied(write: Write, operation: Any, answer: Any) -> bool:
+    """Return whether the key is already as the write would leave it, for example after an earlier run."""
     current = answer.responses[0].response_range.kvs
+    if write.kind == "delete":
+        return not current
     return write.kind == "put" and len(current) == 1 and current[0].value == operation.request_put.value

@@ -6,32 +6,17 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.etcd.raft_log import decode_write
 from nornir_etcd.etcd.wal import wal_message
 from nornir_etcd.etcd_client.rpc import call_etcd, member_status
 from nornir_etcd.etcd_client.write_again import repeat_writes
+from tests.contract import clients
 from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.lost_writes import delete, put, request
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from nornir_etcd.etcd.raft_log import Write
-
 pytestmark = pytest.mark.contract
-
-
-def request(**fields: object) -> Write:
-    found = decode_write(wal_message("InternalRaftRequest")(**fields).SerializeToString())
-    assert found is not None
-    return found
-
-
-def put(key: bytes, value: bytes) -> Write:
-    return request(put=wal_message("PutRequest")(key=key, value=value).SerializeToString())
-
-
-def delete(key: bytes, end: bytes = b"") -> Write:
-    return request(delete_range=wal_message("DeleteRangeRequest")(key=key, range_end=end).SerializeToString())
 
 
 def test_writes_are_made_again_in_order_unless_somebody_has_changed_the_key(tmp_path: Path) -> None:
@@ -76,3 +61,25 @@ def test_writes_are_made_again_in_order_unless_somebody_has_changed_the_key(tmp_
         assert not repeat_writes(client, [put(b"a", b"2")], since=since, timeout=5)[0].reason
         assert member_status(client, timeout=5).revision == revision
         plugin.close()
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+def test_earlier_writes_of_a_replay_do_not_count_as_changes(tmp_path: Path, is_compacted: bool) -> None:
+    with EtcdCluster(tmp_path) as cluster, clients.client_of(cluster) as client:
+        clients.put(client, b"a")
+        since = clients.put(client, b"dir/1")
+        if is_compacted:
+            client.compact(clients.put(client, b"z"))
+        writes = [delete(b"a"), put(b"a", b"1"), delete(b"dir/", b"dir0"), put(b"dir/1", b"2"), put(b"new", b"3")]
+        assert [outcome.reason for outcome in repeat_writes(client, writes, since=since, timeout=5)] == [""] * 5
+        answer = call_etcd(client, "KV/Range", 5, key=b"a", range_end=b"z")
+        assert [pair.value for pair in answer.kvs] == [b"1", b"2", b"3"]
+
+
+def test_a_change_is_noticed_after_a_compaction_and_a_deletion_may_be_repeated(tmp_path: Path) -> None:
+    with EtcdCluster(tmp_path) as cluster, clients.client_of(cluster) as client:
+        since = clients.put(client, b"gone")
+        client.compact(clients.put(client, b"a", b"newer"))
+        for _ in ("first run", "resumed run"):
+            outcomes = repeat_writes(client, [put(b"a", b"lost"), delete(b"gone")], since=since, timeout=5)
+            assert [outcome.reason for outcome in outcomes] == ["changed since", ""]

@@ -11,9 +11,9 @@ from functools import partial
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.restore_data import RestoreArguments, restore_script, restored_folder, seconds_to_restore
-from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, write_to_host
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
-from nornir_etcd.etcd.database import last_applied_entry
+from nornir_etcd.etcd.database import current_revision, last_applied_entry
 from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.etcd_client import rpc, write_again
@@ -23,7 +23,7 @@ from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.own_keys import uncommitted_writes
-from nornir_etcd.model.paths import layout
+from nornir_etcd.model.paths import REPLACED_INFIX, layout
 from nornir_etcd.model.state import initial_cluster
 from nornir_etcd.observe.database_sizes import read_database_sizes
 from nornir_etcd.plan.data.leftovers import room_remedy
@@ -31,6 +31,7 @@ from nornir_etcd.plan.data.recovery import recovery_token
 from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from nornir_etcd.ssh.deadline import UNTIL_STALLED, ProgressDeadline
 from nornir_etcd.ssh.download import read_part
+from nornir_etcd.ssh.push import WriteFile
 from nornir_etcd.ssh.result import script_error
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
@@ -55,7 +56,7 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
         observation: an observation with the end of the member's log.
 
     Raises:
-        StepFailed: the log is not known, or could not be replayed.
+        StepFailed: the log is not known or could not be replayed, or the database is damaged.
         RemoteError: the host has too little space, or etcd cannot use the data.
     """
     member = cluster.member(task.host.name)
@@ -68,12 +69,34 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     size = max(read_database_sizes(task, member))
     _copy_data(task, state, copy)
     database = _replay_log(task, member, copy, disk.log.written, size)
+    if not _has_revision_bump(member):
+        # The revision is recorded first, because a resumed run skips this step once the restored folder exists.
+        revision = _read_revision(task, database)
+        write_to_host(task, [WriteFile(_revision_path(member, token), b"%d\n" % revision, 0o600, staging=copy)])
     new = RestoreArguments(database, token, initial_cluster([state]), checksum=False)
     restoring = ProgressDeadline(seconds_to_restore(size))
     run(restore_script(member, new), deadline=restoring, purpose="restore the snapshot")
     removing = PUSH_DEADLINE_SECONDS + seconds_to_read(size)
     run(shell_call("rm", "-rf", copy), deadline=removing, purpose="remove the copy of the data")
     return Result(task.host, changed=True, result=restored_folder(member, token))
+
+
+def _has_revision_bump(member: Member) -> bool:
+    return has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION)
+
+
+def _revision_path(member: Member, token: str) -> str:
+    """Return the path of the file with the lost cluster's last revision. `keep` in restore.sh removes it."""
+    return f"{member.settings.etcd_data_dir}/.replay-{token}.revision"
+
+
+def _read_revision(task: Task, database: str) -> int:
+    """Read the revision of a database on which no etcd runs."""
+    read = partial(read_part, task.host, task.nornir.config, database, purpose="read the database")
+    try:
+        return current_revision(read)
+    except ValueError as error:
+        raise StepFailed(f"{database}: the database is damaged", host=task.host.name, found=str(error)) from error
 
 
 def _script_functions(member: Member, copy: str) -> str:
@@ -161,18 +184,36 @@ def write_lost_writes(task: Task, cluster: Cluster, observation: ClusterObservat
 
     Raises:
         EtcdError: the member does not answer; run the task again.
+        RemoteError: the host could not be read.
+        StepFailed: the previous WAL or database cannot be read.
     """
     member = cluster.member(task.host.name)
     client = etcd_client(task.host, task.nornir.config, member)
-    writes = [entry.write for entry in uncommitted_writes(_require_disk(task, observation).log) if entry.write]
-    # The new cluster's revisions begin after the revision bump, so the middle of that gap separates old and new writes.
-    gap = REVISION_BUMP // 2 if has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION) else 0
-    since = rpc.member_status(client, timeout=WRITE_TIMEOUT_SECONDS).revision - gap
+    disk = _require_disk(task, observation)
+    writes = [entry.write for entry in uncommitted_writes(disk.log) if entry.write]
+    if _has_revision_bump(member):
+        # The new cluster's revisions begin after the bump, so the middle of that gap separates old and new writes.
+        since = rpc.member_status(client, timeout=WRITE_TIMEOUT_SECONDS).revision - REVISION_BUMP // 2
+    else:
+        since = _last_old_revision(task, member, recovery_token(disk))
     outcomes = write_again.repeat_writes(client, writes, since=since, timeout=WRITE_TIMEOUT_SECONDS)
     diff = "".join(f"{'- ' if outcome.reason else '+ '}{outcome.write}\n" for outcome in outcomes)
     refused = [outcome for outcome in outcomes if outcome.reason]
     lines = [f"{member.name}: not written again: {outcome.write}: {outcome.reason}" for outcome in refused]
     return Result(task.host, changed=len(refused) < len(outcomes), diff=diff, result=lines)
+
+
+def _last_old_revision(task: Task, member: Member, token: str) -> int:
+    """Read the lost cluster's last revision. Without a revision bump, nothing in the new cluster shows it."""
+    path = _revision_path(member, token)
+    script = f"{shell_call('test ! -e', path)} || {shell_call('cat', path)}"
+    deadline = member.settings.etcd_host_timeout
+    record = run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="read the last revision")
+    if record.stdout.strip().isdigit():
+        return int(record.stdout)
+    # A recovery that an earlier release began has no record. The old database may be behind its WAL, so its revision
+    # can make a write be skipped needlessly, but never lets one overwrite a newer value.
+    return _read_revision(task, f"{layout(member.settings).guard}{REPLACED_INFIX}{token}/snap/db")
 
 
 def _require_disk(task: Task, observation: ClusterObservation) -> Disk:

@@ -74,4 +74,6 @@ keep() {
         [ -d "$old" ] || continue
         if [ -z "$(ls -A "$old")" ]; then attempt "$old" rmdir "$old"; else set_aside "$old" "$member$removed$stamp"; fi
     done
+    # A recovery needs its recorded revision for as long as the replaced data marks it as unfinished.
+    rm -f "${member%/*}"/.replay-*.revision
 }

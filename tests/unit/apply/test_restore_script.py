@@ -42,3 +42,9 @@ def test_a_member_only_starts_again_with_its_former_data(tmp_path: Path, had_dat
     run(tmp_path, "put_back", str(manifest), str(kept))
     assert not kept.exists()
     assert manifest.exists() == (tmp_path / "member/wal").exists() == had_data
+
+
+def test_the_end_of_a_recovery_removes_its_recorded_revision(tmp_path: Path) -> None:
+    (tmp_path / ".replay-1.revision").touch()
+    run(tmp_path, "keep", f"{tmp_path}/etcd.yaml.stopped")
+    assert list(tmp_path.iterdir()) == []

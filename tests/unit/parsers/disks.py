@@ -19,6 +19,7 @@ from nornir_etcd.etcd.database import (
     LITTLE_ENDIAN,
     MAX_PAGE_BYTES,
     _fnv,
+    current_revision,
     last_applied_entry,
     members_in_database,
     read_meta,
@@ -188,6 +189,8 @@ def members_disks() -> list[Reader]:
             return content[start : start + size]
 
         last_applied_entry(part)
+        with suppress(ValueError):
+            current_revision(part)
         with suppress(ValueError):
             old_data_in(part, "1", 0)
         return members_in_database(part)
