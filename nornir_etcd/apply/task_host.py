@@ -5,8 +5,8 @@ from collections.abc import Callable, Sequence
 
 from nornir.core.task import Task
 
-from nornir_etcd.exceptions import RemoteError
-from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.exceptions import RemoteError, StepFailed
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.host import observe_host
@@ -30,6 +30,16 @@ def member_state(task: Task, cluster: Cluster, observation: ClusterObservation |
     if observation is None and host.error is not None:
         raise RemoteError(host.error.reason)
     return MemberState.of(cluster.member(name), host)
+
+
+def refuse_read_only(member: Member) -> None:
+    """Raise StepFailed if the member cannot be stopped or started. No guard runs for a task that is called directly."""
+    if not member.deploy_mode.can_start:
+        raise StepFailed(
+            f"etcd_deploy_mode is {member.deploy_mode.mode}, so nornir-etcd cannot stop or start etcd",
+            host=member.name,
+            remedy="change the member with the program that starts it",
+        )
 
 
 def write_to_host(task: Task, items: Sequence[PushItem]) -> None:

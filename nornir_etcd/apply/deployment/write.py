@@ -7,7 +7,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.deployment.await_member import await_member, not_started_error
 from nornir_etcd.apply.deployment.render import render_definition
 from nornir_etcd.apply.deployment.take_out import next_manifest_path, restart_taken_out
-from nornir_etcd.apply.task_host import member_state, poll_until_ok, write_to_host
+from nornir_etcd.apply.task_host import member_state, poll_until_ok, refuse_read_only, write_to_host
 from nornir_etcd.deployment.modes import ChangeableMode
 from nornir_etcd.earlier_names import accepts_earlier_keywords
 from nornir_etcd.etcd_client.route import reset_connection
@@ -66,10 +66,12 @@ def write_manifest(  # noqa: PLR0913 - the arguments of earlier releases, and `p
         changed and the unified diff, if the manifest differs. If a service is only started, there is no diff.
 
     Raises:
+        StepFailed: etcd is a plain process, which has no manifest.
         InventoryError: the manifest cannot be rendered.
         PkiError: the controller's folder cannot be read.
         RemoteError: the host could not be read or changed.
     """
+    refuse_read_only(cluster.member(task.host.name))
     member = member_state(task, cluster, observation)
     paths = member.paths
     if planned is None:
@@ -216,6 +218,7 @@ def roll_back_member(
         StepFailed: there is no previous manifest, or the member did not start with it either.
         RemoteError: the host could not be read or changed.
     """
+    refuse_read_only(cluster.member(task.host.name))
     member = member_state(task, cluster, observation)
     paths = member.paths
     previous = member.previous_definition

@@ -7,7 +7,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.apiserver.end import prepare_restart
 from nornir_etcd.apply.deployment.await_member import HEALTH_POLL_SECONDS, await_member, await_restart
 from nornir_etcd.apply.deployment.write import write_manifest
-from nornir_etcd.apply.task_host import member_state, poll_until_ok
+from nornir_etcd.apply.task_host import member_state, poll_until_ok, refuse_read_only
 from nornir_etcd.etcd.http_ports import HTTP_URLS, WHITELIST, NoHttp
 from nornir_etcd.etcd.versions import parse_version, ready_path, version_or_none
 from nornir_etcd.etcd_client import rpc
@@ -53,6 +53,7 @@ def upgrade_member(
         StepFailed: the member did not start in time, or runs an unexpected version.
         RemoteError: the host could not be read or changed.
     """
+    refuse_read_only(cluster.member(task.host.name))
     write = partial(task.run, task=write_manifest, cluster=cluster, observation=observation, planned=planned)
     if task.is_dry_run(dry_run):
         written = write(dry_run=True)
