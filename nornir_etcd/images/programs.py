@@ -16,6 +16,7 @@ from contextlib import closing
 from functools import partial
 from pathlib import Path
 from threading import Lock
+from urllib.parse import quote
 
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
@@ -160,7 +161,8 @@ def _sha256_of(blobs: Iterable[Blob]) -> str:
 def _ensure_archive(sha256: str, unpack: Callable[[Path], dict[str, Path]], source: str, platform: str) -> Path:
     """Return the cached archive for a source's SHA-256, creating it if needed. Remove long-unused archives."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "nornir-etcd" / "programs"
-    archive = cache / f"{sha256}.tar.gz"
+    # The platform is part of the name, because only a new archive is checked for it.
+    archive = cache / f"{sha256}-{quote(platform, safe='')}.tar.gz"
     with _cache_lock:
         cache.mkdir(mode=0o700, parents=True, exist_ok=True)
         for path in cache.glob("*.tar.gz"):

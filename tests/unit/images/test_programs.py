@@ -76,3 +76,10 @@ def test_a_path_without_an_archive_is_refused(tmp_path: Path) -> None:
     for name, line in (("page", "expected a tar"), ("none", "No such file or directory")):
         with pytest.raises(ImageError, match=line):
             pack_from_path(tmp_path / name, PLATFORM)
+
+
+def test_a_cached_archive_is_not_used_for_another_platform(tmp_path: Path) -> None:
+    path = released(tmp_path / "etcd.tar.gz", {"etcd": program()})
+    pack_from_path(path, PLATFORM)
+    with pytest.raises(ImageError, match="linux/arm64"):
+        pack_from_path(path, "linux/arm64")
