@@ -80,7 +80,7 @@ class _PushScript:
             raise ValueError(f"{path}: {target!r} cannot be the target of a link")
         staged = self.new_staged_path(posixpath.dirname(path))
         self.stage.append(f"{shell_call('links_to', path, target)} || {shell_call('stage_link', path, staged, target)}")
-        self.commit.append(shell_call("put_link", staged, path))
+        self.commit.append(shell_call("put_link", staged, path, target))
 
 
 @dataclass(frozen=True)
@@ -332,6 +332,9 @@ def push_items(host: Host, config: Config, items: Sequence[PushItem], *, deadlin
     SHA-256 if the host has sha256sum, otherwise by size). If this fails or the connection breaks, the host is
     unchanged. Then each item is renamed into place in the given order. So a single file is never incomplete. But if the
     host crashes between two renames, only the first one is done.
+
+    Two pushes into one folder must not overlap, because each removes the other's staged files as leftovers. Commands
+    ensure that with the host's lock.
 
     Args:
         host: a host of the inventory.

@@ -71,7 +71,8 @@ make_directory() {
 set_mode() { [ "$(stat -c %a "$1" 2>/dev/null)" = "$2" ] || attempt "$1" chmod "$2" "$1"; }
 put() { attempt "$2" mv -fT "$1" "$2"; }
 put_content() { if [ -f "$2" ]; then attempt "$2" dd if="$1" of="$2" conv=fsync; else put "$1" "$2"; fi; }
-put_link() { [ ! -L "$1" ] || put "$1" "$2"; }
+# put_link STAGED PATH TARGET: fails if the staged link is needed but gone, because the old target may be removed next.
+put_link() { links_to "$2" "$3" || put "$1" "$2"; }
 remove_others() {
     for old in "$1"/..[0-9]*T*Z-*; do
         [ ! -d "$old" ] || [ -L "$old" ] || [ "${old##*/}" = "$2" ] || attempt "$old" rm -rf "$old"

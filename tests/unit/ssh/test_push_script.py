@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd.ssh.push import MakeDirectory, MakeLink, PushItem, SwitchDirectory, WriteFile, build_script
+from nornir_etcd.ssh.push import MakeDirectory, MakeLink, PushItem, RunScript, SwitchDirectory, WriteFile, build_script
 from nornir_etcd.ssh.run import _build_stdin
 from tests.mentions import Mentions
 from tests.unit.folders import everything, mode
@@ -281,3 +281,11 @@ def test_content_is_in_neither_script_nor_repr() -> None:
     script, payload = build_script(items, TOKEN)
     assert "SECRET" not in script + repr(items)
     assert payload == b"SECRETSECRET"
+
+
+def test_the_current_files_stay_if_another_push_has_removed_the_staged_link(shell: Shell, tmp_path: Path) -> None:
+    assert shell([SwitchDirectory(str(tmp_path), (("key", b"old", 0o600),))]).returncode == 0
+    other_push, _ = build_script([MakeLink(f"{tmp_path}/link", "key")], TOKEN)
+    done = shell([RunScript(other_push), SwitchDirectory(str(tmp_path), (("key", b"new", 0o600),))], LATER)
+    assert (done.returncode, (tmp_path / "key").exists()) == (1, True)
+    assert (tmp_path / "key").read_bytes() == b"old"
