@@ -180,14 +180,18 @@ def _staging_folder(directory: Path) -> Iterator[Path]:
     try:
         yield Path(stage)
     finally:
-        discard_stages()
+        _discard_stage(stage)
+
+
+def _discard_stage(stage: str) -> None:
+    shutil.rmtree(stage, ignore_errors=True)
+    _STAGING_FOLDERS.discard(stage)
 
 
 def discard_stages() -> str:
     """Delete the temporary folders in which this process has prepared workspaces, and return an empty string."""
     for stage in list(_STAGING_FOLDERS):
-        shutil.rmtree(stage, ignore_errors=True)
-        _STAGING_FOLDERS.discard(stage)
+        _discard_stage(stage)
     return ""
 
 
