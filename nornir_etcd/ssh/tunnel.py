@@ -46,6 +46,7 @@ DIAL_SECONDS = 2.0
 
 _CLOSE_SECONDS = 2.0
 _ACCEPT_SECONDS = 4.0  # A closing listener waits this long for a connection that it is still accepting.
+_RETRY_SECONDS = 0.1  # A listener pauses this long after it has failed to accept a connection.
 _BACKLOG = 16
 _SOCKET_FOLDERS: set[str] = set()
 _PROHIBITED = 1  # This is SSH_OPEN_ADMINISTRATIVELY_PROHIBITED (RFC 4254, 5.1).
@@ -334,7 +335,17 @@ class TunnelSocket:
 
     def _serve(self) -> None:
         while not self._closing.is_set():
-            accepted, _ = self._socket.accept()
+            try:
+                accepted, _ = self._socket.accept()
+            except OSError as error:
+                # The cause, such as too many open files, may pass. Without this thread, every later call would hang.
+                self.last_error = RemoteError(
+                    f"the controller cannot accept a connection for its tunnel to {self._name}",
+                    found=error.strerror or str(error),
+                    remedy="check the controller's limit of open files (`ulimit -n`)",
+                )
+                self._closing.wait(_RETRY_SECONDS)
+                continue
             if self._closing.is_set() or _is_closed(accepted):
                 accepted.close()
                 continue

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import resource
 import socket
 import sys
+import time
+from contextlib import closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import cast
@@ -15,7 +18,14 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.ssh.transport import ChannelRefused
-from nornir_etcd.ssh.tunnel import ForwardedConnection, Tunnel, _channel_error, existing_tunnel, open_tunnel
+from nornir_etcd.ssh.tunnel import (
+    ForwardedConnection,
+    Tunnel,
+    TunnelSocket,
+    _channel_error,
+    existing_tunnel,
+    open_tunnel,
+)
 from tests.mentions import Mentions
 from tests.unit.program import run
 
@@ -96,3 +106,28 @@ def test_a_link_whose_session_dies_while_it_is_closed_ends_and_leaves_nothing_op
         link.join(5)
         assert ended == [link]
         assert own.fileno() == -1
+
+
+@pytest.mark.costly
+def test_a_socket_accepts_again_after_the_process_has_run_out_of_files() -> None:
+    def greet(accepted: socket.socket) -> None:
+        with accepted:
+            accepted.sendall(b"!")
+
+    listener = TunnelSocket("127.0.0.1:2379", greet)
+    path = listener.target.removeprefix("unix:")
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with closing(listener), socket.socket(socket.AF_UNIX) as first, socket.socket(socket.AF_UNIX) as second:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (1, limits[1]))
+        try:
+            first.connect(path)  # A call of accept that is already waiting has reserved its file descriptor.
+            deadline = time.monotonic() + 5
+            while listener.last_error is None and time.monotonic() < deadline:
+                time.sleep(0.01)
+            error = listener.last_error
+        finally:
+            resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+        second.settimeout(5)
+        second.connect(path)
+        assert second.recv(1) == b"!"
+    assert str(error) == Mentions("Too many open files", "ulimit")
