@@ -250,7 +250,8 @@ class HostObservation:
     @property
     def unreadable(self) -> Refusal:
         """The refusal to change this host because it could not be read."""
-        return self.failure or Refusal("host.unreadable", "", self.error.reason if self.error else "")
+        reason = self.error.reason if self.error else ""
+        return self.failure or Refusal("host.unreadable", self.host, reason.removeprefix(f"{self.host}: "))
 
     @property
     def container(self) -> Container | None:

@@ -78,7 +78,7 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
         logger.warning("%s", escape_controls(str(error)))
         refusal = error if isinstance(error, (AuthenticationFailed, HostKeyUnknown)) else None
         unread = HostObservation(member.name, Unknown(str(error)), refusal, refuses_ssh=isinstance(error, HostRefused))
-        unread = replace(unread, failure=Refusal.of("host.unreadable", error))
+        unread = replace(unread, failure=Refusal.of("host.unreadable", error, member.name))
         return Result(task.host, result=unread, severity_level=logging.DEBUG)
     return Result(task.host, result=with_binary_as_image(host, member), severity_level=logging.DEBUG)
 

@@ -284,8 +284,8 @@ def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Re
         if isinstance(disk := state.observation.disks.get(member.name), Unknown):
             yield Refusal(
                 "data.unreadable",
-                "",
-                disk.reason,
+                member.name,
+                disk.reason.removeprefix(f"{member.name}: "),
                 remedy=f"pass {argument('lost')} {member.name} to do without this disk",
             )
     clusters = {hexadecimal(source.disk.log.cluster_id) for source in _source_disks(state, desired.get(Recovery))}

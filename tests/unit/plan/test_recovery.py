@@ -169,7 +169,7 @@ def test_a_host_that_cannot_be_read_is_only_lost_if_the_operator_confirms_it() -
     world[2].error = GONE
     disks: dict[int, Disk | Unknown] = {1: disk(world, 4, 31)}
     (refusal,) = planned(world, disks).refusals
-    assert refusal == Refused("host.unreadable", "", "master-2", "no route to host", "lost master-2")
+    assert refusal == Refused("host.unreadable", "master-2", "no route to host", "lost master-2")
     assert not planned(world, disks, gone={"master-2"}).refusals
     assert as_lines(planned(world, disks, gone={"master-2", "typo"}).refusals) == ("lost: example has no member typo",)
 

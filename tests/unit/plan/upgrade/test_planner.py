@@ -473,7 +473,7 @@ def test_files_that_differ_on_a_host_are_refused_with_the_runbook() -> None:
 def test_a_host_that_cannot_be_asked_is_refused_only_if_it_is_selected() -> None:
     world = upgrading()
     world[3].error = Unknown("master-3: no SSH session")
-    assert Refused("host.unreadable", "", "master-3: no SSH session") in refused(world)
+    assert Refused("host.unreadable", "master-3", "no SSH session", without=["master-3: master-3"]) in refused(world)
     assert ids(world.plan({"master-1"}, command=UPGRADE)) == ["1/upgrade-member"]
 
 
