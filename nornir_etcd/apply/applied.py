@@ -25,11 +25,17 @@ class Applied:
         self.backup = later.backup or self.backup
         self.stopped = self.stopped or later.stopped
 
-    def add_details(self, reason: str, number: int = -1) -> None:
-        """Add details to a step's error, by default to that of the last step."""
+    def add_details(self, reason: str, number: int) -> None:
+        """Add details to the error of the step at this index."""
         step = self.steps[number]
         error = f"{step.error}; {reason}" if step.error else reason
         self.steps[number] = step.model_copy(update={"error": error})
+
+    @property
+    def failed_index(self) -> int:
+        """The index of the last failed step, or else of the last step. Later steps of its wave may have succeeded."""
+        indexes = (index for index, step in enumerate(self.steps) if step.status is StepStatus.FAILED)
+        return max(indexes, default=len(self.steps) - 1)
 
     @property
     def failed(self) -> bool:

@@ -151,7 +151,9 @@ def _run_wave(
         if applied.failed and wave[0].action in ACTIONS_WITH_ROLLBACK:
             _roll_back_restore(context, applied, observation)
         elif applied.failed:
-            roll_back_failed_step(context, wave[0], applied)
+            failed_hosts = {step.host for step in applied.steps if step.status is StepStatus.FAILED}
+            failed = next((step for step in wave if step.host in failed_hosts), wave[0])
+            roll_back_failed_step(context, failed, applied)
     else:
         for step in wave:
             run_controller_step(context, step, observation, applied)
@@ -189,7 +191,7 @@ def roll_back_failed_step(context: ApplyContext, failed: Step, applied: Applied)
     else:
         reason = plan_and_run_rollback(context, failed, applied)
     if reason:
-        applied.add_details(reason)
+        applied.add_details(reason, applied.failed_index)
 
 
 def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterObservation) -> None:
@@ -200,14 +202,14 @@ def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterO
         applied: what the run has done; new steps are added to it.
         before: the observation from before the restore.
     """
-    failed_index = len(applied.steps) - 1
+    failed_index = applied.failed_index
     observation, state = observe_again(context)
     lost_hosts = context.desired.get(Recovery, default=Recovery()).lost
     unreadable_hosts = [
         member.name for member in state.members if member.host.error is not None and member.name not in lost_hosts
     ]
     if reason := context.lost() or (f"{', '.join(unreadable_hosts)} cannot be read" if unreadable_hosts else ""):
-        applied.add_details(f"the old state was not put back: {reason}; {RERUN_REMEDY}")
+        applied.add_details(f"the old state was not put back: {reason}; {RERUN_REMEDY}", failed_index)
         return
     was_live = cluster_state(context.cluster, before).phase == "live"
     outcome = "the old state was put back on all hosts"

@@ -178,3 +178,39 @@ def test_a_new_host_gets_image_and_files_side_by_side_and_starts_only_with_both(
     )
     assert [step.action for step in applied.steps] == actions
     assert applied.steps[-1].status is (StepStatus.SKIPPED if failing else StepStatus.DONE)
+
+
+@pytest.mark.parametrize("action", [Action.REPLACE_DATA, Action.START_MEMBER])
+def test_the_outcome_of_a_rollback_is_added_to_the_step_that_failed(
+    action: Action, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world = deployed(3)
+    monkeypatch.setattr(gate, "observe_for_gate", lambda *_, **__: world.observe())
+    desired = desired_by(command_of("deploy"), world.cluster, world.expected, world.names, NOW)
+    run = context()._replace(desired=desired, lost=lambda: "the lock is lost")
+    failed = Step("master-1", action, "a reason")
+    applied = Applied([step_report(failed, status=StepStatus.FAILED, error="no space")])
+    applied.steps.append(step_report(replace(failed, host="master-2"), status=StepStatus.DONE))
+    if action is Action.REPLACE_DATA:
+        waves._roll_back_restore(run, applied, world.observe())
+    else:
+        waves.roll_back_failed_step(run, failed, applied)
+    assert [step.error for step in applied.steps] == [Mentions("no space", "the lock is lost"), ""]
+
+
+def test_of_members_that_start_together_the_failed_one_is_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = deployed(3)
+    wave = [Step(host, Action.START_MEMBER, "a reason") for host in ("master-1", "master-2", "master-3")]
+
+    def on_hosts(_: ApplyContext, steps: list[Step], __: object, applied: Applied) -> None:
+        statuses = (StepStatus.DONE, StepStatus.FAILED, StepStatus.DONE)
+        applied.steps += [step_report(step, status=status) for step, status in zip(steps, statuses, strict=True)]
+
+    monkeypatch.setattr(waves, "run_host_steps", on_hosts)
+    monkeypatch.setattr(waves, "needs_new_observation", lambda *_: False)
+    monkeypatch.setattr(waves, "pass_gate", lambda *_: None)
+    monkeypatch.setattr(waves, "plan_and_run_rollback", lambda _, step, __: f"tried on {step.host}")
+    desired = desired_by(command_of("deploy"), world.cluster, world.expected, world.names, NOW)
+    applied = Applied()
+    waves._run_wave(context()._replace(desired=desired), wave, world.observe(), applied)
+    assert [step.error for step in applied.steps] == ["", "tried on master-2", ""]
