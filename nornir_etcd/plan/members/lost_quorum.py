@@ -7,7 +7,7 @@ from nornir_etcd.etcd.log import find_damage
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, denial_hiding_quorum
 from nornir_etcd.plan.mounts import unmounted_data
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import NOT_ASKED, Unknown
 
 RECOVER = "too few members have their data; if the others have lost theirs for good, run `nornir-etcd recover`"
 
@@ -25,10 +25,17 @@ def quorum_remedy(state: ClusterState) -> str:
         return _start_remedy(intact, needed) if len(intact) >= needed else mounting
     if len(intact) + len(unread) < needed:
         return RECOVER if unread or any(member.has_data for member in state.members) else _no_data_remedy(state)
+    return _unread_remedy(state, unread)
+
+
+def _unread_remedy(state: ClusterState, unread: list[MemberState]) -> str:
+    """Return what to do if the quorum depends on members whose data was not read."""
+    if all(member.host.error and member.host.error.reason.startswith(NOT_ASKED) for member in state.members):
+        return "run `nornir-etcd verify` with SSH to see whether etcd is stopped, has lost its data, or is not deployed"
     silent = [member.name for member in unread if _is_silent(member)]
     if len(silent) == len(state.members):
         return "start the hosts, or repair the network to them"
-    if len(state.members) - len(silent) - _lost_member_count(state) >= needed:
+    if len(state.members) - len(silent) - _lost_member_count(state) >= state.cluster.quorum:
         names = ", ".join(member.name for member in unread)
         return f"the data of {names} could not be read, and may be intact; read etcd's log there"
     command = f"`nornir-etcd recover --lost {','.join(silent)}`"

@@ -11,8 +11,8 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import Check
 from nornir_etcd.checks.members import membership
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.model.observation import EndpointObservation
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.model.observation import EndpointObservation, HostObservation
+from nornir_etcd.unknown import NOT_ASKED, Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, endpoint, findings, status
@@ -302,3 +302,14 @@ def test_a_member_that_starts_after_the_list_was_read_has_started(outdated: list
     for name in outdated:
         endpoint(world, name, members=listed._replace(members=entries))
     assert findings(world)["member.unstarted", "master-2"].severity is severity
+
+
+@pytest.mark.parametrize("stopped", [2, 3])
+def test_hosts_that_were_not_asked_are_not_called_down_or_lost(stopped: int) -> None:
+    world = deployed(3)
+    for number in (1, 2, 3):
+        world[number].up = number > stopped
+    hosts = {name: HostObservation(name, Unknown(f"{NOT_ASKED} (--no-ssh)")) for name in world.names}
+    finding = findings(world, replace(world.observe(), hosts=hosts))["cluster.quorum", "example"]
+    assert finding.severity is CRITICAL
+    assert finding.remedy == Mentions("nornir-etcd verify", "SSH", without=["--lost", "start the hosts"])
