@@ -158,7 +158,9 @@ def summary(report: ReportData, *, with_findings: bool = True) -> list[tuple[str
     skipped = sum(cluster.outcome is Outcome.SKIPPED for cluster in report.clusters)
     started = [cluster for cluster in report.clusters if cluster.outcome is not Outcome.SKIPPED]
     members = [member for cluster in started for member in cluster.members]
-    result = _object_total(report) if started and all(map(is_only_objects, started)) else health(members) + changed
+    result = health(members) + _unchecked_members(started) + changed
+    if started and all(map(is_only_objects, started)):
+        result = _object_total(report)
     if is_diagnosis_run(report):
         result = diagnosis_total(started)
     result += f", {plural(skipped, 'cluster')} not started" if skipped else ""
@@ -172,6 +174,13 @@ def summary(report: ReportData, *, with_findings: bool = True) -> list[tuple[str
         *(finding_counts(report) if with_findings else ()),
         (f"{(report.finished_at - report.started_at).total_seconds():.1f} s", None),
     ]
+
+
+def _unchecked_members(clusters: Sequence[ClusterData]) -> str:
+    """Return a phrase that counts the members whose endpoints were not given; empty if there are none."""
+    findings = (finding for cluster in clusters for finding in cluster.findings)
+    count = sum(finding.code == "member.unlisted" and "id" in finding.evidence for finding in findings)
+    return f", {count} more not checked" if count else ""
 
 
 def _object_total(report: ReportData) -> str:

@@ -7,9 +7,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.contract.clients import endpoints
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.readings import verify
 from tests.mentions import Mentions
+from tests.unit.program import PROGRAM, run
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -74,3 +76,9 @@ def test_invalid_arguments_are_reported_before_anything_is_asked(three: EtcdClus
     wrong = verify(three, "--cacert", other)
     assert (wrong.code, wrong.out) == (2, "")
     assert wrong.err.splitlines()[0] == Mentions("error:", other, "No such file")
+
+
+def test_the_summary_counts_the_members_whose_endpoints_were_not_given(three: EtcdCluster) -> None:
+    _, *certificates = endpoints(three)
+    done = run(PROGRAM, "verify", "--endpoints", three.nodes[0].client_url, *certificates, cwd=three.directory)
+    assert done.out.splitlines()[-1] == Mentions("1 of 1", "2 more not checked")
