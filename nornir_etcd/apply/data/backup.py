@@ -103,8 +103,8 @@ class SavedBackup(NamedTuple):
         name = self.manifest.cluster
         older = ", ".join(sorted({PurePosixPath(path).name.partition(".")[0] for path in self.removed}))
         archive = f"{self.path} ({size(self.size)})"
-        # --hosts selects the cluster, in case the inventory has several.
-        advice = f"to restore it on all members, run `nornir-etcd restore --backup {self.id} --hosts {saved.member}`"
+        command = f"`nornir-etcd restore --backup {self.id} --hosts {saved.member}`"
+        advice = f"to restore it on all members, run {command} (--hosts only selects the cluster)"
         if not self.has_mutual_tls:
             advice = "`nornir-etcd restore` needs a cluster with mutual TLS; for this one, use etcd's own tools"
         return (
