@@ -81,12 +81,15 @@ def test_a_password_asked_for_on_the_terminal_is_every_hosts(users: Users) -> No
         users.add(node, sudo="ALL")
     users.inventory()
     directory = users.workspace.directory
-    terminal = Terminal(directory, "deploy", "-K", "--output", "report.json")
-    terminal.read_until(b"Password for sudo")
-    os.write(terminal.controller, f"{PASSWORD}\n".encode())
-    assert terminal.ended() == 0, terminal.shown.decode()
-    terminal.close()
-    told = [terminal.shown.decode(), (directory / "nornir.log").read_text(), (directory / "report.json").read_text()]
+    told = []
+    for command in ("deploy --output report.json", "backup create", "backup check --rehearse"):
+        terminal = Terminal(directory, *command.split(), "-K")
+        terminal.read_until(b"Password for sudo")
+        os.write(terminal.controller, f"{PASSWORD}\n".encode())
+        assert terminal.ended() == 0, terminal.shown.decode()
+        terminal.close()
+        told.append(terminal.shown.decode())
+    told += [(directory / "nornir.log").read_text(), (directory / "report.json").read_text()]
     assert not [text for text in told if PASSWORD in text]
     assert Mentions("password", "none") in users.workspace.deploy(code=2).err.splitlines()  # it was kept nowhere
 

@@ -17,7 +17,7 @@ from nornir_etcd.backups.upkeep import (
 )
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.handlers.backup import BackupInventory, ErrorReporter, load_backup_inventory, print_lineage_breaks
-from nornir_etcd.cli.handlers.inventory import read_inventory
+from nornir_etcd.cli.handlers.inventory import ask_sudo_password, read_inventory
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import split_pairs
 from nornir_etcd.cli.progress_bars import TransferBars
@@ -29,11 +29,16 @@ from nornir_etcd.runbooks.arguments import names_backup
 from nornir_etcd.runbooks.commands.saved_usage import identities_of
 
 
-def check_backups(backup_id: str, config: Path, settings: list[str] | None, *, every: bool, with_restore: bool) -> None:
+def check_backups(
+    backup_id: str, config: Path, settings: list[str] | None, *, every: bool, with_restore: bool, asks_password: bool
+) -> None:
     """Verify or test-restore the selected backups, print a line for each, and exit."""
     if backup_id and not names_backup(backup_id) and (os.path.lexists(backup_id) or {"/", "."} & set(backup_id)):
         raise SystemExit(_check_file(Path(backup_id), config, settings, with_restore=with_restore))
     inventory = load_backup_inventory(config, settings)
+    if asks_password:
+        with prompts.exit_on_error():
+            ask_sudo_password(inventory.nr)
     reporter = ErrorReporter()
     selection: list[tuple[ClusterStore, Backup]] = []
     for stored in inventory.stores:
