@@ -123,6 +123,12 @@ def _data() -> list[Row]:
         (f"{POD.guard}{paths.REPLACED_INFIX}*", None, "The former data, during a restore.", "renamed when that ends"),
         (f"{POD.data}/.replay-*", None, "A copy of the data, on which `recover` replays the WAL.", AFTER_STEP),
         (
+            f"{POD.data}/.replay-*.revision",
+            0o600,
+            "The lost cluster's last revision, if etcd has no revision bump.",
+            "when the recovery ends",
+        ),
+        (
             f"{POD.data}/{paths.REHEARSAL_PREFIX}*",
             None,
             "A copy of the data, on which an upgrade is rehearsed.",

@@ -125,7 +125,8 @@ class Settings(BaseModel):
     # The Ansible role does not have the following variables.
     etcd_apiserver_endpoints: Literal["ask", "all", "keep"] = "ask"
     """Which members the API server on the host uses. `all`: `deploy`, `upgrade` and `members apply` give it all
-    members. `ask`: if it has only one, `verify`, `deploy` and `upgrade` suggest all. `keep`: they do not suggest it."""
+    members. `ask`: if it has only one, `verify`, `deploy` and `upgrade` suggest all. `keep`: they do not suggest it,
+    and `apiservers` skips the host."""
     etcd_name: Name | None = None
     """Name of the member in etcd's member list. Default: the name of the host."""
     etcd_member: Literal["present", "absent"] = "present"
