@@ -1,6 +1,7 @@
 """Finds members that stood still or were restarted."""
 
 from collections.abc import Iterator
+from itertools import dropwhile
 
 from nornir_etcd.checks.slowness.suspect import Figure, Suspect
 from nornir_etcd.model.activity.cluster import ClusterActivity, interval_seconds
@@ -64,5 +65,9 @@ def _seconds_silent_alone(activity: ClusterActivity, member: MemberActivity) -> 
         middle = ping.ended_at - ping.seconds / 2
         return any(abs(answered_at - middle) < ping.seconds / 4 for answered_at in answers)
 
-    silences = [ping.seconds for ping in member.pings if ping.seconds >= MIN_STALL_SECONDS and has_witness(ping)]
+    pings = member.pings
+    if pings and pings[-1].outcome == "failed":
+        # The connection is gone, and later pings fail at once. So the last silence has no known length, and no end.
+        pings = list(dropwhile(lambda ping: ping.outcome != "answered", reversed(pings)))
+    silences = [ping.seconds for ping in pings if ping.seconds >= MIN_STALL_SECONDS and has_witness(ping)]
     return min(sum(silences), activity.options.seconds) if member.has_answered else 0

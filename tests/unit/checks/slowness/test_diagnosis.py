@@ -154,6 +154,12 @@ def test_a_member_that_never_answers_is_unknown_and_no_lossy_link() -> None:
     assert found == [("slow.unmeasured", Mentions("master-2"))]
 
 
+def test_a_host_that_dies_during_the_watch_is_unknown_and_no_short_stall() -> None:
+    requests = [TimedRequest(START + 1, 0.001), TimedRequest(START + 4, 3, "timeout", "no answer")]
+    requests += [TimedRequest(START + second, 0.001, "failed", "no connection") for second in (5, 6, 7)]
+    assert causes(NO_SSH | {"pings": requests, "reads": requests})[0] == ("slow.unmeasured", Mentions("master-2"))
+
+
 def test_a_waived_cause_leaves_the_first_line_to_the_next() -> None:
     cluster = evidence(deployed(etcd_waivers='[{"code": "slow.cpu", "reason": "a test cluster"}]'))
     _, diagnosis = diagnosed(SLOW_FSYNC, first={"throttled_share": 0.9}, cluster=cluster)
