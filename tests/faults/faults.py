@@ -92,6 +92,10 @@ class Faults:
         servers = self._servers(node)
         self._signal(node, "STOP", [pid for pid, parent in servers.items() if parent not in servers])
 
+    def freeze(self, node: str, name: str) -> None:
+        """Let the processes of that name stand still."""
+        self._signal(node, "STOP", self.running(node, name))
+
     def _signal(self, node: str, signal: str, pids: list[int]) -> None:
         assert pids, f"{node}: no process to send {signal} to"
         targets = " ".join(map(str, pids))

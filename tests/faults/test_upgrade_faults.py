@@ -212,17 +212,19 @@ def test_no_member_is_touched_if_a_backup_has_no_room(workspace: Workspace, disk
 
 @each_upgrade(FIRST_STEP)
 def test_an_upgrade_whose_controller_is_killed_at_every_boundary_is_completed_by_the_same_command(
-    workspace: Workspace, former: str, later: str
+    workspace: Workspace, faults: Faults, former: str, later: str
 ) -> None:
     forget_images(workspace.lab)
     deploy(workspace, former, **IN_PLACE)
-    workspace.lab.set_delay("15")  # of the first member: two runs find it under way
+    workspace.lab.set_delay("15")  # The first member's kubelet is frozen within this time.
     struck: set[tuple[str, str]] = set()
     with writer(workspace, interval=0.03) as writing:
         for _ in range(MAX_RUNS):
             with Watched(workspace, "upgrade", "--to", later) as run:
                 event = run.next()
                 while event is not None and kind(event) in struck:
+                    if kind(event) == ("step-started", "finish-upgrade"):  # Two runs have now found it under way.
+                        faults.undo()
                     event = run.next()
                 if event is None:
                     assert run.process.wait(timeout=30) == 0, (workspace.directory / "out").read_text()
@@ -232,6 +234,9 @@ def test_an_upgrade_whose_controller_is_killed_at_every_boundary_is_completed_by
                     wait_for(lambda path=manifest: f"etcd:{later}" in path.read_text(), "it is written")  # type: ignore[misc]
                 run.kill()
                 struck.add(kind(event))
+            if kind(event) == ("step-started", "upgrade-member"):
+                workspace.await_stop(event["host"])
+                faults.freeze(event["host"], "kubelet")
             for node in NODES:
                 nothing_is_half(workspace.lab, node)
             assert reads(workspace), event
