@@ -127,13 +127,15 @@ def fill_disk(moment: Moment) -> Struck:
 
 CONTROLLER_KILLED = "controller killed"
 SSH_CUT = "SSH cut"
+MEMBER_KILLED = "member killed"
+LEADER_KILLED = "leader killed"
 LINK_CUT = "link cut"
 DISK_FULL = "disk full"
 FAULTS: dict[str, Callable[[Moment], Struck]] = {
     CONTROLLER_KILLED: kill_controller,
     SSH_CUT: cut_ssh,
-    "member killed": kill_member,
-    "leader killed": kill_leader,
+    MEMBER_KILLED: kill_member,
+    LEADER_KILLED: kill_leader,
     LINK_CUT: cut_link,
     DISK_FULL: fill_disk,
 }

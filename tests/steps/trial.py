@@ -18,7 +18,16 @@ from tests.steps.boundaries import HeldRun
 from tests.steps.cases import SEED
 from tests.steps.inside import held_run
 from tests.steps.stage import comes_true
-from tests.steps.strikes import CONTROLLER_KILLED, FAULTS, LINK_CUT, SSH_CUT, Moment
+from tests.steps.strikes import (
+    CONTROLLER_KILLED,
+    DISK_FULL,
+    FAULTS,
+    LEADER_KILLED,
+    LINK_CUT,
+    MEMBER_KILLED,
+    SSH_CUT,
+    Moment,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -43,6 +52,14 @@ RETRANSMISSION_TIMEOUT = 130
 LOCK = "nornir-etcd/lock"
 LEASE = 75
 """Seconds. The lock of a run that was killed ends by itself after 60, unless a run with work takes it over."""
+DIAGNOSES = {
+    SSH_CUT: "not read: {0}: .*SSH",
+    MEMBER_KILLED: r"\A.* {0} could not be measured\n.*connection refused",
+    LEADER_KILLED: r"\A.* {0} could not be measured\n.*{0}: ",
+    LINK_CUT: r"\A(?=.*{0})(?=.*{1}).*network",
+    DISK_FULL: "not slow|too little CPU|{0} (could not be measured|stood still)",
+}
+"""What `diagnose` must print, with the hosts of the fault. A full disk only concerns it if the member crashes."""
 UNDISTURBING = {action.value for action in Action if action.effect == "none"}
 
 
@@ -115,7 +132,7 @@ class Trial:
             held.release()
             run = self._finish(held)
             if struck.persists() and {*struck.hosts} <= {*job.members}:  # a host that leaves concerns nobody
-                self.wrong += self._against_report(run, struck)
+                self.wrong += self._against_report(run, case.fault, struck)
         for name in self.stage.running:
             if self.scenario.hosts == "pods" and not self.stage.holds(name, "test -d /etc/kubernetes/stand-in"):
                 nothing_is_half(self.stage.lab, name)
@@ -132,10 +149,13 @@ class Trial:
             self.wrong.append("a fault of the program itself")
         return run
 
-    def _against_report(self, run: Run, struck: Struck) -> Iterator[str]:
+    def _against_report(self, run: Run, fault: str, struck: Struck) -> Iterator[str]:
         line = first_line(run)
         self.figures["first_line"] = line[:200]
-        if not all(re.search(name, line) for name in (*struck.hosts, struck.words)):
+        if self.scenario.command == "diagnose":
+            if not re.search(DIAGNOSES[fault].format(*struck.hosts), run.out):
+                yield f"the diagnosis does not fit the fault on {struck.hosts}: {line}"
+        elif not all(re.search(name, line) for name in (*struck.hosts, struck.words)):
             yield f"the first line does not name the fault on {struck.hosts}: {line}"
 
     def _let_members_return(self, fault: str) -> None:
