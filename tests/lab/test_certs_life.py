@@ -148,8 +148,8 @@ def test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_la
         (place,) = (folder(workspace) / "authorities").iterdir()
         new_ca = authority(workspace, place)
         both = (folder(workspace) / "trusted.pem").read_bytes()
-        old[0].write_bytes(both)
         new = client(workspace, "new", new_ca, both)
+        old = (new[0], old[1], old[2])
         writing.change(identities=[old, new])
         writing.wait(40)
         second = certs(workspace, "rotate-ca", *OWN, "--clients-trust-new")
@@ -193,7 +193,7 @@ def test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_co
     struck: set[tuple[str, str]] = set()
     moves: list[tuple[float, float]] = []
     with writer(workspace, client(workspace, "writer", former, former.pem)) as writing:
-        for _ in range(MAX_RUNS):
+        for number in range(MAX_RUNS):
             with Watched(workspace, *command) as run:
                 event = run.next()
                 while event is not None and (event["event"], event["step"].rpartition("/")[2]) in struck:
@@ -204,7 +204,7 @@ def test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_co
                     assert run.process.returncode == 0, (workspace.directory / "out").read_text()
                     break
                 struck.add((event["event"], event["step"].rpartition("/")[2]))
-            follow(workspace, writing)
+            follow(workspace, writing, number)
         else:
             raise AssertionError(f"no run got through: {struck}")
         writing.wait(10)
@@ -219,16 +219,16 @@ def test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_co
     assert workspace.run("verify", *OWN).amiss == []
 
 
-def follow(workspace: Workspace, writing: Writer) -> None:
+def follow(workspace: Workspace, writing: Writer, number: int) -> None:
     """Let the writer be a client as a rotation wants it by now: it trusts both CAs, or has a certificate of the new."""
     places = list((folder(workspace) / "authorities").glob("*/ca.pem"))
     if not places:
         return
     former = authority(workspace)
     new = authority(workspace, places[0].parent)
-    writing.change(identities=[client(workspace, "writer", former, former.pem + new.pem)])
-    if '"cluster",' not in (folder(workspace) / "trust.json").read_text():
-        writing.change(identities=[client(workspace, "writer2", new, former.pem + new.pem)])
+    signer = former if '"cluster",' in (folder(workspace) / "trust.json").read_text() else new
+    # The files have new names, because the writer may be reading the present ones.
+    writing.change(identities=[client(workspace, f"writer-{number}", signer, former.pem + new.pem)])
 
 
 def test_certificates_that_have_expired_on_all_members_are_renewed_and_the_cluster_is_back(
