@@ -119,6 +119,16 @@ def test_a_service_that_would_not_come_back_gets_a_no(workspace: Workspace, case
     assert case in HALF_BACK or not comes_back(workspace.lab, 5)
 
 
+def test_a_member_whose_database_was_replaced_gets_a_no(workspace: Workspace) -> None:
+    database = "/var/lib/etcd/member/snap/db"
+    workspace.lab.run(NODE, f"mv {database} {database}.used && cp -p {database}.used {database}")
+    try:
+        answer = ask(workspace, NODE)
+    finally:
+        workspace.lab.run(NODE, f"mv {database}.used {database}")
+    assert (answer.code, f"{database} is no longer" in answer.out) == (1, True), answer.out + answer.err
+
+
 @pytest.mark.parametrize("case", HARMLESS)
 def test_a_harmless_change_gets_a_yes_only_by_a_trial(workspace: Workspace, case: str) -> None:
     workspace.lab.run(NODE, HARMLESS[case])

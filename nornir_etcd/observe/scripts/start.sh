@@ -6,7 +6,7 @@
 #   contained yes: it has a root of its own             nonlocal 1: the host lets it listen at any address
 #   file INODE|SIZE|SECONDS|TIME|PATH, after links      link ...: the same for the path itself
 #   stat: ...: why a path could not be read             denied PATH: its user cannot read it
-#   unlocked PATH: it does not work on that database    readonly PATH: its user cannot write it
+#   unlocked PATH: it works on another database         readonly PATH: its user cannot write it
 # For a service, it also prints:
 #   PROPERTY VALUE: as systemd has loaded the unit      outside yes: the process is not in the unit
 #   source PATH: it decides how the service starts      command PATH: the unit runs it, and it must not fail
@@ -88,6 +88,9 @@ show_access() (
     # shellcheck disable=SC2016 # the other shell expands it
     exec_as "$pid" sh -c 'for path; do [ -r "$path" ] || echo "denied $path"; [ -w "$path" ] || echo "readonly $path"; done' sh "$@"
 )
+# has_other_database PID FILE: whether a process has locked a database, but not this one. While etcd starts, stops or
+# ends a defragmentation, it has none. It may open FILE between the first two tests, so there is a third.
+has_other_database() { ! writes_to "$@" && grep -qE "^[0-9]+: FLOCK .* WRITE +$1 " /proc/locks && ! writes_to "$@"; }
 
 # read_start PID...: prints nothing unless exactly one process is known to be the member.
 # shellcheck disable=SC2046,SC2086 # lists of paths, one in each line
@@ -97,11 +100,10 @@ read_start() (
     ticks=$(start_of "$pid")
     now=$(date +%s.%N)
     read -r uptime _ </proc/uptime
-    echo "started $now $uptime $ticks $(getconf CLK_TCK || echo 100)"
     echo "ids $(ids_of "$pid")"
     read -r nonlocal </proc/sys/net/ipv4/ip_nonlocal_bind && echo "nonlocal $nonlocal"
     has_host_files "$pid" || echo 'contained yes'
-    writes_to "$pid" "$guard/snap/db" || echo "unlocked $guard/snap/db"
+    ! has_other_database "$pid" "$guard/snap/db" || echo "unlocked $guard/snap/db"
     process=$(show_process "$pid" member_config
         list_links "/proc/$pid/exe" "/proc/$pid/fd/" | sed -nE 's/.*\/exe -> /runs /p; s/.* -> (.*\.wal( \(deleted\))?)$/wal \1/p')
     rows=
@@ -129,5 +131,7 @@ read_start() (
     stat -L -c 'file %d:%i|%s|%Z|%z|%n' "$@" 2>&1
     stat -c 'link %d:%i|%s|%Z|%z|%n' "$@"
     show_access "$pid" "$@"
+    # Without this row, the others do not count. If the process has ended meanwhile, they would look like faults.
+    [ ! -e "/proc/$pid/exe" ] || echo "started $now $uptime $ticks $(getconf CLK_TCK || echo 100)"
     exit 0
 ) 2>/dev/null
