@@ -76,7 +76,13 @@ def needed_trial(member: MemberState, state: ClusterState, stop: Disturbance, pl
 
 def _has_something_to_lose(member: MemberState, state: ClusterState, planned: str) -> bool:
     """Whether a stop could leave the member worse off. A new definition for an unhealthy member is a repair."""
-    return member.name in state.healthy or not (planned or member.is_surely_down)
+    return member.name in state.healthy or not (planned or member.is_surely_down or _is_stopped(member))
+
+
+def _is_stopped(member: MemberState) -> bool:
+    """Whether no process works on the member's data. Another cluster may listen on etcd's ports, at another address."""
+    has_process = isinstance(member.host.last_start, LastStart)
+    return member.status is None and member.has_data and member.host.is_idle and not has_process
 
 
 def _is_in_other_deploy_mode(member: MemberState) -> bool:
