@@ -18,7 +18,7 @@ DOCS = ROOT / "docs"
 
 
 class Block(NamedTuple):
-    """A block of code. Without a language, it is the output of the one before."""
+    """A block of code. Without a language, it is the output of the one before. `text` is only a sample."""
 
     language: str
     text: str
