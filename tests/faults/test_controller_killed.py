@@ -9,6 +9,7 @@ import pytest
 from tests.faults.boundaries import Watched
 from tests.faults.faults import NODES, completes, left_behind, nothing_is_half
 from tests.faults.kills import kill_at_every_boundary, place
+from tests.lab.membership import await_no_leader
 from tests.lab.workspace import ETCDCTL
 
 if TYPE_CHECKING:
@@ -64,8 +65,7 @@ def test_a_recovery_that_is_killed_at_its_steps_in_turn_is_completed(workspace: 
     workspace.lab.run("node-1", f"{ETCDCTL} put before value")
     for node in NODES[1:]:
         workspace.lab.run(node, "pkill -KILL -x etcd; find /var/lib/etcd -mindepth 1 -delete")
-    no_leader = f"""until {ETCDCTL} endpoint status -w fields | grep -q '"Leader" : 0$'; do sleep 0.2; done"""
-    workspace.lab.run("node-1", no_leader, timeout=60)
+    await_no_leader(workspace.lab, "node-1")
     for step in (
         ("step-finished", "stop-member"),
         ("step-started", "rebuild-data"),

@@ -84,6 +84,12 @@ def switch_off(lab: Lab, host: str) -> None:
     lab.kill(host)
 
 
+def await_no_leader(lab: Lab, host: str, etcdctl: str = ETCDCTL) -> None:
+    """Wait until a member has noticed that the quorum is lost. Until then, `recover` refuses to stop it."""
+    has_none = f"""{etcdctl} endpoint status -w fields | grep -q '"Leader" : 0$'"""
+    lab.run(host, f"until {has_none}; do sleep 0.2; done", timeout=60)
+
+
 def entries(workspace: Workspace, node: str = "node-1") -> dict[str, list[str]]:
     """The fields of each entry of the live list, by member ID: name, peer URLs, whether it is a learner."""
     listed = workspace.lab.run(node, f"{ETCDCTL} member list").stdout.splitlines()

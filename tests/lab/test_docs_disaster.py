@@ -11,6 +11,7 @@ import pytest
 
 from tests.lab import pages
 from tests.lab.conftest import fresh
+from tests.lab.membership import await_no_leader
 from tests.lab.workspace import ETCDCTL, Workspace
 
 if TYPE_CHECKING:
@@ -22,7 +23,6 @@ PAGE = "incidents/disaster.md"
 
 # All disasters hit the same cluster within minutes, and a kubelet may count each restart that repairs one.
 MANY_RESTARTS = {"etcd_restarts_warning": 20}
-NO_LEADER = f"""until {ETCDCTL} endpoint status -w fields | grep -q '"Leader" : 0$'; do sleep 0.2; done"""
 
 
 @pytest.fixture(scope="module")
@@ -57,7 +57,7 @@ def lose(workspace: Workspace, *nodes: str) -> None:
     for node in nodes:
         workspace.lab.wipe(node)
     if nodes == ("node-2", "node-3"):
-        workspace.lab.run("node-1", NO_LEADER, timeout=60)
+        await_no_leader(workspace.lab, "node-1")
 
 
 def test_every_disaster_ends_with_the_data(workspace: Workspace) -> None:

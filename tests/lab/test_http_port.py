@@ -8,12 +8,13 @@ import pytest
 
 from nornir_etcd.etcd.http_ports import HTTP_URLS
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, build, kubespray
+from nornir_etcd.lab.clusters.hand_made import CLIENT
 from nornir_etcd.lab.clusters.site import Site
 from tests.contract.releases import newer_patch, programs
 from tests.lab import in_place
 from tests.lab.adoption import adopt, wrong
 from tests.lab.every_command import APPLY, change_everything, results_without_change
-from tests.lab.membership import LOSE_DATA
+from tests.lab.membership import LOSE_DATA, await_no_leader
 from tests.lab.runs import succeed
 from tests.lab.ways_to_start import WAYS, adopted
 from tests.lab.workspace import MANIFEST, Workspace
@@ -45,6 +46,7 @@ def test_every_command_works_with_the_hosts_address_in_a_configuration_file(syst
     assert f"https://{third.address}:2382" in third.run("cat /etc/etcd/start").stdout
     for node in ("node-2", "node-3"):
         systemd_lab.run(node, LOSE_DATA)
+    await_no_leader(systemd_lab, "node-1", CLIENT.etcdctl)
     succeed(workspace, "recover", "--confirm", "etcd")
     succeed(workspace, "backup", "create")
     planned = results_without_change(workspace, newer_patch())

@@ -11,6 +11,7 @@ import pytest
 from nornir_etcd.lab.clusters import build
 from tests.lab.adoption import adopt
 from tests.lab.in_place import adopted, vary, vary_group
+from tests.lab.membership import await_no_leader
 from tests.lab.ways_to_start import WITHOUT_TLS
 from tests.lab.workspace import Workspace
 
@@ -99,6 +100,7 @@ def test_a_cluster_without_tls_is_repaired_restored_and_recovered(systemd_lab: L
 
     for host in ("node-1", "node-2"):
         lab.run(host, "systemctl stop etcd; rm -r /var/lib/etcd/member")
+    await_no_leader(lab, "node-3", "etcdctl")
     instead_of(workspace, "recover")
     lab.run("node-3", REPEATED.format("etcdctl endpoint health"))
     instead_of(workspace, "members", "apply")

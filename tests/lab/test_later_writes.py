@@ -8,6 +8,7 @@ import pytest
 
 from nornir_etcd.model.own_keys import LOCK_KEY
 from tests.faults.boundaries import Watched
+from tests.lab.membership import await_no_leader
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
 from tests.mentions import Mentions
 
@@ -92,6 +93,7 @@ def test_a_number_that_may_be_wrong_is_marked_as_a_bound(workspace: Workspace) -
 def test_a_recovery_has_no_number_and_its_bump_does_not_count(workspace: Workspace) -> None:
     for node in ("node-2", "node-3"):
         workspace.lab.wipe(node)
+    await_no_leader(workspace.lab, "node-1")
     assert loss(workspace.run("recover", "--confirm=example")) == Mentions("node-2", "node-3", "unknown")
     write(workspace, 1)
     assert loss(workspace.run("restore", "--dry-run")) == Mentions("unknown", "recovered")

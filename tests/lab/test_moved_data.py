@@ -14,6 +14,7 @@ from tests.contract.releases import newer_patch, programs
 from tests.lab.adoption import adopt, wrong
 from tests.lab.deployments import deploy_as
 from tests.lab.in_place import vary
+from tests.lab.membership import await_no_leader
 from tests.lab.workspace import MANIFEST, Workspace
 from tests.mentions import Mentions
 
@@ -103,8 +104,7 @@ def test_a_lost_quorum_is_rebuilt_from_the_data_that_was_in_use(workspace: Works
     lab.run("node-1", f"{ETCDCTL} put last 1")
     for node in ("node-2", "node-3"):
         lab.run(node, f"rm {MANIFEST} && pkill -KILL -x etcd; rm -rf {FOLDERS[node]}")
-    silent = f"{ETCDCTL} endpoint status -w fields | grep -q '\"Leader\" : 0$'"  # it notices after an election timeout
-    lab.run("node-1", f"until {silent}; do sleep 0.2; done", timeout=30)
+    await_no_leader(lab, "node-1", ETCDCTL)
     done(workspace.run("recover", "--confirm", "etcd", "--write-again"))
     assert lab.run("node-1", f"{ETCDCTL} get --prefix '' --keys-only").stdout.split() == ["last"]
     assert workspace.deploy("--dry-run").cluster["plan"] == []

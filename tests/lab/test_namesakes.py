@@ -19,6 +19,7 @@ from tests.lab.adoption import adopt, wrong
 from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, is_repaired
 from tests.lab.every_command import APPLY, change_everything, results_without_change
+from tests.lab.membership import await_no_leader
 from tests.lab.namesakes import AS_NOBODY, FOLDER, forget_use, install_etcd, namesakes, start, start_hidden_etcd
 from tests.lab.runs import succeed
 from tests.lab.ways_to_start import WAYS, adopted
@@ -71,6 +72,7 @@ def test_disasters_are_repaired_beside_namesakes(systemd_lab: Lab, tmp_path: Pat
         succeed(workspace, *APPLY)
         lab.run("node-2", lose_data)
         lab.run("node-3", lose_data)
+        await_no_leader(lab, "node-1", etcdctl)
         succeed(workspace, "recover", "--confirm", "etcd")
         assert is_repaired(lab, etcdctl)
 

@@ -9,6 +9,7 @@ import pytest
 
 from tests.lab import apiserver
 from tests.lab.in_place import adopted
+from tests.lab.membership import await_no_leader
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -35,8 +36,7 @@ def test_a_cluster_that_was_given_up_comes_home_and_its_data_are_kept(fresh_lab:
     workspace = adopted(fresh_lab, "kubeadm", tmp_path)
     for node in ("node-2", "node-3"):
         lab.kill(node)
-    no_leader = f"""until {ETCDCTL} endpoint status -w fields | grep -q '"Leader" : 0$'; do sleep 0.2; done"""
-    lab.run("node-1", no_leader, timeout=60)
+    await_no_leader(lab, "node-1", ETCDCTL)
     recovered = workspace.run("recover", "--lost", "node-2,node-3", "--confirm", "etcd")
     assert recovered.cluster["outcome"] == "changed", recovered.out
     for node in ("node-2", "node-3"):
