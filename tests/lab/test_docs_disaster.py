@@ -81,7 +81,7 @@ def test_every_disaster_ends_with_the_data(workspace: Workspace) -> None:
 
     for node in ("node-2", "node-3"):
         workspace.lab.kill(node)
-    workspace.lab.run("node-1", NO_LEADER, timeout=60)
+    await_no_leader(workspace.lab, "node-1")
     recovered = workspace.run("recover", "--lost", "node-2,node-3", "--confirm", "example")
     assert recovered.cluster["outcome"] == "changed", recovered.out
     for node in ("node-2", "node-3"):
