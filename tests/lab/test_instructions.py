@@ -104,6 +104,8 @@ def test_a_cluster_without_tls_is_repaired_restored_and_recovered(systemd_lab: L
     instead_of(workspace, "recover")
     lab.run("node-3", REPEATED.format("etcdctl endpoint health"))
     instead_of(workspace, "members", "apply")
+    # A member only serves once it has published its URLs through raft. That can come seconds after its promotion.
+    lab.each(lambda node: node.run(REPEATED.format("etcdctl endpoint health"), timeout=120))
     assert {node.run("etcdctl get key --print-value-only").stdout for node in lab.nodes} == {"saved\n"}
 
 
