@@ -7,7 +7,7 @@ whatever the first answers leave in doubt is read again:
 1. A member that the controller cannot reach is queried through its host's SSH session.
 2. A host is read again if a member may have started just after the first reading.
 3. A host that cannot reach a healthy peer also probes the addresses of that peer's other URLs.
-4. The whole observation is repeated if a member that has just started may be too busy to answer.
+4. The whole observation is repeated if a member that has just started may be too busy to answer, or about to crash.
 
 For example, the script on master-3 finds an empty data directory. A moment later, etcd starts there and answers the
 status query. Together, this looks like a running member that has lost its data. Step 2 reads the host again, and now
@@ -35,6 +35,7 @@ from nornir_etcd.model.observation import ClusterObservation, EndpointObservatio
 from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, discard_replaced_answers, is_healthy
+from nornir_etcd.observe.crash_loop import CRASH_SECONDS, may_be_between_crashes
 from nornir_etcd.observe.examination import observe_deeper, unexamined_endpoint
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_endpoint, silent_endpoint, wants_tunnel
@@ -49,7 +50,7 @@ Endpoints = dict[str, EndpointObservation]
 KeptSessions = Mapping[str, KeptSession]
 BLOCKED = Unknown("the port refuses the controller, but etcd listens on it; open the firewall, or set etcd_via: auto")
 MAX_REPEATS = 2
-"""Maximum repeats of an observation while a member may be overloaded. Each waits for about `etcd_timeout`."""
+"""Maximum repeats of an observation for a member that has just started. Each can take about `etcd_timeout`."""
 
 
 def observe(  # noqa: PLR0913 - one keyword for each part
@@ -84,7 +85,9 @@ def observe(  # noqa: PLR0913 - one keyword for each part
     observe_once = partial(_observe_once, nr, cluster, read_hosts, ssh=ssh, deep=deep, measure=measure, earlier=earlier)
     observation = observe_once()
     for _ in range(MAX_REPEATS):
-        if not overloaded_hosts(observation):
+        if any(map(may_be_between_crashes, cluster_state(cluster, observation).members)):
+            time.sleep(CRASH_SECONDS)
+        elif not overloaded_hosts(observation):
             break
         observation = observe_once()
     return observation

@@ -14,7 +14,8 @@ from nornir_etcd.apply.deployment.await_member import await_container
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.containers import observe_crash_logs
-from nornir_etcd.plan.corruption import corruption_doubts, corruption_evidence
+from nornir_etcd.plan.corruption import corruption_evidence
+from tests.faults.faults import wait_for
 from tests.lab.workspace import MANIFEST, Workspace
 from tests.mentions import Mentions
 
@@ -33,6 +34,8 @@ printf '\\377\\377\\377\\377' | dd of="$wal" bs=1 seek=140 conv=notrunc 2>/dev/n
 """
 CRASHED = 30.0
 """Seconds in which the kubelet has started the member with damaged data, and it has ended."""
+TWO_RESTARTS = 35.0
+"""Seconds. A kubelet waits for 10 s before the second restart, and for 20 s before the third."""
 
 
 def test_a_member_whose_wal_is_damaged_is_found_by_its_log(fresh_lab: Lab, tmp_path: Path) -> None:
@@ -41,23 +44,22 @@ def test_a_member_whose_wal_is_damaged_is_found_by_its_log(fresh_lab: Lab, tmp_p
     workspace.deployed()
     nr = InitNornir(config_file=str(tmp_path / "config.yaml"), logging={"enabled": False})
     (cluster,), _ = clusters_in(nr.inventory)
+
+    def evidence() -> dict[str, str]:
+        observation = observe(nr, cluster)
+        logs = observe_crash_logs(nr, cluster, observation)
+        assert set(logs) <= {"node-3"}
+        return corruption_evidence(cluster_state(cluster, replace(observation, crash_logs=logs)))
+
     try:
         assert observe_crash_logs(nr, cluster, observe(nr, cluster)) == {}
         fresh_lab.run("node-3", f"mv {MANIFEST} /root/etcd.yaml")
         workspace.await_stop("node-3")
         fresh_lab.run("node-3", f"{FLIP}touch /root/etcd.yaml; mv /root/etcd.yaml {MANIFEST}")
-        until = time.monotonic() + CRASHED
-        while True:
-            observation = observe(nr, cluster)
-            words = observe_crash_logs(nr, cluster, observation)
-            assert set(words) <= {"node-3"}
-            observation = replace(observation, crash_logs=words)
-            found = corruption_evidence(cluster_state(cluster, observation))
-            if found or time.monotonic() > until:
-                break
-            time.sleep(0.2)
-        assert set(found) == {"node-3"}, corruption_doubts(cluster_state(cluster, observation))
-        assert found["node-3"] == Mentions("refuses to start", "WAL", "checksum")
+        wait_for(evidence, "the damage is found", CRASHED)
+        until = time.monotonic() + TWO_RESTARTS
+        while time.monotonic() < until:  # At some of these moments, the member is between a restart and its next crash.
+            assert evidence() == {"node-3": Mentions("refuses to start", "WAL", "checksum")}
     finally:
         nr.close_connections()
 
