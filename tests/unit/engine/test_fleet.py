@@ -250,13 +250,24 @@ ONLY_HERE = {"restore", "recover", "undelete", "move_leader"}
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("name", sorted(set(runbooks.__all__) - ONLY_HERE - {"nightly"}))
+@pytest.mark.parametrize("name", sorted(set(runbooks.__all__) - ONLY_HERE - {"nightly", "diagnose"}))
 def test_every_runbook_reaches_a_worker_without_a_secret(nr: Nornir, clusters: Clusters, name: str) -> None:
     executor = Pickling()
     runbook = getattr(runbooks, name)
     report = runbook(nr, hosts=["h0", "h1"], executor=executor)
     assert clusters.begun == ["c0", "c1"]
     assert report.clusters == runbook(nr, hosts=["h0", "h1"]).clusters
+    assert not any(PASSWORD.encode() in job or b"nornir.core" in job for job in executor.sent)
+
+
+@pytest.mark.costly
+def test_a_diagnosis_reaches_a_worker_without_a_secret(nr: Nornir) -> None:
+    """It has a sequence of its own, so it really runs. Its hosts refuse the connection."""
+    executor = Pickling()
+    report = runbooks.diagnose(nr, hosts=["h0", "h1"], duration=5, executor=executor)
+    summaries = {cluster.name: cluster.diagnosis.summary for cluster in report.clusters}
+    assert summaries == {"c0": Mentions("h0", "measured"), "c1": Mentions("h1", "measured")}
+    assert len(executor.sent) == 2
     assert not any(PASSWORD.encode() in job or b"nornir.core" in job for job in executor.sent)
 
 
