@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from nornir_etcd.deployment.files import unit
+from nornir_etcd.deployment.files.arguments import flag_name
 from nornir_etcd.deployment.files.service import unit_flags
 from nornir_etcd.deployment.files.unit_edit import edited_unit
 from tests.unit.deployment.files.pod_samples import changes
@@ -147,6 +148,7 @@ values = st.text(st.characters(codec="utf-8", exclude_categories=["Cc", "Cs", "Z
 
 
 @given(st.sampled_from([KUBESPRAY, BY_HAND]), st.dictionaries(names, st.none() | values, max_size=5))
+@example(KUBESPRAY, {"name": ""})
 def test_an_edit_comes_to_what_was_asked_for_or_to_nothing(text: str, wanted: dict[str, str | None]) -> None:
     try:
         after = edited_unit(text, wanted, "3.5.16")
@@ -154,7 +156,11 @@ def test_an_edit_comes_to_what_was_asked_for_or_to_nothing(text: str, wanted: di
         assert len(str(error).splitlines()) == 1  # noqa: PT017 - either way is right
         return
     expected = {name: value for name, value in (unit_flags(text) | wanted).items() if value is not None}
-    assert unit_flags(after) == expected
+    # etcd ignores an empty variable, so it is no flag.
+    empty = {
+        flag_name(word.value): "" for word in unit.environment_variables(after) if not word.value.partition("=")[2]
+    }
+    assert empty | unit_flags(after) == expected
     assert edited_unit(after, wanted, "3.5.16") == after
     assert len(changes(text, after)) <= 3 * len(wanted) * 2
 
