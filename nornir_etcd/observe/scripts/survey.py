@@ -134,7 +134,7 @@ class Survey(NamedTuple):
         text_parts = {path: output[f"text:{path}"] for path in (*paths.texts, paths.unit)}
         files = _file_states(output, paths)
         texts = {path: part.stdout for path, part in text_parts.items() if not part.code}
-        uid = output["uid"].stdout.strip()
+        uid = _user_id(output["uid"])
         sockets = _listeners(output)
         process = None
         if not isinstance(sockets, Unknown):
@@ -146,9 +146,9 @@ class Survey(NamedTuple):
             containers = paths.deploy_mode.runs(containers, self._process_as_container(process, sockets))
         return HostObservation(
             host=host,
-            uid=int(uid) if re.fullmatch("[0-9]{1,10}", uid) else -1,
+            uid=int(uid) if uid else -1,
             hostname=output["hostname"].stdout.strip(),
-            etcd_uid=output["user"].stdout.strip() if "user" in output else "0",
+            etcd_uid=_user_id(output["user"]) if "user" in output else "0",
             clock=(clock_bounds(output["clock"].stdout) or (0.0,))[0],
             files=files,
             texts=texts,
@@ -183,6 +183,12 @@ class Survey(NamedTuple):
         if holders := processes.holders_at(self.address, sockets):
             return Unknown(f"the process on its ports (pid {min(holders)}) does not have {self.paths.database} open")
         return None
+
+
+def _user_id(answer: CommandOutput) -> str:
+    """Return the number that `id -u` has printed; empty if it has printed anything else."""
+    text = answer.stdout.strip()
+    return text if re.fullmatch("[0-9]{1,10}", text) else ""
 
 
 def _listeners(output: HostOutput) -> Maybe[tuple[Listener, ...]]:

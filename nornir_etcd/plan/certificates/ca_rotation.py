@@ -73,6 +73,9 @@ def rotation_refusals(desired: DesiredState, state: ClusterState, store: StoreCo
         yield no_quorum_refusal(state, HEALTHY_FIRST)
         return
     for member in state.members:
+        # Only the runtime shows which CAs a member has loaded, so no phase could be completed without it.
+        if member.host.error is None and (refusal := runtime_refusal(member)):
+            yield refusal
         expected = desired.definitions[member.name]
         text = member.definition
         if text is not None and not starts_alike(without_ca_fingerprint(text), without_ca_fingerprint(expected)):

@@ -77,6 +77,21 @@ def test_an_incomplete_answer_of_systemd_is_unclear() -> None:
             SYSTEMD.parse_images(text)
 
 
+def test_a_user_id_is_a_number() -> None:
+    answers = ("998\n", "0\0\0", "0; reboot\n")
+    assert [scene().read({"user": (0, text, "")}).etcd_uid for text in answers] == ["998", "", ""]
+
+
+def test_a_rotation_places_no_files_while_a_runtime_does_not_answer() -> None:
+    cluster = scene()
+    code, stat, errors = cluster.parts["stat"]
+    owners = {"stat": (code, stat.replace("|0:0|", "|7:7|"), errors)}
+    assert cluster.plan("certs rotate-ca", cluster.observation(cluster.read(owners))).steps
+    host = cluster.read(owners | {"containers": (1, "", "connection refused")})
+    (refusal,) = cluster.plan("certs rotate-ca", cluster.observation(host)).refusals
+    assert (refusal.code, refusal.host) == ("runtime.silent", HOST)
+
+
 def test_a_folder_without_a_mode_closes_nothing() -> None:
     host = scene().read({"above": (0, "/etc/kubernetes/pki/etcd|/etc/kubernetes/pki/etcd\n/etc|a|0\n", "")})
     assert host.files["/etc/kubernetes/pki/etcd"].closed == 0o070
