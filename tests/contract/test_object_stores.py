@@ -130,7 +130,8 @@ def test_a_failed_upload_leaves_nothing_and_the_next_backup_removes_abandoned_on
     server: Rclone, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def broken() -> Iterator[bytes]:
-        yield database(LARGE)
+        yield from chunks_of_a_part()
+        assert len(uploads(place)) == 1
         raise KeyError("own")
 
     place = store(server.url)
@@ -147,6 +148,11 @@ def test_a_failed_upload_leaves_nothing_and_the_next_backup_removes_abandoned_on
     assert uploads(place) == []
 
 
+def chunks_of_a_part() -> list[bytes]:
+    """Return chunks after which a part has been sent. Hashing and compressing each read one chunk ahead."""
+    return [database(LARGE), database(SMALL), database(SMALL)]
+
+
 def uploads(place: s3.S3Store) -> list[str]:
     return [one["Key"] for one in place._client.list_multipart_uploads(Bucket=BUCKET).get("Uploads", ())]
 
@@ -161,9 +167,10 @@ def test_a_store_that_hangs_or_dies_ends_in_an_error_and_no_backup_appears(
         place = store(server.url)
 
     def failing() -> Iterator[bytes]:
-        yield database(LARGE)
+        yield from chunks_of_a_part()
+        assert len(uploads(store(server.url))) == 1
         _signal(server, fault)
-        yield database(LARGE)
+        yield from chunks_of_a_part()
 
     with pytest.raises(BackupError, match=r"etcd_backup_endpoint.*network"):
         save_archive(place, manifest(), [SourceFile(DATABASE, 0o600, 3 * LARGE, failing())], [])
