@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from nornir_etcd.model.observation import DataDirectory
+from nornir_etcd.observe.scripts.preflight import TOOLS as HOST_TOOLS
 from tests.contract.etcd_cluster import etcd_binary
 from tests.unit.observe.scripts.hosts import TOOLS, Tree
 
@@ -20,7 +21,7 @@ pytestmark = pytest.mark.contract
 def test_a_first_start_whose_peers_are_silent_is_waited_for(tmp_path: Path) -> None:
     """With five of them the log comes five seconds after the database, as where a deploy was killed."""
     tree = Tree(tmp_path)
-    tree.tools = (*TOOLS, "awk", "grep", "sleep")
+    tree.tools = {*TOOLS, *HOST_TOOLS}  # More of the script runs while another test's etcd listens on port 2379.
     tree.peers = tuple(f"192.0.2.{host}" for host in range(12, 17))
     guard = Path(tree.paths.guard)
     with ExitStack() as stack:
