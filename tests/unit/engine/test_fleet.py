@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.engine.context import RunContext
     from nornir_etcd.model.cluster import Cluster
+    from nornir_etcd.report.model import Report
 
 COUNT = 24
 
@@ -260,6 +261,10 @@ def test_every_runbook_reaches_a_worker_without_a_secret(nr: Nornir, clusters: C
     assert not any(PASSWORD.encode() in job or b"nornir.core" in job for job in executor.sent)
 
 
+def without_times(report: Report) -> list[str]:
+    return [re.sub(r"[0-9-]{10}T[0-9:.]+Z", "", cluster.model_dump_json()) for cluster in report.clusters]
+
+
 @pytest.mark.costly
 def test_a_diagnosis_reaches_a_worker_without_a_secret(nr: Nornir) -> None:
     """It has a sequence of its own, so it really runs. Its hosts refuse the connection."""
@@ -268,6 +273,7 @@ def test_a_diagnosis_reaches_a_worker_without_a_secret(nr: Nornir) -> None:
     summaries = {cluster.name: cluster.diagnosis.summary for cluster in report.clusters}
     assert summaries == {"c0": Mentions("h0", "measured"), "c1": Mentions("h1", "measured")}
     assert len(executor.sent) == 2
+    assert without_times(report) == without_times(runbooks.diagnose(nr, hosts=["h0", "h1"], duration=5))
     assert not any(PASSWORD.encode() in job or b"nornir.core" in job for job in executor.sent)
 
 
