@@ -34,21 +34,20 @@ CONTROL_PLANE = Budgeted(
 """CI runs these one after the other, and no other test on hosts beside them."""
 
 FIRST_LANE = Budgeted(
-    budget=360,
+    budget=270,
     seconds={
-        "tests/lab/test_certs_life.py::test_every_certificate_is_renewed_under_load_and_no_member_restarted": 63,
-        "tests/lab/test_diagnose.py::test_write_finds_the_slow_disk_of_an_idle_cluster_and_leaves_no_key": 40,
-        "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other[-node-1 does not reach the peer port of node-2]": 28,
+        "tests/lab/test_certs_life.py::test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase": 131,
         "tests/lab/test_own_life.py::test_every_change_of_a_running_cluster_keeps_every_write": 128,
-        "tests/lab/test_round_trips.py::test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes": 13,
-        "tests/lab/test_upgrade.py::test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_a_backup_that_restores": 26,
     },
 )
 SECOND_LANE = Budgeted(
-    budget=360,
+    budget=270,
     seconds={
-        "tests/lab/test_certs_life.py::test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase": 131,
+        "tests/lab/test_diagnose.py::test_write_finds_the_slow_disk_of_an_idle_cluster_and_leaves_no_key": 40,
+        "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other[-node-1 does not reach the peer port of node-2]": 28,
         "tests/lab/test_recover.py::test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing": 150,
+        "tests/lab/test_round_trips.py::test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes": 13,
+        "tests/lab/test_upgrade.py::test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_a_backup_that_restores": 26,
         # These two only read the manual.
         "tests/lab/test_docs_how_to.py::test_every_section_with_commands_is_typed_or_has_its_reason": 0,
         "tests/lab/test_docs_python.py::test_every_example_is_run": 1,

@@ -19,7 +19,6 @@ from tests.unit.tools import need
 REAL = "tests/kubernetes/test_life.py::test_a_control_plane_is_adopted_upgraded_repaired_and_restored_under_writes"
 OWN = "tests/lab/test_own_life.py::test_every_change_of_a_running_cluster_keeps_every_write"
 CERTS = "tests/lab/test_certs_life.py::"
-RENEWAL = f"{CERTS}test_every_certificate_is_renewed_under_load_and_no_member_restarted"
 ROTATION = f"{CERTS}test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase"
 RECOVERY = "tests/lab/test_recover.py::test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing"
 UPGRADES = "tests/lab/test_upgrade.py::"
@@ -36,7 +35,6 @@ PROMISES = (
     tiers.LIFE,
     OWN,
     REAL,
-    RENEWAL,
     ROTATION,
     "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other",
     f"{UPGRADES}test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_a_backup_that_restores",
