@@ -7,6 +7,7 @@ import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -75,10 +76,16 @@ def fresh(lab: Lab) -> Lab:
         if not lab.is_running(name):
             lab.start(name)
     with ThreadPoolExecutor() as pool:
-        list(pool.map(lab.wipe, names))
+        list(pool.map(partial(_wipe, lab), names))
     lab.set_delay("0.2")
     share_processor()  # another lab may have ended
     return lab
+
+
+def _wipe(lab: Lab, name: str) -> None:
+    """Wipe a host, even if a test that has failed has left its kubelet paused. Otherwise all later tests would fail."""
+    lab.run(name, "pkill -CONT -x kubelet", check=False)
+    lab.wipe(name)
 
 
 @pytest.fixture(scope="module")

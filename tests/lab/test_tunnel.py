@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.lab.workspace import OF_ANY_LAB, Workspace
+from tests.lab.workspace import MANIFEST, OF_ANY_LAB, Workspace
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -36,10 +36,11 @@ kill -HUP $(ps --ppid 1 -o pid=,comm= | awk '$2 == "sshd" { print $1 }')
 for _ in $(seq 100); do [ "$(listens)" = "$before" ] || exit 0; sleep 0.1; done
 exit 1
 """
-CUT_WHILE_A_MEMBER_STARTS = """
-for _ in $(seq 600); do pgrep -f '[c]rictl ps -a -q' && break; sleep 0.1; done
-for pid in $(ps -C sshd -o pid=,ppid= | awk '$2 != 1 { print $1 }'); do kill $pid; done
+CUT_WHILE_A_MEMBER_STARTS = f"""
+until [ -f {MANIFEST} ] && pgrep -f '[c]rictl ps'; do sleep 0.02; done
+for pid in $(ps -C sshd -o pid=,ppid= | awk '$2 != 1 {{ print $1 }}'); do kill $pid; done
 """
+"""Once the manifest exists, containers are only listed by the script that waits for the new one."""
 CHANGE = ("--set", "etcd_snapshot_count=20000")
 
 

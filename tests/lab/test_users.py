@@ -238,11 +238,8 @@ def test_a_deadline_ends_what_sudo_runs_and_streams_stay_binary(users: Users, by
 def test_a_push_by_sudo_whose_session_breaks_changes_nothing(users: Users, by_sudo: tuple[Host, Config]) -> None:
     host, config = by_sudo
     users.lab.run("node-1", "mkdir -m 700 /etc/kubernetes/pushed; echo old >/etc/kubernetes/pushed/a")
-    strike = (
-        "for i in $(seq 600); do [ -e /etc/kubernetes/pushed/.nornir-etcd-*-2 ] && break; sleep 0.02; done; "
-        f"pkill -KILL -f 'sshd: {USER}'"
-    )
     folder = "/etc/kubernetes/pushed"
+    strike = f"until [ -e {folder}/.nornir-etcd-*-2 ]; do sleep 0.02; done; pkill -KILL -f 'sshd: {USER}'"
     items = [WriteFile(f"{folder}/a", b"new", 0o600), WriteFile(f"{folder}/b", bytes(64_000_000), 0o600)]
     with ThreadPoolExecutor(1) as pool:
         breaker = pool.submit(users.lab.run, "node-1", strike, check=False)
