@@ -151,6 +151,8 @@ def test_a_link_needs_one_of_the_two_and_a_member_moves_with_one(workspace: Work
         assert answer.code == code, answer.out
     second.run("iptables -F INPUT && ip6tables -F INPUT")
 
+    # It stays the leader through its other address, but the controller can no longer ask it to hand over.
+    succeed(workspace, "move-leader", "--to", "node-3")
     new = str(IPv6Address(third.address6) + 100)
     third.run(f"ip address del {third.address6}/64 dev eth0 && ip address add {new}/64 dev eth0 nodad")
     try:

@@ -211,7 +211,7 @@ def steps_of(stage: Stage, leader: int) -> Iterator[Step]:
 
     Args:
         stage: a stage in the sequence.
-        leader: the leader's member ID; 0 if unknown.
+        leader: the leader's member ID; 0 if it is unknown, or cannot be asked to transfer the leadership.
     """
     change = stage.change
     action = stage.action

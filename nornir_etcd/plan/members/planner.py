@@ -86,7 +86,7 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
     if narrow:
         notes.append(f"{state.name}: needs confirmation: one more failure would stop the cluster during {narrow}")
     first = [wave for wave in (_disarm_steps(state), awaiting) if wave]
-    leader = live.leader_of(state)
+    leader = _answering_leader(state, entries)
     steps = [tuple(steps_of(stage, leader)) for stage in sequence]
     clients = plan_endpoint_updates(
         state, hosts_to_update(desired, state), all_members=desired.get(EndpointOptions).all_members
@@ -99,6 +99,16 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
         horizon=len(first) + len(preparing) or (len(steps[0]) if steps else None),
         consents=tuple(_consents(state, order, narrow)),
     )
+
+
+def _answering_leader(state: ClusterState, entries: Sequence[live.LiveMember]) -> int:
+    """Return the leader's member ID if it answers the controller, and otherwise 0.
+
+    Only the leader accepts the request to transfer the leadership. A member whose host has lost one of two addresses
+    may still lead through the other one, while the controller cannot reach it.
+    """
+    leader = live.leader_of(state)
+    return leader if any(entry.id == leader and entry.runs for entry in entries) else 0
 
 
 def _plan_at_new_addresses(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:

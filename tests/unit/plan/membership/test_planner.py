@@ -126,6 +126,20 @@ def test_an_unlisted_member_stays_also_if_it_leads() -> None:
     assert "run `nornir-etcd adopt`, which adds it" in planned.notes[0]
 
 
+@pytest.mark.parametrize("answers", [True, False])
+def test_only_a_leader_that_answers_is_asked_to_hand_over(answers: bool) -> None:
+    world = deployed()
+    world.leads = "master-3"
+    world.entries["master-3"] = replace(world.entry(world[3]), peer_urls=("https://192.0.2.130:2380",))
+    world[3].manifest = (world[3].manifest or "").replace(world[3].member.address, "192.0.2.130")
+    observation = world.observe()
+    if not answers:
+        observation = replace(observation, endpoints={**observation.endpoints, "master-3": SILENT})
+    planned = plan_members(expected(world), cluster_state(world.cluster, observation), world.store)
+    hand_over = ["move-leader"] if answers else []
+    assert [action for _, action in told(planned)] == [*hand_over, "update-peer-url", "readdress-member"]
+
+
 def test_another_cluster_at_an_unlisted_members_address_is_not_that_member() -> None:
     world = grown(3)
     world.more = (OLD,)
