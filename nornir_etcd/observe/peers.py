@@ -1,5 +1,7 @@
 """Queries the unlisted members, which are in etcd's member list but not in the inventory."""
 
+from collections.abc import Sequence
+
 from nornir.core import Nornir
 from nornir.core.inventory import ConnectionOptions, Host
 
@@ -10,6 +12,7 @@ from nornir_etcd.etcd_client.connection import CONNECTION_NAME
 from nornir_etcd.etcd_client.route import Route
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.model.state import quorum_member_list
 from nornir_etcd.observe.member import query_member
@@ -46,22 +49,41 @@ def _query_unlisted(nr: Nornir, cluster: Cluster, info: MemberInfo) -> EndpointO
     if not info.client_urls:
         return _unqueried_endpoint("it has never started, so it has no client URL")
     for url in info.client_urls[:MAX_URLS]:  # The controller may reach only one of the member's networks.
-        answer = _query_at(nr, cluster, info, url)
+        answer = _query_at(nr, cluster.members, info, url)
         if not isinstance(answer.status, Unknown):
             break
     return answer
 
 
-def _query_at(nr: Nornir, cluster: Cluster, info: MemberInfo, url: str) -> EndpointObservation:
+def route_by_entry(nr: Nornir, member: Member, info: MemberInfo) -> Route | None:
+    """Return the route to the first client URL in a member's entry at which it answers; None if there is none."""
+    for url in info.client_urls[:MAX_URLS]:
+        status = known_status(_query_at(nr, [member], info, url))
+        if status is not None and status.member_id == info.id:
+            return _route_at(nr, [member], info, url)
+    return None
+
+
+def _query_at(nr: Nornir, members: Sequence[Member], info: MemberInfo, url: str) -> EndpointObservation:
+    route = _route_at(nr, members, info, url)
+    if route is None:
+        return _unqueried_endpoint(f"its client URL cannot be dialled: {url[:100]!r}")
+    try:
+        return query_member(route)
+    finally:
+        route.host.close_connections()
+
+
+def _route_at(nr: Nornir, members: Sequence[Member], info: MemberInfo, url: str) -> Route | None:
+    """Return a direct route to a client URL, with the options of one of `members`; None if it cannot be dialled."""
     # Use the settings of an inventory member with the same scheme. So if all of them use TLS, HTTP is never tried.
-    listed = next((member for member in cluster.members if is_plain(member.client_url) == is_plain(url)), None)
-    undialled = _unqueried_endpoint(f"its client URL cannot be dialled: {url[:100]!r}")
+    listed = next((member for member in members if is_plain(member.client_url) == is_plain(url)), None)
     if listed is None:
-        return undialled
+        return None
     try:
         address, port = parse_endpoint(url, CLIENT_PORT)
     except InvalidValue:
-        return undialled
+        return None
     settings = listed.settings.model_copy(update={"etcd_via": "direct", "etcd_address": address})
     member = Member(info.name or hexadecimal(info.id), address, settings, client_port=port, peer_port=None)
     # Use a separate host object: connections are stored by host, and must not be mixed up.
@@ -72,10 +94,7 @@ def _query_at(nr: Nornir, cluster: Cluster, info: MemberInfo, url: str) -> Endpo
     host = Host(
         member.name, address, groups=template_host.groups, connection_options=options, defaults=template_host.defaults
     )
-    try:
-        return query_member(Route(host, nr.config, member, None))
-    finally:
-        host.close_connections()
+    return Route(host, nr.config, member, None)
 
 
 def _unqueried_endpoint(reason: str) -> EndpointObservation:

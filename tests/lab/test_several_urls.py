@@ -151,7 +151,7 @@ def test_a_link_needs_one_of_the_two_and_a_member_moves_with_one(workspace: Work
         assert answer.code == code, answer.out
     second.run("iptables -F INPUT && ip6tables -F INPUT")
 
-    # It stays the leader through its other address, but the controller can no longer ask it to hand over.
+    # It stays the leader through its other address, which is also the only one at which it can be asked to hand over.
     succeed(workspace, "move-leader", "--to", "node-3")
     new = str(IPv6Address(third.address6) + 100)
     third.run(f"ip address del {third.address6}/64 dev eth0 && ip address add {new}/64 dev eth0 nodad")
@@ -161,7 +161,7 @@ def test_a_link_needs_one_of_the_two_and_a_member_moves_with_one(workspace: Work
         with (workspace.directory / "known_hosts").open("a") as known_hosts:
             known_hosts.write(lab.known_hosts.read_text())
         vary(workspace, "node-3", etcd_address=new)
-        succeed(workspace, *APPLY)
+        assert succeed(workspace, *APPLY).steps("move-leader")
         assert listed(lab)["node-3"] == {f"https://[{new}]:2380", f"https://{third.address}:2380"}
     finally:
         third.run(f"ip address del {new}/64 dev eth0; ip address add {third.address6}/64 dev eth0 nodad")

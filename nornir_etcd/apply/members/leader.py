@@ -1,6 +1,8 @@
 """Moves leadership: away from a member before it is stopped, or to a chosen member."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager
+from typing import TYPE_CHECKING
 
 from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
@@ -14,8 +16,12 @@ from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy, quorum_member_list
 from nornir_etcd.observe.member import observe_endpoint
+from nornir_etcd.observe.peers import route_by_entry
 from nornir_etcd.plan.gate.links import successors
 from nornir_etcd.plan.gate.question import Question
+
+if TYPE_CHECKING:
+    from etcd3 import MultiEndpointEtcd3Client
 
 MOVE_TIMEOUT_SECONDS = 10.0
 """Timeout of a leadership transfer. With default settings, etcd itself gives up after 7 s (Config.ReqTimeout)."""
@@ -48,15 +54,14 @@ def move_leader(
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff="another member leads\n")
     failure: EtcdError | None = None
-    # Only the leader accepts the request to transfer the leadership.
-    client = etcd_client(task.host, task.nornir.config, cluster.member(task.host.name))
-    for candidate_id in _leader_candidates(task, cluster, observation, member_id):
-        try:
-            return Result(
-                task.host, changed=rpc.transfer_leadership(client, to=candidate_id, timeout=MOVE_TIMEOUT_SECONDS)
-            )
-        except EtcdError as error:  # noqa: PERF203 - the candidate may have stopped since
-            failure = error
+    with _leader_client(task, cluster, observation, member_id) as client:
+        for candidate_id in _leader_candidates(task, cluster, observation, member_id):
+            try:
+                return Result(
+                    task.host, changed=rpc.transfer_leadership(client, to=candidate_id, timeout=MOVE_TIMEOUT_SECONDS)
+                )
+            except EtcdError as error:  # noqa: PERF203 - the candidate may have stopped since
+                failure = error
     if failure is not None:
         raise failure
     return Result(task.host)
@@ -86,6 +91,27 @@ def make_leader(task: Task, state: ClusterState, hosts: Mapping[str, Host]) -> R
         remedy = "see its log, and `nornir-etcd verify`"
         raise StepFailed("the member did not become the leader", host=member.name, found=problem, remedy=remedy)
     return Result(task.host, changed=True)
+
+
+@contextmanager
+def _leader_client(
+    task: Task, cluster: Cluster, observation: ClusterObservation | None, leader: int
+) -> Iterator["MultiEndpointEtcd3Client"]:
+    """Yield a connection to the leader, because no other member accepts the request to transfer the leadership.
+
+    If the inventory has the leader at a new address, it may answer only at a client URL in the member list.
+    """
+    member = cluster.member(task.host.name)
+    route = None
+    if observation and leader in observation.unlisted and known_status(observation.endpoints[member.name]) is None:
+        member_list = quorum_member_list(observation)
+        entry = next((info for info in member_list.members if info.id == leader), None) if member_list else None
+        route = route_by_entry(task.nornir, member, entry) if entry else None
+    if route is None:
+        yield etcd_client(task.host, task.nornir.config, member)
+    else:
+        with closing(route.open_plugin()) as plugin:
+            yield plugin.connection
 
 
 def _leader_candidates(task: Task, cluster: Cluster, observation: ClusterObservation | None, leader: int) -> list[int]:

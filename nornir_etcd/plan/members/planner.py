@@ -104,8 +104,8 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
 def _answering_leader(state: ClusterState, entries: Sequence[live.LiveMember]) -> int:
     """Return the leader's member ID if it answers the controller, and otherwise 0.
 
-    Only the leader accepts the request to transfer the leadership. A member whose host has lost one of two addresses
-    may still lead through the other one, while the controller cannot reach it.
+    Only the leader accepts the request to transfer the leadership. Its peers may still reach it when the controller
+    does not.
     """
     leader = live.leader_of(state)
     return leader if any(entry.id == leader and entry.runs for entry in entries) else 0
