@@ -55,11 +55,11 @@ def _query_unlisted(nr: Nornir, cluster: Cluster, info: MemberInfo) -> EndpointO
     return answer
 
 
-def route_by_entry(nr: Nornir, member: Member, info: MemberInfo) -> Route | None:
+def route_by_entry(nr: Nornir, member: Member, info: MemberInfo, cluster_id: int) -> Route | None:
     """Return the route to the first client URL in a member's entry at which it answers; None if there is none."""
     for url in info.client_urls[:MAX_URLS]:
         status = known_status(_query_at(nr, [member], info, url))
-        if status is not None and status.member_id == info.id:
+        if status is not None and (status.cluster_id, status.member_id) == (cluster_id, info.id):
             return _route_at(nr, [member], info, url)
     return None
 

@@ -106,7 +106,7 @@ def _leader_client(
     if observation and leader in observation.unlisted and known_status(observation.endpoints[member.name]) is None:
         member_list = quorum_member_list(observation)
         entry = next((info for info in member_list.members if info.id == leader), None) if member_list else None
-        route = route_by_entry(task.nornir, member, entry) if entry else None
+        route = route_by_entry(task.nornir, member, entry, member_list.cluster_id) if member_list and entry else None
     if route is None:
         yield etcd_client(task.host, task.nornir.config, member)
     else:
