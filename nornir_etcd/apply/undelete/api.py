@@ -174,6 +174,7 @@ class KubernetesClient:
             response = connection.getresponse()
             content = response.read()
         except BaseException:
+            # Whatever has interrupted the exchange, the rest of its response must not be read as the next one.
             connection.close()
             raise
         try:
