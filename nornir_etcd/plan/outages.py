@@ -13,6 +13,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, is_blind
+from nornir_etcd.plan.apiserver.reliance import is_apiserver_starting
 from nornir_etcd.plan.gate.question import SEE_VERIFY, Question, main_objection
 from nornir_etcd.plan.gate.start import no_return
 from nornir_etcd.settings.addresses import is_loopback
@@ -26,11 +27,13 @@ class Outage(NamedTuple):
         host: the affected machine, by its name in the runbook's cluster if it belongs to that cluster.
         problem: a description of what does not serve.
         is_certain: False if the controller merely cannot reach the member.
+        is_starting: whether it is an API server that may be ready soon.
     """
 
     host: str
     problem: str
     is_certain: bool = True
+    is_starting: bool = False
 
 
 def outages(clusters: Sequence[tuple[ClusterState, Collection[str]]]) -> Iterator[Outage]:
@@ -55,7 +58,8 @@ def outages(clusters: Sequence[tuple[ClusterState, Collection[str]]]) -> Iterato
             )
             if member.name in state.healthy:
                 if has_ready_apiserver and _has_failing_apiserver(member, state):
-                    yield Outage(host, f"the API server on {host} is not ready")
+                    is_starting = is_apiserver_starting(member, state)
+                    yield Outage(host, f"the API server on {host} is not ready", is_starting=is_starting)
             elif is_blind(member.endpoint):
                 yield Outage(host, f"the controller cannot ask {subject}", is_certain=False)
             else:

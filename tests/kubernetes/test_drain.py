@@ -16,6 +16,7 @@ import yaml
 import nornir_etcd
 from nornir_etcd import Run, runbook
 from nornir_etcd.apply.nodes.marker import MARKER
+from nornir_etcd.engine.changes import STOPPED_NOTE
 from nornir_etcd.lab.provision import PAUSE_IMAGE
 from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.tasks import shell
@@ -319,6 +320,41 @@ def test_a_member_that_fails_during_the_drain_keeps_the_host_untouched(plane: Pl
         plane.lab.run("node-3", f"kill -CONT {pid}", check=False)
         eventually(lambda: plane.workspace.finish(plane.workspace.start("safe-to-stop", "host-2")).code == 0, "a yes")
     assert (refusals(refused), steps(refused)) == (["quorum.lost"], ["cordon", "drain", "uncordon"])
+    assert_only_cordoned(plane)
+
+
+def test_a_turn_waits_for_an_api_server_that_is_late_and_is_refused_if_it_stays_down(plane: Plane) -> None:
+    def signal_apiserver(name: str) -> None:
+        plane.lab.run("node-3", f"pkill -{name} -x kube-apiserver")
+
+    def delay_apiserver() -> None:
+        """The gate looks twice, and each look waits 5 s for an answer."""
+        signal_apiserver("STOP")
+        plane.lab.run("node-3", "(sleep 25; pkill -CONT -x kube-apiserver) >/dev/null 2>&1 &")
+
+    @runbook
+    def late(run: Run) -> None:
+        delay_apiserver()
+        for member in run.one_at_a_time():
+            member.drain()
+            delay_apiserver()
+            member.run(task=shell, command="true")
+
+    @runbook
+    def down(run: Run) -> None:
+        for member in run.plan(nornir_etcd.upgrade, to=plane.next_release).one_at_a_time():
+            signal_apiserver("STOP")
+            member.drain()
+
+    plane.workspace.run("move-leader", "--to", "host-3")
+    try:
+        waited = call(plane, late)
+        assert (refusals(waited), steps(waited)) == ([], ["cordon", "drain", "shell", "uncordon"])
+        refused = call(plane, down, hosts=None, overrides={"etcd_health_timeout": "15"})
+    finally:
+        signal_apiserver("CONT")
+    assert refusals(refused) == ["turn.other_down"]
+    assert STOPPED_NOTE not in refused["notes"]
     assert_only_cordoned(plane)
 
 

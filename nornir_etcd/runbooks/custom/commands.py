@@ -1,6 +1,7 @@
 """Runs the commands of this package as parts of a user's runbook: whole, or with the user's tasks between members."""
 
 from collections.abc import Callable, Generator, Mapping
+from dataclasses import replace
 from inspect import signature
 from typing import Any, NamedTuple
 
@@ -10,7 +11,7 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.apply.turns import Turn, turn_host
 from nornir_etcd.engine.all_clusters import selection_for
-from nornir_etcd.engine.changes import ChangeRunner
+from nornir_etcd.engine.changes import STOPPED_NOTE, ChangeRunner
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.inventory import clusters_in, host_names
@@ -210,4 +211,6 @@ class PlannedCommand:
         session.is_in_plan = False
         session.locks = None
         session.is_stopped |= progress.applied.stopped and not session.has_failed
+        # A refusal or an exception in the runbook stops the plan too. The final report says if a stop was requested.
+        progress = replace(progress, notes=tuple(note for note in progress.notes if note != STOPPED_NOTE))
         _add_report(session, self._change.command, cluster_report(self._change.command, progress))

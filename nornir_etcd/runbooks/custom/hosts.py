@@ -25,6 +25,7 @@ from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 from nornir_etcd.runbooks.custom.turns import (
     MemberTurn,
+    await_starting_apiservers,
     gate_refusal,
     observe_machine,
     outages_elsewhere,
@@ -133,8 +134,10 @@ def _predicted_refusals(
     down = [host for host in pending if host not in situation.state.healthy]
     readable = {member.name for member in situation.state.members if member.host.error is None}
     unasked = readable - set(session.selected)
+    began = monotonic()
     for host in down or pending:
-        with observe_machine(session, host) as machine:
+        with observe_machine(session, host) as observed:
+            machine = await_starting_apiservers(session, observed, began)
             failing = {outage.host for outage in outages_elsewhere(machine)} | (readable - situation.state.healthy)
             for other in sorted(failing & unasked):
                 _ask_about_unselected(session, other, is_done)

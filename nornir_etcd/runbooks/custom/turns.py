@@ -78,6 +78,21 @@ def outages_elsewhere(machine: ObservedMachine) -> list[Outage]:
     return list(outages([(colocated.state, colocated.hosts) for colocated in machine.tenants]))
 
 
+def await_starting_apiservers(session: RunbookSession, machine: ObservedMachine, since: float) -> ObservedMachine:
+    """Wait for the API servers that are starting on other hosts, and return the machine's latest observation.
+
+    An API server becomes ready later than its member, and neither a command's step nor a killed run waits for that in
+    every case. The wait ends `etcd_health_timeout` after `since`, which is a value of `time.monotonic`.
+    """
+    deadline = since + session.cluster.member(machine.host).settings.etcd_health_timeout
+    while any(outage.is_starting for outage in outages_elsewhere(machine)):
+        if time.monotonic() >= deadline or session.run.interrupted():
+            break
+        time.sleep(_POLL_SECONDS)
+        machine = machine.observed_again()
+    return machine
+
+
 def _outage_refusal(session: RunbookSession, down: list[Outage]) -> Refusal | None:
     return outage_refusal(down, session.done, accept_unknown=bool(session.shared.get("accept_unknown")))
 
@@ -198,7 +213,7 @@ class MemberTurn:
         if session.run.dry_run:
             self._predict_outages()
             return
-        machine = self._lock_and_observe()
+        machine = await_starting_apiservers(session, self._lock_and_observe(), time.monotonic())
         refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
         if refusal and not session.run.interrupted():  # A member that has just returned may still be connecting.
             time.sleep(SETTLE_SECONDS)
