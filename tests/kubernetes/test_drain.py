@@ -346,13 +346,22 @@ def test_a_turn_waits_for_an_api_server_that_is_late_and_is_refused_if_it_stays_
             signal_apiserver("STOP")
             member.drain()
 
+    @runbook
+    def impatient(run: Run) -> None:
+        for member in run.one_at_a_time(is_done=lambda _: nornir_etcd.interrupt()):
+            member.drain()
+
     plane.workspace.run("move-leader", "--to", "host-3")
     try:
         waited = call(plane, late)
         assert (refusals(waited), steps(waited)) == ([], ["cordon", "drain", "shell", "uncordon"])
         refused = call(plane, down, hosts=None, overrides={"etcd_health_timeout": "15"})
+        with pytest.raises(nornir_etcd.RunInterrupted) as interrupted:
+            call(plane, impatient)
     finally:
         signal_apiserver("CONT")
+    stopped = interrupted.value.report.clusters[0]
+    assert (list(stopped.refusals), STOPPED_NOTE in stopped.notes) == ([], True)
     assert refusals(refused) == ["turn.other_down"]
     assert STOPPED_NOTE not in refused["notes"]
     assert_only_cordoned(plane)

@@ -82,12 +82,12 @@ def await_starting_apiservers(session: RunbookSession, machine: ObservedMachine,
     """Wait for the API servers that are starting on other hosts, and return the machine's latest observation.
 
     An API server becomes ready later than its member, and neither a command's step nor a killed run waits for that in
-    every case. The wait ends `etcd_health_timeout` after `since`, which is a value of `time.monotonic`.
+    every case. The wait ends `etcd_health_timeout` after `since`, which is a value of `time.monotonic`. Ctrl-C during
+    the wait stops the runbook.
     """
     deadline = since + session.cluster.member(machine.host).settings.etcd_health_timeout
-    while any(outage.is_starting for outage in outages_elsewhere(machine)):
-        if time.monotonic() >= deadline or session.run.interrupted():
-            break
+    while time.monotonic() < deadline and any(outage.is_starting for outage in outages_elsewhere(machine)):
+        session.end_if_failed()
         time.sleep(_POLL_SECONDS)
         machine = machine.observed_again()
     return machine
