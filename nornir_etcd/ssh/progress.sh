@@ -28,8 +28,10 @@ with_progress() {
     { kill -KILL "$watcher"; wait "$watcher"; } 2>/dev/null
     return "$1"
 }
-# The watcher's children do not get stderr, because sshd would wait for them to close it.
+# The watcher's last child outlives it by up to a second. So its children get neither stderr, for which sshd would wait,
+# nor the script's working directory, whose file system could not be unmounted.
 watch_measure() {
+    cd / || exit
     highest=
     while sleep 1 3>&- && kill -0 $$; do
         measured=$(exec 3>&-; "$1")

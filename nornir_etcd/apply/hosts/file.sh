@@ -82,5 +82,7 @@ replace() {
     put content "$path"
     clean
     private=''
+    # The next task may unmount the file system before this shell has exited.
+    cd / || exit
     echo written
 }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import stat
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
@@ -64,6 +65,16 @@ def test_a_file_is_planned_then_written_then_left_alone(sshd: Server, tmp_path: 
     inode = path.stat().st_ino
     again = put(sshd, path, text=text)
     assert (again.failed, again.changed, again.diff, path.stat().st_ino) == (False, False, "", inode)
+
+
+def test_no_process_stays_in_the_folder_and_keeps_its_file_system_busy(sshd: Server, path: Path) -> None:
+    def working_folders() -> list[str]:
+        listed = subprocess.getoutput("readlink /proc/[0-9]*/cwd")  # noqa: S605, S607 - a fixed command
+        return [folder for folder in listed.splitlines() if folder.startswith(str(path.parent))]
+
+    with subprocess.Popen(["cat"], cwd=path.parent, stdin=subprocess.PIPE):  # noqa: S607 - it shows that the list works
+        assert put(sshd, path, text="new\n").changed
+        assert working_folders() == [str(path.parent)]
 
 
 @needs_root
