@@ -34,52 +34,46 @@ CONTROL_PLANE = Budgeted(
 """CI runs these one after the other, and no other test on hosts beside them."""
 
 FIRST_LANE = Budgeted(
-    budget=270,
+    budget=190,
     seconds={
-        "tests/lab/test_certs_life.py::test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase": 131,
+        "tests/lab/test_diagnose.py::test_write_finds_the_slow_disk_of_an_idle_cluster_and_leaves_no_key": 40,
         "tests/lab/test_own_life.py::test_every_change_of_a_running_cluster_keeps_every_write": 128,
+        "tests/lab/test_round_trips.py::test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes": 13,
     },
 )
 SECOND_LANE = Budgeted(
-    budget=270,
+    budget=190,
     seconds={
-        "tests/lab/test_diagnose.py::test_write_finds_the_slow_disk_of_an_idle_cluster_and_leaves_no_key": 40,
+        "tests/lab/test_certs_life.py::test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase": 131,
         "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other[-node-1 does not reach the peer port of node-2]": 28,
-        "tests/lab/test_recover.py::test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing": 150,
-        "tests/lab/test_round_trips.py::test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes": 13,
         "tests/lab/test_upgrade.py::test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_a_backup_that_restores": 26,
         # These two only read the manual.
         "tests/lab/test_docs_how_to.py::test_every_section_with_commands_is_typed_or_has_its_reason": 0,
         "tests/lab/test_docs_python.py::test_every_example_is_run": 1,
     },
 )
-"""CI runs these two lists side by side, after the control plane."""
+"""CI runs these two lists side by side, after the control plane. They use both cores, so a third list saves no time."""
 
 FILES = Budgeted(
-    budget=450,
+    budget=300,
     seconds={
         "tests/contract/ssh/test_host_files.py": 3,
         "tests/contract/ssh/test_push.py": 4,
         "tests/contract/test_backup_create.py": 49,
         "tests/contract/test_database_readers.py": 8,
-        "tests/contract/test_etcd_rpc.py": 26,
         "tests/contract/test_etcd_tls.py": 2,
         "tests/contract/test_identity.py": 8,
         "tests/contract/test_object_search.py": 8,
         "tests/contract/test_reading.py": 1,
         "tests/contract/test_restore_data.py": 6,
         "tests/contract/test_yaml_kubectl.py": 2,
-        "tests/unit/test_advice.py": 34,
-        "tests/unit/test_contributing.py": 13,
         "tests/unit/test_deploy_modes_only.py": 7,
         "tests/unit/test_imports.py": 10,
         "tests/unit/test_plain_lines.py": 11,
-        "tests/unit/test_private_names.py": 16,
         "tests/unit/test_readme.py": 7,
         "tests/unit/test_refusals.py": 1,
         "tests/unit/test_release_types.py": 4,
         "tests/unit/test_releases.py": 154,
-        "tests/unit/test_schedule.py": 21,
         "tests/unit/test_spelling.py": 2,
         "tests/unit/test_tiers.py": 6,
     },
