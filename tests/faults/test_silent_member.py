@@ -6,6 +6,7 @@ rafthttp), and all clients' writes wait for the removal.
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING
 
 import pytest
@@ -23,8 +24,10 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-BLOCKED = 10.0
-"""Seconds until the leader gives the stream up, as the log of etcd 3.5.16 shows: twice its ConnWriteTimeout."""
+WRITE_TIMEOUT = 5.0
+"""Seconds for which the stream blocks at least: etcd's ConnWriteTimeout. They begin before the removal does."""
+BLOCKED = WRITE_TIMEOUT + 5.0
+"""Go then closes the TLS connection, which takes another 5 s if its alert does not fit into the buffer either."""
 
 
 def test_etcd_pauses_writes_if_a_member_is_removed_while_the_leader_waits_to_send_to_it(
@@ -42,6 +45,7 @@ def test_etcd_pauses_writes_if_a_member_is_removed_while_the_leader_waits_to_sen
         assert held.host_at_boundary(120) == dead.name
         network.delete_interface(network.veth_name(dead.index, dead.number))
         dead.kill()
+        filled_at = time.time()
         fresh_lab.run("node-1", f"head -c 1M /dev/zero | {ETCDCTL} put more-than-the-buffer-holds")
         held.release()
         run = workspace.finish(held.process)
@@ -51,6 +55,7 @@ def test_etcd_pauses_writes_if_a_member_is_removed_while_the_leader_waits_to_sen
     assert steps(run, "remove-member") == [(dead.name, "remove-member", "done")], run.out
     pause = gap(run, verdict, ["remove-member"])
     request.node.user_properties.append(("seconds of a removal's pause", round(pause, 1)))
-    assert OUTAGE < pause < BLOCKED + OUTAGE, verdict.longest_gap
+    assert pause == verdict.longest_gap.seconds < BLOCKED + OUTAGE, verdict.longest_gap
+    assert verdict.longest_gap.start < filled_at + WRITE_TIMEOUT < verdict.longest_gap.end
     assert members(workspace) == voters(1, 2)
     apply(workspace, "--yes", NARROW)
