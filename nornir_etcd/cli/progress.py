@@ -29,6 +29,7 @@ LABELS = {action.value: action.value for action in Action} | {
     "observe_host": "reading the host",
     "observe_endpoint": "asking etcd",
     "observe_deeper": "reading its metrics",
+    "observe_hash": "hashing its data",
     "read_crash_log": "reading the container's log",
     "await_watch": "watching",
     "digest_log": "reading its log",

@@ -7,7 +7,8 @@ whatever the first answers leave in doubt is read again:
 1. A member that the controller cannot reach is queried through its host's SSH session.
 2. A host is read again if a member may have started just after the first reading.
 3. A host that cannot reach a healthy peer also probes the addresses of that peer's other URLs.
-4. The whole observation is repeated if a member that has just started may be too busy to answer, or about to crash.
+4. The members hash their data again if a compaction has made their hashes incomparable.
+5. The whole observation is repeated if a member that has just started may be too busy to answer, or about to crash.
 
 For example, the script on master-3 finds an empty data directory. A moment later, etcd starts there and answers the
 status query. Together, this looks like a running member that has lost its data. Step 2 reads the host again, and now
@@ -23,7 +24,7 @@ from typing import Any
 
 from nornir.core import Nornir
 
-from nornir_etcd.etcd.answers import Scrape
+from nornir_etcd.etcd.answers import HashKv, Scrape
 from nornir_etcd.etcd.http_ports import NoHttp
 from nornir_etcd.etcd_client.http_route import forget_flags, remember_flags
 from nornir_etcd.etcd_client.route import KeptSession, switch_to_tunnel
@@ -36,7 +37,7 @@ from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, discard_replaced_answers, is_healthy
 from nornir_etcd.observe.crash_loop import CRASH_SECONDS, may_be_between_crashes
-from nornir_etcd.observe.examination import observe_deeper, unexamined_endpoint
+from nornir_etcd.observe.examination import observe_deeper, observe_hash, revision_to_hash_again, unexamined_endpoint
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_endpoint, silent_endpoint, wants_tunnel
 from nornir_etcd.observe.metrics import observe_metrics
@@ -51,6 +52,8 @@ KeptSessions = Mapping[str, KeptSession]
 BLOCKED = Unknown("the port refuses the controller, but etcd listens on it; open the firewall, or set etcd_via: auto")
 MAX_REPEATS = 2
 """Maximum repeats of an observation for a member that has just started. Each can take about `etcd_timeout`."""
+MAX_HASH_REPEATS = 2
+"""The first repeat may be at each member's newest revision. If a client writes just then, a second one is needed."""
 
 
 def observe(  # noqa: PLR0913 - one keyword for each part
@@ -141,6 +144,7 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
             endpoints = examined | _query_deeper(nr, cluster, unanswered, scrapes if measure else None, kept)
         elif deep:
             endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept)
+    endpoints |= _make_hashes_comparable(nr, cluster, endpoints)
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints)
 
 
@@ -315,3 +319,17 @@ def _query_deeper(
         earlier=earlier,
         kept=kept,
     )
+
+
+def _make_hashes_comparable(nr: Nornir, cluster: Cluster, endpoints: Endpoints) -> Endpoints:
+    """Return the members that have a hash, with new hashes if theirs cannot be compared and all answer again."""
+    hashed = {name: endpoint for name, endpoint in endpoints.items() if isinstance(endpoint.hash, HashKv)}
+    for _ in range(MAX_HASH_REPEATS):
+        revision = revision_to_hash_again(hashed.values())
+        if revision is None:
+            break
+        hashes = run_on_hosts(nr, observe_hash, hosts=hashed, cluster=cluster, endpoints=hashed, revision=revision)
+        if any(isinstance(answer, Unknown) for answer in hashes.values()):
+            break
+        hashed = {name: endpoint._replace(hash=hashes[name]) for name, endpoint in hashed.items()}
+    return hashed

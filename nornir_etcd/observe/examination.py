@@ -1,7 +1,7 @@
 """Runs the deep queries on a member, which are slow or rarely needed: hash, metrics, probes and authentication."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import closing, suppress
 from http import HTTPStatus
 
@@ -176,6 +176,33 @@ def _query_hash(route: Route, revision: int, timeout: float, *, is_full: bool) -
         if not is_refusal(error, COMPACTED):
             raise
     return rpc.hash_kv(route.client(), revision=0, timeout=timeout)
+
+
+def revision_to_hash_again(endpoints: Collection[EndpointObservation]) -> int | None:
+    """Return the revision at which members whose hashes cannot be compared should hash again; 0 means their newest.
+
+    Hashes cannot be compared if a compaction ran between them. The same happens at the compacted revision itself:
+    members repeat the hash from that compaction, unless they have restarted since (hashStorage.HashByRev in
+    server/storage/mvcc/hash.go). A request for revision 0 avoids that, and suits a cluster without later writes.
+
+    Returns:
+        None if the hashes can be compared, or if a member has failed a linearizable read, and so may stay behind.
+    """
+    hashes = [endpoint.hash for endpoint in endpoints if isinstance(endpoint.hash, HashKv)]
+    is_comparable = len({(answer.revision, answer.compact_revision) for answer in hashes}) <= 1
+    if is_comparable or any(isinstance(endpoint.read_seconds, Unknown) for endpoint in endpoints):
+        return None
+    compacted = max(answer.compact_revision for answer in hashes)
+    return min((answer.revision for answer in hashes if answer.revision > compacted), default=0)
+
+
+def observe_hash(
+    task: Task, cluster: Cluster, *, endpoints: Mapping[str, EndpointObservation], revision: int
+) -> Maybe[HashKv]:
+    """Ask an observed member for its hash at a revision, or at its newest one for 0."""
+    route = Route(task.host, task.nornir.config, cluster.member(task.host.name), existing_tunnel(task.host))
+    timeout = route.timeout + _seconds_to_hash(endpoints[task.host.name])
+    return read_or_unknown(lambda: rpc.hash_kv(route.client(), revision=revision, timeout=timeout))
 
 
 def unexamined_endpoint(endpoint: EndpointObservation, reason: Unknown) -> EndpointObservation:
