@@ -146,8 +146,16 @@ def workload(admin: Admin, kind: str, name: str, image: str, **spec: Any) -> Non
     admin.apply("apps/v1", kind, name, spec={"selector": {"matchLabels": {"app": name}}, "template": template, **spec})
 
 
-def rollout_state(admin: Admin) -> tuple[dict[str, Any], list[tuple[str, str]]]:
+def observed_workloads(admin: Admin) -> dict[str, Any] | None:
+    """Return the workloads, or None while a status is still that of an earlier spec."""
     bodies = admin.get(WORKLOADS)
+    controlled = (body for body in bodies.values() if body["kind"] not in {"Pod", "ControllerRevision"})
+    is_behind = any(body["status"].get("observedGeneration", 0) < body["metadata"]["generation"] for body in controlled)
+    return None if is_behind else bodies
+
+
+def rollout_state(admin: Admin) -> tuple[dict[str, Any], list[tuple[str, str]]]:
+    bodies = eventually(lambda: observed_workloads(admin), "the controllers to see every change")
     pods = sorted(image_of(body) for body in bodies.values() if body["kind"] == "Pod")
     fields = ("currentRevision", "updateRevision", "collisionCount")
     others = {
