@@ -322,14 +322,18 @@ def _query_deeper(
 
 
 def _make_hashes_comparable(nr: Nornir, cluster: Cluster, endpoints: Endpoints) -> Endpoints:
-    """Return the members that have a hash, with new hashes if theirs cannot be compared and all answer again."""
-    hashed = {name: endpoint for name, endpoint in endpoints.items() if isinstance(endpoint.hash, HashKv)}
+    """Return the members that have a hash, with new hashes if only those can be compared.
+
+    Otherwise the first hashes stay, because two of them may already show that members have different data.
+    """
+    first = {name: endpoint for name, endpoint in endpoints.items() if isinstance(endpoint.hash, HashKv)}
+    latest = first
     for _ in range(MAX_HASH_REPEATS):
-        revision = revision_to_hash_again(hashed.values())
+        revision = revision_to_hash_again(latest.values())
         if revision is None:
-            break
-        hashes = run_on_hosts(nr, observe_hash, hosts=hashed, cluster=cluster, endpoints=hashed, revision=revision)
+            return latest
+        hashes = run_on_hosts(nr, observe_hash, hosts=first, cluster=cluster, endpoints=first, revision=revision)
         if any(isinstance(answer, Unknown) for answer in hashes.values()):
-            break
-        hashed = {name: endpoint._replace(hash=hashes[name]) for name, endpoint in hashed.items()}
-    return hashed
+            return first
+        latest = {name: endpoint._replace(hash=hashes[name]) for name, endpoint in first.items()}
+    return latest if revision_to_hash_again(latest.values()) is None else first

@@ -112,6 +112,24 @@ def test_a_compaction_between_the_members_hashes_leads_to_new_ones(
     assert (answer.revision, answer.compact_revision) == (NEWEST, NEWEST - 1)
 
 
+def test_the_first_hashes_stay_if_no_later_ones_can_be_compared(
+    three: EtcdCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with client_of(three) as client:
+        put(client, b"key")
+        three.wait_healthy()
+
+        def compact_in_each_round(revisions: list[int]) -> None:
+            if len(revisions) % 3 == 2:
+                client.compact(2 + len(revisions) // 3, physical=True)
+                three.wait_healthy()
+
+        revisions = record_hashes(monkeypatch, compact_in_each_round)
+        endpoints = observed(three).endpoints.values()
+    assert len(revisions) == 9
+    assert sorted(endpoint.hash.compact_revision for endpoint in endpoints) == [-1, 2, 2]
+
+
 def test_comparable_hashes_are_asked_for_once(three: EtcdCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     revisions = record_hashes(monkeypatch)
     common_hash(three)

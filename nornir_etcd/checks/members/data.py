@@ -45,7 +45,7 @@ def _check_hash(check: Check) -> Finding:
     The check compares HashKV hashes. They must have the same revision and the same compact revision.
 
     Cause: A member's data is damaged, by its disk or by a bug in etcd (see `version.bad`). If a compaction makes the
-    hashes incomparable, the members are asked up to twice more. Only then is the finding unknown: run it again.
+    hashes incomparable, the members are asked up to twice more. If the finding stays unknown, run it again.
 
     Remedy: If a majority agrees, replace the member that differs with the `nornir-etcd members apply` command in the
     finding. Otherwise stop important writes, take a snapshot of each member, and find out which one is right.
