@@ -9,7 +9,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
 
 TIMEOUT_SECONDS = 30
 OPTIONS = (
@@ -26,6 +26,16 @@ def key_range(prefix: str) -> dict[str, bytes]:
 
 def key_name(prefix: str, number: int) -> bytes:
     return f"{prefix}item-{number:06}".encode()
+
+
+def transactions(prefix: str, count: int, size: int) -> Iterator[Any]:
+    """Yield transactions that write keys, and stay within etcd's default limits."""
+    batch = min(128, 2**20 // size)
+    for first in range(0, count, batch):
+        request = rpc_pb2.TxnRequest()
+        for number in range(first, min(first + batch, count)):
+            request.success.add(request_put={"key": key_name(prefix, number), "value": b"v" * size})
+        yield request
 
 
 class Client:
@@ -61,12 +71,7 @@ class Client:
         self.call("KV/Range", rpc_pb2.RangeRequest(key=key))
 
     def fill(self, prefix: str, count: int, size: int) -> None:
-        """Write keys in transactions that stay within etcd's default limits."""
-        batch = min(128, 2**20 // size)
-        for first in range(0, count, batch):
-            request = rpc_pb2.TxnRequest()
-            for number in range(first, min(first + batch, count)):
-                request.success.add(request_put={"key": key_name(prefix, number), "value": b"v" * size})
+        for request in transactions(prefix, count, size):
             self.call("KV/Txn", request)
 
     def compact(self) -> None:

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from tests.lab.slowness.client import key_name
 from tests.lab.slowness.programs.load import Load
 from tests.lab.slowness.scene import Expected, Scene
+
+OLD_REVISIONS = 900
+"""A compaction goes through these in one batch."""
 
 
 def defragmentation(scene: Scene) -> Expected:
@@ -20,9 +24,18 @@ def snapshot(scene: Scene) -> Expected:
 
 
 def compaction(scene: Scene) -> Expected:
-    """Each compaction goes through all keys on every member, so the first line need not name one."""
-    scene.stage.fill(scene.draw_prefix(), scene.random.randint(80_000, 120_000), 100)
-    scene.keep(scene.stage.load(Load("compact"), scene.victim))
+    """Each compaction goes through the index of all keys on every member, so the first line need not name one.
+
+    The compacted revisions are older than these keys. Otherwise etcd would also go through them in the database, at
+    1000 keys in 10 ms, and a fast machine would spend nine tenths of each compaction asleep.
+    """
+    prefix = scene.draw_prefix()
+    client = scene.stage.clients[scene.victim]
+    key = key_name(prefix, 0)
+    first = client.put(key, 1)
+    client.put_each([key] * OLD_REVISIONS, 1)
+    scene.stage.fill(prefix, scene.random.randint(80_000, 120_000), 100)
+    scene.keep(scene.stage.load(Load("compact", revision=first), scene.victim))
     return Expected("slow.maintenance", ("compact",), may_be_harmless=True)
 
 

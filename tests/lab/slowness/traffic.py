@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 import re
+import time
+from contextlib import ExitStack
 
 from tests.lab.slowness.programs.load import Load
 from tests.lab.slowness.scene import Expected, Scene
 from tests.lab.slowness.stage import patiently
+
+MAX_ATTEMPTS = 7
+PROBE_SECONDS = 2
 
 
 def lister(scene: Scene) -> Expected:
@@ -19,14 +24,42 @@ def lister(scene: Scene) -> Expected:
 
 
 def writer(scene: Scene) -> Expected:
-    """Every member applies each write, so the first line need not name one."""
+    """Every member applies each write, so the first line need not name one.
+
+    The load that slows a cluster depends on the machine, so it grows until reads are slow.
+    """
     prefix = scene.draw_prefix()
     if scene.random.random() < 0.5:
         load = Load("write-in-batches", prefix, keys=512, size=100, threads=scene.random.randint(30, 50))
     else:
         load = Load("write", prefix, keys=scene.random.randint(15, 25), size=500_000, interval=1)
-    scene.keep(scene.stage.load(load, scene.victim, source=scene.draw_peer()))
-    return Expected("slow.writes", (prefix,))
+    source = scene.draw_peer()
+    for _ in range(MAX_ATTEMPTS):
+        with ExitStack() as attempt:
+            attempt.enter_context(scene.stage.load(load, scene.victim, source=source))
+            if _reads_are_slow(scene):
+                scene.keep(attempt.pop_all())
+                return Expected("slow.writes", (prefix,))
+        load = _stronger(load)
+    raise AssertionError(f"no load below this one slows the machine: {load}")
+
+
+def _stronger(load: Load) -> Load:
+    """Return a load with half as many more requests under way."""
+    if load.request == "write":
+        return load._replace(keys=load.keys * 3 // 2)
+    return load._replace(threads=load.threads * 3 // 2)
+
+
+def _reads_are_slow(scene: Scene) -> bool:
+    """Return whether a client of the victim spends a third of its time in reads of 100 ms or more."""
+    waits = []
+    deadline = time.monotonic() + PROBE_SECONDS
+    while (started := time.monotonic()) < deadline:
+        scene.stage.clients[scene.victim].get(b"health")
+        waits.append(time.monotonic() - started)
+        time.sleep(0.02)
+    return sum(wait for wait in waits if wait >= 0.1) >= PROBE_SECONDS / 3
 
 
 def slow_watcher(scene: Scene) -> Expected:

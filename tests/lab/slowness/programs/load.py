@@ -8,12 +8,13 @@ import sys
 import threading
 import time
 from contextlib import suppress
+from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import grpc
 from etcd3.etcdrpc import rpc_pb2
 
-from tests.lab.slowness.client import Client, key_name, key_range
+from tests.lab.slowness.client import Client, key_name, key_range, transactions
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,6 +35,8 @@ class Load(NamedTuple):
     """The least seconds from the start of a request to the start of the next."""
     pause: float = 0
     """The least seconds from its end."""
+    revision: int = 0
+    """The first revision to compact."""
 
 
 def _write_or_read(client: Client, load: Load, number: int) -> None:
@@ -55,7 +58,14 @@ def _write(client: Client, load: Load, number: int) -> None:
 def _write_in_batches(client: Client, load: Load, _number: int) -> None:
     """Write with transactions. With a request for each small key, this client reaches its limit before etcd does."""
     if client.status().dbSize < MAX_DATABASE_BYTES:
-        client.fill(load.prefix, load.keys, load.size)
+        for request in _batches(load):
+            client.call("KV/Txn", request)
+
+
+@cache
+def _batches(load: Load) -> list[Any]:
+    """Build the transactions once. Python needs longer to build one than etcd needs to apply it."""
+    return list(transactions(load.prefix, load.keys, load.size))
 
 
 def _read(client: Client, load: Load, number: int) -> None:
@@ -80,6 +90,13 @@ def _snapshot(client: Client, _load: Load, _number: int) -> None:
         pass
 
 
+def _compact(client: Client, load: Load, number: int) -> None:
+    """Compact one more revision, and rest for twice as long. That takes the same share of the time on any machine."""
+    started = time.monotonic()
+    client.call("KV/Compact", rpc_pb2.CompactionRequest(revision=load.revision + number, physical=True))
+    time.sleep(2 * (time.monotonic() - started))
+
+
 REQUESTS: dict[str, Callable[[Client, Load, int], None]] = {
     "write-or-read": _write_or_read,
     "write": _write,
@@ -89,7 +106,7 @@ REQUESTS: dict[str, Callable[[Client, Load, int], None]] = {
     "watch-slowly": _watch_slowly,
     "snapshot": _snapshot,
     "defragment": lambda client, *_: client.defragment(),
-    "compact": lambda client, *_: client.compact(),
+    "compact": _compact,
 }
 
 
