@@ -44,10 +44,12 @@ class Client:
         credentials = grpc.ssl_channel_credentials(*(Path(file).read_bytes() for file in files))
         self.channel = grpc.secure_channel(f"{address}:2379", credentials, OPTIONS)
 
-    def start(self, method: str, request: Any) -> Any:
-        """Send a request, and return the future of its encoded answer."""
+    def call_each(self, method: str, requests: Iterable[Any]) -> None:
+        """Send all requests at once. With a thread for each, most would wait for Python instead of etcd."""
         call: Any = self.channel.unary_unary(f"/etcdserverpb.{method}")
-        return call.future(request.SerializeToString(), timeout=TIMEOUT_SECONDS)
+        futures = [call.future(request.SerializeToString(), timeout=TIMEOUT_SECONDS) for request in requests]
+        for future in futures:
+            future.result()
 
     def call(self, method: str, request: Any) -> Any:
         call: Any = self.channel.unary_unary(f"/etcdserverpb.{method}")
@@ -63,9 +65,7 @@ class Client:
 
     def put_each(self, keys: Iterable[bytes], size: int) -> None:
         """Write keys at the same time, each with a request of its own."""
-        futures = [self.start("KV/Put", rpc_pb2.PutRequest(key=key, value=b"v" * size)) for key in keys]
-        for future in futures:
-            future.result()
+        self.call_each("KV/Put", (rpc_pb2.PutRequest(key=key, value=b"v" * size) for key in keys))
 
     def get(self, key: bytes) -> None:
         self.call("KV/Range", rpc_pb2.RangeRequest(key=key))

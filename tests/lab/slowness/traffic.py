@@ -30,7 +30,7 @@ def writer(scene: Scene) -> Expected:
     """
     prefix = scene.draw_prefix()
     if scene.random.random() < 0.5:
-        load = Load("write-in-batches", prefix, keys=512, size=100, threads=scene.random.randint(30, 50))
+        load = Load("write-in-batches", prefix, keys=scene.random.randint(3000, 5000), size=100, threads=2)
     else:
         load = Load("write", prefix, keys=scene.random.randint(15, 25), size=500_000, interval=1)
     source = scene.draw_peer()
@@ -40,15 +40,8 @@ def writer(scene: Scene) -> Expected:
             if _reads_are_slow(scene):
                 scene.keep(attempt.pop_all())
                 return Expected("slow.writes", (prefix,))
-        load = _stronger(load)
+        load = load._replace(keys=load.keys * 3 // 2)
     raise AssertionError(f"no load below this one slows the machine: {load}")
-
-
-def _stronger(load: Load) -> Load:
-    """Return a load with half as many more requests under way."""
-    if load.request == "write":
-        return load._replace(keys=load.keys * 3 // 2)
-    return load._replace(threads=load.threads * 3 // 2)
 
 
 def _reads_are_slow(scene: Scene) -> bool:

@@ -58,8 +58,7 @@ def _write(client: Client, load: Load, number: int) -> None:
 def _write_in_batches(client: Client, load: Load, _number: int) -> None:
     """Write with transactions. With a request for each small key, this client reaches its limit before etcd does."""
     if client.status().dbSize < MAX_DATABASE_BYTES:
-        for request in _batches(load):
-            client.call("KV/Txn", request)
+        client.call_each("KV/Txn", _batches(load))
 
 
 @cache
