@@ -40,6 +40,9 @@ def writer(scene: Scene) -> Expected:
             if _reads_are_slow(scene):
                 scene.keep(attempt.pop_all())
                 return Expected("slow.writes", (prefix,))
+        # A writer lets up when the database is large, so each attempt begins with a small one.
+        scene.stage.settle()
+        scene.stage.junk.add(prefix)
         load = load._replace(keys=load.keys * 3 // 2)
     raise AssertionError(f"no load below this one slows the machine: {load}")
 
