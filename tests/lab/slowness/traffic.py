@@ -10,7 +10,7 @@ from tests.lab.slowness.programs.load import Load
 from tests.lab.slowness.scene import Expected, Scene
 from tests.lab.slowness.stage import patiently
 
-MAX_ATTEMPTS = 7
+MAX_ATTEMPTS = 5
 PROBE_SECONDS = 2
 
 
@@ -26,24 +26,27 @@ def lister(scene: Scene) -> Expected:
 def writer(scene: Scene) -> Expected:
     """Every member applies each write, so the first line need not name one.
 
-    The load that slows a cluster depends on the machine, so it grows until reads are slow.
+    Half of the writers also send large values. Those alone do not slow a fast machine, which stores them as they come.
     """
     prefix = scene.draw_prefix()
-    if scene.random.random() < 0.5:
-        load = Load("write-in-batches", prefix, keys=scene.random.randint(3000, 5000), size=100, threads=2)
-    else:
-        load = Load("write", prefix, keys=scene.random.randint(15, 25), size=500_000, interval=1)
     source = scene.draw_peer()
+    batches = Load("write-in-batches", prefix, keys=scene.random.randint(3000, 5000), size=100, threads=2)
+    _grow_until_reads_are_slow(scene, batches, source)
+    if scene.random.random() < 0.5:
+        large_values = Load("write", prefix, keys=scene.random.randint(15, 25), size=500_000, interval=1)
+        scene.keep(scene.stage.load(large_values, scene.victim, source=source))
+    return Expected("slow.writes", (prefix,))
+
+
+def _grow_until_reads_are_slow(scene: Scene, load: Load, source: str) -> None:
+    """Keep the weakest load that slows the victim. Its strength depends on the machine."""
     for _ in range(MAX_ATTEMPTS):
         with ExitStack() as attempt:
             attempt.enter_context(scene.stage.load(load, scene.victim, source=source))
             if _reads_are_slow(scene):
                 scene.keep(attempt.pop_all())
-                return Expected("slow.writes", (prefix,))
-        # A writer lets up when the database is large, so each attempt begins with a small one.
-        scene.stage.settle()
-        scene.stage.junk.add(prefix)
-        load = load._replace(keys=load.keys * 3 // 2)
+                return
+        load = load._replace(keys=load.keys * 2)
     raise AssertionError(f"no load below this one slows the machine: {load}")
 
 
