@@ -7,7 +7,7 @@ from tests.lab.slowness.programs.load import Load
 from tests.lab.slowness.scene import Expected, Scene
 
 OLD_REVISIONS = 900
-"""A compaction goes through these in one batch."""
+"""Fewer than the 1000 revisions of a compaction's batch, so that etcd does not sleep between batches."""
 
 
 def defragmentation(scene: Scene) -> Expected:

@@ -47,7 +47,7 @@ def _grow_until_reads_are_slow(scene: Scene, load: Load, source: str) -> None:
                 scene.keep(attempt.pop_all())
                 return
         load = load._replace(keys=load.keys * 2)
-    raise AssertionError(f"no load below this one slows the machine: {load}")
+    raise AssertionError(f"reads stayed fast under {MAX_ATTEMPTS} loads, each twice as strong as the one before")
 
 
 def _reads_are_slow(scene: Scene) -> bool:
