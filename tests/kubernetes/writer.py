@@ -58,6 +58,7 @@ class ApiWriter:
 
     def __init__(self, lab: Lab, hosts: Sequence[str], directory: Path) -> None:
         self.writes: list[Write] = []
+        self.failures = 0
         self.last_errors: dict[str, str] = {}
         self._addresses = {host: lab.node(host).address for host in hosts}
         self._context = admin_context(lab, directory)
@@ -92,6 +93,7 @@ class ApiWriter:
             try:
                 created = _request(connection, "POST", {"metadata": {"name": name}})
             except (OSError, http.client.HTTPException) as error:
+                self.failures += 1
                 self.last_errors[host] = repr(error)
                 connection.close()  # the next request connects again
                 continue
