@@ -1,4 +1,15 @@
-"""Compares nornir-etcd, ansible-core, pyinfra and plain SSH on one lab: first deploy, second deploy and verify."""
+"""Compares nornir-etcd, ansible-core, pyinfra and plain SSH on one lab: first deploy, second deploy and verify.
+
+These conditions affect the figures:
+
+- The case with an RSA key runs last, and not right after a deploy. The key has no passphrase.
+- Hosts' CPU excludes etcd and the container runtime.
+- nornir-etcd makes four TLS handshakes with each member, with the curve that the controller's OpenSSL prefers. For the
+  published figures, that was P-384, on which one operation took 1 ms. On the usual X25519, it takes 0.04 ms.
+- 30 hosts can overload two cores so much that a member loses its leader or is not ready. nornir-etcd reports that with
+  exit code 1, and the attempt counts as failed.
+- The lab's kubelet starts a Pod after 0.2 s, sooner than a real one.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Compares `backup create` and `restore` of a large database with the same work by hand."""
+"""Compares `backup create` and `restore` of a large database with the same work by hand.
+
+- By hand, a restore sends the snapshot to all hosts at once, and restores it with a revision bump. Then it stops the
+  members, moves the data, starts them and waits until all are healthy.
+- nornir-etcd's backup has neither encryption nor a test restore. The bytes that are sent include headers.
+- The slow link's rate is shared by all hosts, and the link runs on the same cores.
+- The sides take turns, in reverse order in every second round. Before each run, old data is deleted and the disk is
+  flushed. A restore finds its source in the page cache. Afterwards, the keys of each member are counted.
+- On both sides, the members start at once, so etcd's initial corruption check waits 7 s for each of the two peers. By
+  hand, they also stop at once, and the leader waits 7 s for its transfer. nornir-etcd stops the leader last.
+"""
 
 from __future__ import annotations
 
