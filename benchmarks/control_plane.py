@@ -1,6 +1,6 @@
 """`python -m benchmarks.control_plane PART...`, as root: what the clients of real API servers notice of an operation.
 
-The parts are restarts, rehearsals and defragmentation. Each row of their tables gets a new control plane from kubeadm.
+The parts are restarts, hashes, rehearsals and defragmentation. Each case gets a new control plane from kubeadm.
 The rehearsals need `mkfs.xfs`, which `.ci/packages bench` installs.
 """
 
@@ -30,8 +30,9 @@ if TYPE_CHECKING:
     from nornir_etcd.lab.node import Node
 
 ETCDCTL = kubeadm.CLIENT.etcdctl
+DATABASE = f"{kubeadm.DATA}/member/snap/db"
 DISK_BYTES = 8 * 2**30
-REHEARSED_MIB = 512
+LARGE_MIB = 512
 KEPT_MIB = 350
 FREED_MIB = 500
 FILL_SECONDS = 600
@@ -73,12 +74,15 @@ class Row:
         self.failures += writer.failures - failures
 
     def __str__(self) -> str:
-        spans = [f"{min(times):.1f} to {max(times):.1f}" for times in self._times()]
+        spans = map(_span, (self.run_seconds, self.member_seconds, self.pause_seconds))
         failed = f"{self.failures:,} of {self.failures + self.writes:,}"
         return f"| {self.case} | {len(self.run_seconds)} | {' | '.join(spans)} | {failed} |"
 
-    def _times(self) -> tuple[list[float], ...]:
-        return self.run_seconds, self.member_seconds, self.pause_seconds
+
+def _span(seconds: list[float]) -> str:
+    if len(seconds) > 1:
+        return f"{min(seconds):.1f} to {max(seconds):.1f}"
+    return f"{seconds[0]:.1f}" if seconds else ""
 
 
 def restarts() -> Iterator[Row]:
@@ -93,11 +97,21 @@ def restarts() -> Iterator[Row]:
         yield _row("API servers with all members", plane, _upgrade, runs=6)
 
 
+def hashes() -> Iterator[Row]:
+    """Verify a large database, which all members hash for that."""
+    with _new_plane() as plane:
+        _put(plane, "kept", LARGE_MIB)
+        plane.lab.each(lambda node: node.run(f"sync {DATABASE} && dd if={DATABASE} iflag=nocache count=0"))
+        yield _row("not in the page cache", plane, _verify, runs=1)
+        yield _row("in the page cache", plane, _verify, runs=3)
+
+
 def rehearsals() -> Iterator[Row]:
     """Rehearse an upgrade of a large database."""
     for case, reflink in (("XFS with reflinks", 1), ("XFS without reflinks", 0)):
         with _new_plane(xfs_options=f"reflink={reflink}") as plane:
-            _put(plane, "kept", REHEARSED_MIB)
+            _put(plane, "kept", LARGE_MIB)
+            _fill_page_cache(plane)
             yield _row(case, plane, _rehearse, runs=3)
 
 
@@ -168,13 +182,19 @@ def _fragment(plane: Plane) -> None:
     _put(plane, "freed", FREED_MIB)
     plane.lab.run(HOSTS[0], f"{ETCDCTL} del --prefix /freed/ && {ETCDCTL} put /small value")
     revision = max(status["header"]["revision"] for status in statuses(plane.lab, ETCDCTL))
-    plane.lab.run(HOSTS[0], f"{ETCDCTL} compact --physical {revision}")
+    plane.lab.run(HOSTS[0], f"{ETCDCTL} compact {revision}")
 
     def is_free() -> bool:
         free = [status["dbSize"] - status["dbSizeInUse"] for status in statuses(plane.lab, ETCDCTL)]
         return min(free) > 0.9 * FREED_MIB * MIB
 
     eventually(is_free, "free space in every database")
+    _fill_page_cache(plane)
+
+
+def _fill_page_cache(plane: Plane) -> None:
+    """Let the members read their new data once, so that the pause of that first read is not measured again."""
+    plane.run("verify", "--check", "cluster.hash")
 
 
 def _upgrade_by_hand(plane: Plane) -> list[float]:
@@ -194,6 +214,11 @@ def _upgrade(plane: Plane) -> list[float]:
     return [step["seconds"] for step in run.steps("upgrade-member")]
 
 
+def _verify(plane: Plane) -> list[float]:
+    plane.run("verify", "--check", "cluster.hash")
+    return []
+
+
 def _rehearse(plane: Plane) -> list[float]:
     run = plane.run("upgrade", "--to", plane.next_release, "--rehearse-only")
     return [step["seconds"] for step in run.steps("rehearse-upgrade")]
@@ -203,7 +228,7 @@ def _defragment(plane: Plane) -> list[float]:
     return [step["pause_seconds"] for step in plane.run("maintain").steps("defragment")]
 
 
-PARTS = {part.__name__: part for part in (restarts, rehearsals, defragmentation)}
+PARTS = {part.__name__: part for part in (restarts, hashes, rehearsals, defragmentation)}
 
 
 def main() -> None:
