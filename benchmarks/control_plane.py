@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab.node import Node
 
-ETCDCTL = kubeadm.CLIENT.etcdctl
+ETCDCTL = f"{kubeadm.CLIENT.etcdctl} --command-timeout=120s"  # A large compaction keeps a member busy for a while.
 DATABASE = f"{kubeadm.DATA}/member/snap/db"
 DISK_BYTES = 8 * 2**30
 LARGE_MIB = 512
@@ -182,7 +182,7 @@ def _fragment(plane: Plane) -> None:
     _put(plane, "freed", FREED_MIB)
     plane.lab.run(HOSTS[0], f"{ETCDCTL} del --prefix /freed/ && {ETCDCTL} put /small value")
     revision = max(status["header"]["revision"] for status in statuses(plane.lab, ETCDCTL))
-    plane.lab.run(HOSTS[0], f"{ETCDCTL} compact {revision}")
+    plane.lab.run(HOSTS[0], f"{ETCDCTL} compact --physical {revision}", timeout=FILL_SECONDS)
 
     def is_free() -> bool:
         free = [status["dbSize"] - status["dbSizeInUse"] for status in statuses(plane.lab, ETCDCTL)]
