@@ -37,8 +37,11 @@ def test_each_incident_of_the_readme_ends_with_an_api_that_answers(
 
     plane.build(plane.next_release)
     expire_certificates(plane.lab)
+    # For a moment, containerd still lists a killed container as running. So only other IDs show the restart.
+    not_restarted = {"", *plane.containers("etcd").values()}
     plane.lab.each(lambda node: node.run("pkill -KILL -x etcd"))
-    eventually(lambda: all(plane.containers("etcd").values()) and not answering(plane), "members that nobody trusts")
+    eventually(lambda: not_restarted.isdisjoint(plane.containers("etcd").values()), "a new container of each member")
+    eventually(lambda: not answering(plane), "members that nobody trusts")
     with measured("expired certificates"):
         plane.adopt()
         plane.run("certs", "renew")
