@@ -61,8 +61,8 @@ has not read its database after about 4 minutes. For 8 GiB, the disk must read 3
 check `TimeoutStartSec`.
 
 `verify` and most commands that change a cluster let all members hash their databases at once, and
-[clients wait meanwhile](../project/performance.md#hashes-and-rehearsals). That takes longer if the database is not in the
-page cache. `--skip cluster.hash` does not prevent it, because other checks use the answer too.
+[clients wait meanwhile](../project/performance.md#hashes-and-rehearsals). That takes longer if the database is not in
+the page cache. `--skip cluster.hash` does not prevent it, because other checks use the answer too.
 """
 HEADER: Final = ("what", "limit")
 
