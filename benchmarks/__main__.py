@@ -20,12 +20,12 @@ from importlib.metadata import distributions
 from pathlib import Path
 from typing import Any
 
-from benchmarks import compare, imports, restarts, restore, scale, tables, usage
+from benchmarks import compare, imports, restore, scale, tables, usage
 from benchmarks.cost import run
 from benchmarks.figures import ANSIBLE, MEMBERS, OURS, PROGRAMS, PYINFRA, RESULTS, load, read, save
 from benchmarks.page import with_block
 from benchmarks.rivals import BIN
-from benchmarks.subject import PROGRAM, on_new_lab
+from benchmarks.subject import PROGRAM
 
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs/project/performance.md"
@@ -52,9 +52,6 @@ def main() -> None:
             save(f"scale-{figures.hosts}", asdict(figures), RESULTS)
             _write("scale", tables.scale(load("scale", RESULTS)))
             _draw()
-    if options.restarts:
-        with on_new_lab(MEMBERS) as subject:
-            print(restarts.table(restarts.measure(subject.lab, subject)))
     if options.imports:
         setting = _setting()
         seconds = imports.measure()
@@ -77,7 +74,6 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--hosts", **numbers, help="compare the four programs on labs of these sizes")
     parser.add_argument("--distance", action="store_true", help="compare them on three hosts that are 50 ms away")
     parser.add_argument("--scale", **numbers, help="run verify with inventories of these sizes")
-    parser.add_argument("--restarts", action="store_true", help="only print the pauses of stand-ins for API servers")
     parser.add_argument("--imports", action="store_true", help="measure imports; needs no root")
     parser.add_argument("--usage", action="store_true", help="count a million keys; needs no root, and 15 GiB of disk")
     size: dict[str, Any] = {"type": int, "nargs": "?", "const": restore.DEFAULT_MB, "metavar": "MB"}
@@ -93,7 +89,7 @@ def _options() -> argparse.Namespace:
         parser.error(f"--runs: expected at least 1, found {options.runs}")
     if options.restore is not None and options.restore < 1:
         parser.error(f"--restore: expected at least 1, found {options.restore}")
-    parts = ("hosts", "distance", "scale", "restarts", "imports", "usage", "restore", "redraw")
+    parts = ("hosts", "distance", "scale", "imports", "usage", "restore", "redraw")
     if not any(getattr(options, part) for part in parts):
         options = parser.parse_args(ALL.split(), options)
     if options.restore and not shutil.which("zstd", path="/usr/bin"):

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nornir_etcd.lab.node import Node
+    from tests.lab.workspace import Run
 
 ETCDCTL = f"{kubeadm.CLIENT.etcdctl} --command-timeout=120s"  # A large compaction keeps a member busy for a while.
 DATABASE = f"{kubeadm.DATA}/member/snap/db"
@@ -103,7 +104,7 @@ def hashes() -> Iterator[Row]:
         _put(plane, "kept", LARGE_MIB)
         plane.lab.each(lambda node: node.run(f"sync {DATABASE} && dd if={DATABASE} iflag=nocache count=0"))
         yield _row("not in the page cache", plane, _verify, runs=1)
-        yield _row("in the page cache", plane, _verify, runs=3)
+        yield _row("again", plane, _verify, runs=3)
 
 
 def rehearsals() -> Iterator[Row]:
@@ -198,7 +199,8 @@ def _fill_page_cache(plane: Plane) -> None:
 
 
 def _upgrade_by_hand(plane: Plane) -> list[float]:
-    script = BY_HAND.format(former=plane.release, later=plane.next_release, manifest=MANIFEST, etcdctl=ETCDCTL)
+    etcdctl = kubeadm.CLIENT.etcdctl  # With its short default timeout, so that it soon asks the new container.
+    script = BY_HAND.format(former=plane.release, later=plane.next_release, manifest=MANIFEST, etcdctl=etcdctl)
     seconds = []
     for host in HOSTS:
         began = time.monotonic()
@@ -211,7 +213,7 @@ def _upgrade(plane: Plane) -> list[float]:
     """Change to the other release, so that the next call changes back."""
     run = plane.upgrade()
     plane.release, plane.next_release = plane.next_release, plane.release
-    return [step["seconds"] for step in run.steps("upgrade-member")]
+    return _figure_of_each_member(run, "upgrade-member", "seconds")
 
 
 def _verify(plane: Plane) -> list[float]:
@@ -221,11 +223,19 @@ def _verify(plane: Plane) -> list[float]:
 
 def _rehearse(plane: Plane) -> list[float]:
     run = plane.run("upgrade", "--to", plane.next_release, "--rehearse-only")
-    return [step["seconds"] for step in run.steps("rehearse-upgrade")]
+    return _figure_of_each_member(run, "rehearse-upgrade", "seconds")
 
 
 def _defragment(plane: Plane) -> list[float]:
-    return [step["pause_seconds"] for step in plane.run("maintain").steps("defragment")]
+    return _figure_of_each_member(plane.run("maintain"), "defragment", "pause_seconds")
+
+
+def _figure_of_each_member(run: Run, action: str, key: str) -> list[float]:
+    """Return a field of the steps with this action. A run that has skipped a member would look too fast."""
+    steps = run.steps(action)
+    if {step["host"] for step in steps} != set(HOSTS):
+        raise SystemExit(f"expected the step {action} on every host, found:\n{run.out}")
+    return [step[key] for step in steps]
 
 
 PARTS = {part.__name__: part for part in (restarts, hashes, rehearsals, defragmentation)}

@@ -11,7 +11,6 @@ import sys
 import time
 from dataclasses import dataclass
 from datetime import datetime
-from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -170,14 +169,6 @@ def counter(lab: Lab, node: str) -> int:
         word, _, rest = line.text.partition(" ")
         number = 0 if word == "started" else int(rest.split()[0]) if word == "wrote" else number
     return number
-
-
-def longest_pause(lab: Lab, node: str, since: float) -> float:
-    """Give the most seconds without an acknowledged write, from a time since the epoch until now."""
-    now = time.time()
-    wrote = [line.time for line in log(lab, node) if line.text.startswith("wrote ")]
-    times = [since, *(one for one in wrote if one > since), now]
-    return max(later - earlier for earlier, later in pairwise(times))
 
 
 def await_mirrors(lab: Lab, node: str) -> None:
