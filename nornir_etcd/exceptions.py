@@ -26,7 +26,6 @@ NornirEtcdError
 └── StepFailed              a step did not have the expected result
 """
 
-from nornir_etcd.earlier_names import accepts_earlier_keywords
 from nornir_etcd.spelling import current_options
 
 
@@ -41,7 +40,6 @@ class NornirEtcdError(Exception):
         remedy: what the operator can do.
     """
 
-    @accepts_earlier_keywords
     def __init__(self, thing: str, *, host: str = "", expected: str = "", found: str = "", remedy: str = "") -> None:
         self.thing = thing
         self.host = host
@@ -49,11 +47,6 @@ class NornirEtcdError(Exception):
         self.found = found
         self.remedy = remedy
         super().__init__(thing)
-
-    @property
-    def wanted(self) -> str:
-        """The earlier name of `expected`."""
-        return self.expected
 
     @property
     def parts(self) -> tuple[str, str, str, str]:
@@ -170,10 +163,6 @@ class BackupDamaged(BackupError):
 
 class BackupNotTested(BackupError):
     """No machine can test-restore a backup, which may be intact."""
-
-
-SnapshotError = BackupError
-"""The name of `BackupError` in earlier releases."""
 
 
 class StepFailed(NornirEtcdError):

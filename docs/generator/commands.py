@@ -48,7 +48,7 @@ class Command(NamedTuple):
     def function(self) -> str:
         """The name of its function in Python; empty if it has none."""
         name = self.name.removesuffix(" create").replace(" ", "_").replace("-", "_")
-        return name if name in nornir_etcd.__all__ else ""
+        return name if name in dir(nornir_etcd) else ""
 
     @property
     def paragraphs(self) -> list[str]:
@@ -58,7 +58,7 @@ class Command(NamedTuple):
     @property
     def parameters(self) -> list[Any]:
         """The arguments and options that its help shows, without those for the shell's completion."""
-        return [each for each in self.parsed.params if not each.hidden and not each.name.endswith("_completion")]
+        return [each for each in self.parsed.params if not each.name.endswith("_completion")]
 
 
 @cache

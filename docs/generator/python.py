@@ -1,4 +1,4 @@
-"""The page of the Python API, from `nornir_etcd.__all__` and the docstrings."""
+"""The page of the Python API, from the exported names and the docstrings."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ INTRODUCTION: Final = """
 
 ## What is public
 
-Later releases keep these names, with their arguments and fields:
+Public is what this manual names. Later releases keep these names with their arguments and fields, or the
+[changelog](../../CHANGELOG.md) says what to write instead:
 
 - Everything that `nornir_etcd` exports: the list below.
 - The [tasks](tasks.md) in `nornir_etcd.tasks`, the [exceptions](#exceptions) in `nornir_etcd.exceptions`, and the
   [plugins and entry points](#plugins-and-entry-points).
-- The names that this manual imports [from other modules](#names-in-other-modules), and the types in all these
-  signatures.
+- The names that this manual gives [with another module](#names-in-other-modules).
 - Commands and options, variables, the fields of [reports](report.md) and [events](events.md), metrics, and the codes of
   findings and refusals.
 
@@ -102,7 +102,7 @@ GROUPS: Final = {
 
 
 def _functions() -> list[str]:
-    return [name for name in nornir_etcd.__all__ if inspect.isfunction(getattr(nornir_etcd, name))]
+    return [name for name in dir(nornir_etcd) if inspect.isfunction(getattr(nornir_etcd, name))]
 
 
 def _link(name: str) -> str:
@@ -115,7 +115,7 @@ def _link(name: str) -> str:
 
 
 def _exported() -> str:
-    kinds = {"functions": _functions(), "classes and objects": sorted(set(nornir_etcd.__all__) - set(_functions()))}
+    kinds = {"functions": _functions(), "classes and objects": sorted(set(dir(nornir_etcd)) - set(_functions()))}
     links = {kind: ", ".join(f"[`{name}`]({_link(name)})" for name in names) for kind, names in kinds.items()}
     return table(["exported", "names"], links.items())
 

@@ -15,7 +15,6 @@ from docs.generator.markdown import blocks, code, codes, table
 from docs.generator.source import Docstring, attribute_docstrings, covering, sentence
 from nornir_etcd.ansible_inventory import AnsibleInventory
 from nornir_etcd.backups.files import ABANDONED_SECONDS
-from nornir_etcd.earlier_names import VARIABLES
 from nornir_etcd.engine.workers import WORKSPACE_VARIABLE
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client.connection import CONNECT_TIMEOUT_SECONDS, DEFAULT_TIMEOUT_SECONDS, EXTRAS
@@ -23,7 +22,7 @@ from nornir_etcd.lab import archives, debian
 from nornir_etcd.lab.kubernetes import programs
 from nornir_etcd.model.cluster import CLUSTER_WIDE_VARIABLES
 from nornir_etcd.settings import HostVariables, Settings, addresses, backups, load_settings, values, waivers
-from nornir_etcd.settings.load import WORKSPACE
+from nornir_etcd.settings.load import RENAMED_VARIABLES, WORKSPACE
 
 INTRODUCTION: Final = """
 # Settings
@@ -106,7 +105,7 @@ OTHER_VARIABLES: Final = {
     "resource `site-NAME`. For a site from NetBox, its `slug` is used. See [workers](../how-to/workers.md).",
     "inventory_hostname": "The name of the host, as in Ansible. It is set for you, for use in other values.",
     WORKSPACE: "The folder of the workspace. `load_workspace` sets it in the inventory's defaults.",
-    **{name: f"The earlier name of `{today}`. It still works." for name, today in VARIABLES.items()},
+    **{name: f"The earlier name of `{today}`. It still works." for name, today in RENAMED_VARIABLES.items()},
 }
 SSH: Final = """
 ## SSH connection

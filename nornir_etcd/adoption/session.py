@@ -49,10 +49,6 @@ class SshLogin(NamedTuple):
     sudo_password: str = ""
 
 
-Login = SshLogin
-"""The earlier name of `SshLogin`."""
-
-
 def connection_of(target: str, login: SshLogin) -> Connection:
     """Return the settings with which `ssh TARGET` would connect, including those in the user's ssh config.
 

@@ -284,7 +284,3 @@ def _backups_with(extension: str, files: Mapping[str, Backup]) -> tuple[Backup, 
     return tuple(
         backup for backup in backups_of_files if {f"{backup.id}.json", f"{backup.id}{extension}"} <= files.keys()
     )
-
-
-# Programs that were written for an earlier release import this name.
-Newest = NewestBackups

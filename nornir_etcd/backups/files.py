@@ -48,8 +48,3 @@ def missing_file_error(path: str) -> BackupDamaged:
 def existing_file_error(path: str) -> BackupError:
     """Return the error for a file that exists already."""
     return BackupError(path, found="the file already exists", remedy="run again")
-
-
-# Programs that were written for an earlier release import these names.
-Input = ReadableFile
-Output = WritableFile

@@ -17,6 +17,8 @@ from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 from typing import Any, TypeVar, cast
 
+import lazy_loader
+
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import BackupError
 
@@ -24,9 +26,9 @@ TIMEOUT_SECONDS = 60.0
 """Time limit for one file operation. A sleeping drive may need half of this time to wake up."""
 
 _EXIT_SECONDS = 1.0
-_CHILD_CODE = (
-    "import sys; sys.path.append({!r}); from nornir_etcd.backups.folder import serve_steps; serve_steps({}, {!r})"
-)
+_CHILD_CODE = "import sys; sys.path += {!r}; from nornir_etcd.backups.folder import serve_steps; serve_steps({}, {!r})"
+_CHILD_PATH = [str(Path(__file__).parents[2]), str(Path(lazy_loader.__file__).parents[1])]
+"""The folders of the packages that the child imports. To start quickly, it does not look for installed packages."""
 _Method = TypeVar("_Method", bound=Callable[..., Any])
 _timed_out_at: dict[Path, float] = {}
 """The monotonic time of each folder's last timeout. Calls soon after it fail at once, instead of waiting again."""
@@ -121,7 +123,7 @@ class WatchedFolder(FolderStore):
     def _spawn(self) -> subprocess.Popen[bytes]:
         self._connection, child_end = Pipe()
         with child_end:
-            code = _CHILD_CODE.format(str(Path(__file__).parents[2]), child_end.fileno(), str(self._root))
+            code = _CHILD_CODE.format(_CHILD_PATH, child_end.fileno(), str(self._root))
             return subprocess.Popen(  # noqa: S603 - this Python
                 [sys.executable, "-I", "-S", "-c", code],
                 pass_fds=[child_end.fileno()],

@@ -267,10 +267,6 @@ class Check:
             raise Unanswered(self.unknown(f"{problem}: {value.reason}" if problem else value, remedy))
         return value
 
-    # Up to release 45a4f7b, `require` and `facts` had these names.
-    known = require
-    seen = property(lambda self: self.facts)
-
     def status(self, member: MemberState) -> MemberStatus:
         """Return a member's status. If the member does not answer, the check ends here: see `require`."""
         return self.require(member.status or Unknown("the member does not answer"))

@@ -9,7 +9,6 @@ import typer
 
 from nornir_etcd.cli.help import option_group
 from nornir_etcd.cli.options import CommonOptions
-from nornir_etcd.earlier_names import OPTIONS as EARLIER
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks.arguments import Option, option_of
 from nornir_etcd.runbooks.catalogue import commands
@@ -74,7 +73,7 @@ def user_argument_names(runbook: Callable[..., Any]) -> tuple[str, ...]:
 
 
 def typer_parameters(runbook: Callable[..., Any]) -> list[Parameter]:
-    """Return a runbook's options as Typer parameters. Options kept only for earlier releases are hidden in --help."""
+    """Return a runbook's options as Typer parameters."""
     arguments = _annotated_parameters(runbook)
     built_in = _built_in_arguments()
     common = _common_parameters()
@@ -100,9 +99,7 @@ def typer_parameters(runbook: Callable[..., Any]) -> list[Parameter]:
             or is_for_jobs
         ):
             options.setdefault(name, option)
-    earlier = [name for name in EARLIER.get(runbook.__name__, ()) if name not in options]
-    hidden = [_typer_option((built_in | common)[name], hidden=True) for name in earlier]
-    return [*map(_typer_option, options.values()), *hidden]
+    return list(map(_typer_option, options.values()))
 
 
 def _is_shared(parameter: Parameter) -> bool:
@@ -119,7 +116,7 @@ def _option_spellings(parameter: Parameter) -> list[str]:
     return [option.name] if option.name.startswith("--") else [option.name, name]
 
 
-def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
+def _typer_option(parameter: Parameter) -> Parameter:
     option = option_of(parameter.annotation) or Option("")
     kind = option.kind or get_args(parameter.annotation)[0]
     default = {str: "", bool: False}.get(kind) if option.kind else parameter.default
@@ -138,7 +135,6 @@ def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
         metavar=option.value,
         help=text,
         min=0 if option.value == "N" else None,
-        hidden=hidden,
         rich_help_panel=option_group(parameter.name),
     )
     return parameter.replace(kind=Parameter.KEYWORD_ONLY, default=typer_option, annotation=kind)

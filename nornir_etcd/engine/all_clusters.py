@@ -132,10 +132,6 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interrupted
     announce("run-finished", status=str(code))
     if refusal and not interrupted():
         raise InventoryError(refusal)
-    # The processor of an earlier release converts the report for that release's scripts.
-    for processor in nr.processors:
-        if hasattr(processor, "adapted"):
-            report = processor.adapted(report)
     return report
 
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.checks import KINDS, plugins
 from nornir_etcd.checks.kinds import Kind
-from nornir_etcd.earlier_names import RESERVED_CODES
 from nornir_etcd.exceptions import InventoryError, one_line
 from nornir_etcd.settings.defaults import Settings
 
@@ -21,8 +20,10 @@ GROUP = "nornir_etcd.checks"
 def added_kinds() -> tuple[Kind, ...]:
     """Return the kinds of findings that users and other packages declare.
 
+    If a built-in check has the same code, both run. So a new built-in code never breaks a user's check.
+
     Raises:
-        InventoryError: lists the entry points that cannot be loaded, and codes that are reserved.
+        InventoryError: lists the entry points that cannot be loaded.
     """
     problems = []
     for entry in entry_points(group=GROUP):
@@ -31,9 +32,6 @@ def added_kinds() -> tuple[Kind, ...]:
         except Exception as error:  # noqa: BLE001, PERF203 - the module of another package may raise anything
             reason = f"{type(error).__name__}: {one_line(error)}"
             problems.append(f"the checks in {entry.value} cannot be loaded: {reason}; repair or uninstall them")
-    codes = RESERVED_CODES.split()
-    text = "nornir-etcd already uses this code; choose another"
-    problems += [f"check {kind.code}: {text}" for kind in plugins.check.kinds if kind.code in codes]
     if problems:
         raise InventoryError(*problems)
     return tuple(plugins.check.kinds)

@@ -90,11 +90,6 @@ class RaftEntry:
     write: Write | None  # None if the entry changes no key, such as a new leader's first entry.
 
 
-# Programs that were written for an earlier release import these names.
-Entry = RaftEntry
-LogEntry = RaftEntry
-
-
 @dataclass(frozen=True)
 class RaftLog:
     """The state of one member's raft log, according to the WAL files that were read.

@@ -196,10 +196,6 @@ def ssh(
     name: NameOption = "lab",
 ) -> None:
     """Log in to a host, or run a command there as ssh does."""
-    match command:
-        # The release at commit 927b9dc also accepted --name after the host.
-        case ["--name", name, "--", *command] | ["--name", name, *command]:
-            pass
     lab = Lab(name)
     options = [f"UserKnownHostsFile={lab.known_hosts}", "StrictHostKeyChecking=yes", "IdentitiesOnly=yes"]
     argv = ["ssh", "-i", str(lab.key_file), *(word for option in options for word in ("-o", option))]

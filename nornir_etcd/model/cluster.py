@@ -80,8 +80,6 @@ class Member:
     sources: tuple[str, ...] = ()  # other addresses that its host uses to connect to its peers, as reported by the host
     set_variables: frozenset[str] = frozenset()  # the variables that the inventory sets, or --set
 
-    given = property(lambda self: self.set_variables)  # This was the name up to release 45a4f7b.
-
     @property
     def etcd_name(self) -> str:
         """The member's name in etcd's member list. In contrast, `name` is the name of its host in the inventory."""
@@ -114,11 +112,6 @@ class Member:
     def peer_url(self) -> str:
         """The peer URL that the member advertises. It identifies the member in the member list."""
         return f"{scheme_of(self.tls('peer'))}://{url_host(self.address)}:{PEER_PORT}"
-
-    @property
-    def form(self) -> DeployMode:
-        """The earlier name of `deploy_mode`."""
-        return self.deploy_mode
 
 
 @dataclass(frozen=True)

@@ -142,7 +142,3 @@ def _keys(provider: Any, fingerprints: Sequence[str]) -> Iterator[EncryptionKey]
         )
     else:
         raise LookupError
-
-
-# Programs that were written for an earlier release import this name.
-Key = EncryptionKey

@@ -87,7 +87,3 @@ def is_wildcard(address: str) -> bool:
     """Whether an address stands for all addresses of a host."""
     bound = parse_ip(address)
     return bound is not None and bound.is_unspecified
-
-
-# Programs that were written for an earlier release import this name.
-Target = ExposureTarget

@@ -357,28 +357,6 @@ class MemberState(Member):
         has_ended = container is None or container.state == "CONTAINER_EXITED"
         return has_ended or self.is_overdue or bool(self.other_release)
 
-    # Users' checks may still use these earlier names.
-    manifest = definition
-    former_manifest = previous_definition
-    has_manifest = has_definition
-    lacks_manifest = lacks_definition
-    is_older_than_manifest = is_older_than_definition
-
-    @property
-    def present(self) -> str | None:
-        """The earlier name of `active_definition`."""
-        return self.active_definition
-
-    @property
-    def written(self) -> float:
-        """The earlier name of `definition_mtime`."""
-        return self.definition_mtime
-
-    @property
-    def former_definition(self) -> str | None:
-        """The earlier name of `previous_definition`."""
-        return self.previous_definition
-
 
 _M = TypeVar("_M", bound=Member)
 

@@ -248,26 +248,6 @@ class Layout(NamedTuple):
     def _etcd_certificates(self) -> tuple[str, ...]:
         return (self.certificate, self.peer_certificate, self.trusted_ca, self.peer_trusted_ca)
 
-    @property
-    def manifest(self) -> str:
-        """The earlier name of `definition`, which users' templates and checks may have."""
-        return self.definition
-
-    @property
-    def manifest_mode(self) -> int:
-        """The earlier name of `definition_mode`."""
-        return self.definition_mode
-
-    @property
-    def form(self) -> DeployMode:
-        """The earlier name of `deploy_mode`."""
-        return self.deploy_mode
-
-    @property
-    def elsewhere(self) -> str:
-        """The earlier name of `other_mode_definition`."""
-        return self.other_mode_definition
-
 
 def key_beside(certificate: str) -> str:
     """Return the path of a certificate's private key: `x.key` for `x.crt`, as in kubeadm, otherwise `x-key.pem`."""

@@ -138,16 +138,6 @@ class ClusterState:
         """The inventory's members that are in etcd's member list, by member ID."""
         return {member.entry.id: member for member in self.members if member.entry is not None}
 
-    @property
-    def live(self) -> MemberList | None:
-        """The earlier name of `member_list`."""
-        return self.member_list
-
-    @property
-    def life(self) -> ClusterPhase:
-        """The earlier name of `phase`."""
-        return self.phase
-
 
 def cluster_state(cluster: Cluster, observation: ClusterObservation) -> ClusterState:
     """Combine the inventory's cluster with an observation into the state that planners and checks use."""
@@ -393,7 +383,3 @@ def initial_cluster(members: Iterable[MemberState]) -> str:
 def restored_cluster_id(members: Iterable[MemberState], token: str) -> int:
     """Return the ID of the cluster that these members form with restored data."""
     return cluster_id([member_id(peer_urls(member), token) for member in members])
-
-
-# Programs that were written for an earlier release import this name.
-Life = ClusterPhase

@@ -80,7 +80,3 @@ class DesiredState(NamedTuple):
         """Return a copy with these inputs, which replace earlier inputs of the same types."""
         by_type = {type(value): value for value in (*self.inputs, *values)}
         return self._replace(inputs=tuple(by_type.values()))
-
-
-# Programs that were written for an earlier release import this name.
-Desired = DesiredState

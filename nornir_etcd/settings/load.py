@@ -9,7 +9,6 @@ from typing import Any, NamedTuple, get_args
 
 from pydantic import ValidationError
 
-from nornir_etcd import earlier_names
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.settings import rules, values
 from nornir_etcd.settings.backups import S3
@@ -20,6 +19,8 @@ from nornir_etcd.settings.problems import InvalidValue, VariableProblem, problem
 NAMES = tuple(Settings.model_fields)
 _INVENTORY_ONLY = ("etcd_sudo_password_env",)
 """Variables that are needed to connect to a host. They are read unchanged from Nornir's host."""
+RENAMED_VARIABLES = {"etcd_snapshot_dir": "etcd_backup_store", "etcd_snapshot_keep": "etcd_backup_keep_last"}
+"""Variables that stored inventories may have, and their names today. Such a variable applies if today's is not set."""
 WORKSPACE = "nornir_etcd_workspace"
 """The key in the inventory's defaults that holds the workspace's folder. The default is the working directory."""
 CONTROLLER_PATHS = (
@@ -85,7 +86,7 @@ def check_hosts(
 
 def _override_problems(hosts: Sequence[HostVariables], overrides: Mapping[str, str]) -> Iterable[VariableProblem]:
     names = {name for host in hosts for _, data in _layers(host) for name in data}
-    names |= {*NAMES, *earlier_names.VARIABLES}
+    names |= {*NAMES, *RENAMED_VARIABLES}
     for name in overrides:
         if name not in names or intended_variable(name, NAMES):
             yield VariableProblem(argument("overrides"), name, f"no such variable{nearest_hint(name, NAMES)}")
@@ -112,7 +113,7 @@ def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettin
     alias_layers = [
         (source, {current_name: f"{{{{ {name} }}}}"})
         for source, data in layers
-        for name, current_name in earlier_names.VARIABLES.items()
+        for name, current_name in RENAMED_VARIABLES.items()
         if name in data
     ]
     variables = Variables([*layers, *alias_layers, (DEFAULTS, ROLE_DEFAULTS)], facts)

@@ -12,7 +12,7 @@ import pytest
 
 from tests.lab.notebooks import execute_notebook, load_notebook
 from tests.lab.workspace import PROGRAM
-from tests.unit.releases import RELEASES, copy_of
+from tests.unit.releases import PROMISED, RELEASES, copy_of
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-RESTORE = {"927b9dc": "--file kept/example/*.db", "45a4f7b": "", "aa3f642": "", "cbc0b46a": ""}
+RESTORE = {"927b9dc": "--file kept/example/*.db"}
 """927b9dc saved snapshots, and later releases backups."""
 COMMANDS = """
     verify
@@ -51,7 +51,7 @@ from nornir_etcd.tasks import save_snapshot, write_manifest
 
 nr = InitNornir(config_file="config.yaml")
 cluster = clusters_in(nr.inventory)[0][0]
-nr.run(task=write_manifest, cluster=cluster, keep_former=True, dry_run=True).raise_on_error()
+nr.run(task=write_manifest, cluster=cluster, dry_run=True).raise_on_error()
 results = nr.filter(name="node-2").run(task=save_snapshot, cluster=cluster)
 results.raise_on_error()
 saved = results["node-2"][0].result
@@ -82,11 +82,13 @@ def test_a_cluster_is_restored_from_it_and_every_command_works(
         path.write_text(text.replace("/run/nornir-etcd-lab/rel/id_ed25519", str(fresh_lab.key_file)), encoding="utf-8")
     (workspace / "known_hosts").write_bytes(fresh_lab.known_hosts.read_bytes())
 
-    shell(f"nornir-etcd restore --confirm example {RESTORE[release.name]}", workspace)
+    shell(f"nornir-etcd restore --confirm example {RESTORE.get(release.name, '')}", workspace)
     for command in map(str.strip, COMMANDS.strip().splitlines()):
         assert "internal error" not in shell(f"nornir-etcd {command}", workspace), command
     *_, saved = json.loads(shell("nornir-etcd backup list --format json", workspace))
     assert saved["keys"] == 20
+    if release != PROMISED:
+        shell("nornir-etcd init . --yes", workspace)
     for name in ("certs", "deploy", "members", "upgrade", "verify"):
         shell(f"{sys.executable} runbooks/{name}.py {'' if name == 'verify' else '--dry-run'}", workspace)
 
@@ -94,7 +96,7 @@ def test_a_cluster_is_restored_from_it_and_every_command_works(
     (workspace / "report.html").unlink(missing_ok=True)
     execute_notebook(load_notebook(workspace / "notebooks" / "ops.ipynb"))
     assert (workspace / "report.html").exists()
-    assert shell(f"nornir-etcd lab ssh node-1 --name {fresh_lab.name} -- uname -n", workspace).strip() == "node-1"
+    assert shell(f"nornir-etcd lab ssh --name {fresh_lab.name} node-1 -- uname -n", workspace).strip() == "node-1"
     (workspace / "tasks.py").write_text(TASKS, encoding="utf-8")
     path, revision, _ = shell(f"{sys.executable} tasks.py", workspace).split()
     assert path.endswith(f"-rev{revision}.db")

@@ -112,17 +112,17 @@ def test_its_cluster_programs_reports_and_backup_work_after_the_update(
     assert max(earlier, Version(RELEASE)) < version(user)
 
     assert user.type("python own.py", workspace) == printed == "[True, True, True]\n"
-    for script in ("certs", "deploy", "members", "upgrade"):
-        user.type(f"python runbooks/{script}.py --dry-run", workspace)
-    user.type("python runbooks/verify.py --output after.json", workspace)
+    user.type("nornir-etcd verify --output after.json", workspace)
     assert "3 of 3 members healthy" in user.type("nornir-etcd report show before.json", workspace)
     user.type("nornir-etcd report diff before.json after.json", workspace)
     assert "nothing changed" in user.type("nornir-etcd deploy", workspace)
 
     user.play(pages.sections("how-to/update.md")[""], workspace)
+    for script in ("certs", "deploy", "members", "upgrade"):
+        user.type(f"python runbooks/{script}.py --dry-run", workspace)
     user.type("nornir-etcd deploy --output deploy.json", workspace)
     outcome = json.loads((workspace / "deploy.json").read_text())["clusters"][0]["outcome"]
-    assert outcome == ("changed" if commit == FIRST else "unchanged"), "docs/how-to/update.md names each restart"
+    assert outcome == ("changed" if commit == FIRST else "unchanged"), "the changelog names each restart"
 
     fresh_lab.run("node-1", f"{ETCDCTL} put /kept overwritten")
     if commit == FIRST:

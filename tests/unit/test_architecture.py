@@ -37,15 +37,7 @@ def test_every_folder_has_a_row_in_the_table() -> None:
     assert listed == {path.name for path in PACKAGE.iterdir() if path.is_dir() and path.name != "__pycache__"}
 
 
-def test_the_picture_has_the_packages_in_the_order_of_the_contract() -> None:
-    picture = (PACKAGE.parent / "docs" / "project" / "layers.svg").read_text(encoding="utf-8")
-    project = (PACKAGE.parent / "pyproject.toml").read_text(encoding="utf-8")
-    layers = project.partition("\nlayers = [")[2].partition("]")[0]
-    names = re.findall(r"\w+", re.sub("#.*", "", layers))
-    assert re.findall(r'"monospace">(\w+)<', picture) == [name for name in names if (PACKAGE / name).is_dir()]
-
-
-def test_a_class_name_exists_once_unless_a_release_has_promised_it_twice() -> None:
+def test_a_class_name_exists_once_unless_users_runbooks_have_it_too() -> None:
     sources = "".join(path.read_text(encoding="utf-8") for path in MODULES.values())
     counts = Counter(re.findall(r"^class (\w+)", sources, re.MULTILINE))
-    assert {name for name, count in counts.items() if count > 1} == {"Member", "Plan", "ProgressProcessor"}
+    assert {name for name, count in counts.items() if count > 1} == {"Member", "Plan"}

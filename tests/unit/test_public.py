@@ -10,8 +10,9 @@ import pytest
 from nornir.core.task import Result, Task
 
 import nornir_etcd
-from nornir_etcd import runbooks, tasks
+from nornir_etcd import tasks
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.runbooks.catalogue import commands
 from tests.unit.program import run
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd import Check, Finding, InventoryError, MemberState, NornirEtcdError, Report, certs, check, deploy
 from nornir_etcd import output, verify
 from nornir_etcd.tasks import place_files, write_manifest
-from nornir_etcd.engine.inventory import clusters_in
+from nornir_etcd import clusters_in
 
 nr = InitNornir(config_file="config.yaml")
 try:
@@ -83,17 +84,10 @@ def test_what_is_public_is_sorted_and_there(module: ModuleType) -> None:
 
 
 def test_every_runbook_is_public() -> None:
-    """tests/unit/test_releases.py holds what the releases had."""
-    assert set(runbooks.__all__) <= set(nornir_etcd.__all__)
+    assert set(commands()) <= set(nornir_etcd.__all__)
     assert set(nornir_etcd.__all__) <= set(dir(nornir_etcd))
-    with pytest.raises(AttributeError, match="has no attribute 'nothing'"):
+    with pytest.raises(AttributeError, match="nothing"):
         _ = nornir_etcd.nothing
-
-
-def test_the_earlier_name_of_the_folder_still_has_the_functions() -> None:
-    from nornir_etcd.runbooks import deploy, verify  # noqa: PLC0415 - as a program of a release imports them
-
-    assert (deploy, verify) == (nornir_etcd.deploy, nornir_etcd.verify)
 
 
 @pytest.mark.parametrize("name", tasks.__all__)

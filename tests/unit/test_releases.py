@@ -1,13 +1,10 @@
-"""What programs could use of a release works in every later one, and what users stored with it can still be read.
+"""What users stored with a release opens in every later one.
 
-tests/data/releases/COMMIT has the list that `python -m tests.public` printed for the release, and a workspace that was
-used with it. A new release gets a folder of its own. Nothing there is changed or removed.
+tests/data/releases/COMMIT has a workspace that was used with the release. Nothing in it is changed or removed.
 """
 
 from __future__ import annotations
 
-import ast
-import json
 import re
 import shutil
 import subprocess
@@ -15,54 +12,30 @@ import sys
 from datetime import timedelta
 from hashlib import sha256
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from nornir_etcd import earlier_names
+from nornir_etcd import clusters_in, load_workspace
+from nornir_etcd.apply.deployment.template import render
 from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.locks.holder import Holder, read_holder
 from nornir_etcd.cli import last_run
-from nornir_etcd.exceptions import BackupError, NornirEtcdError, PkiError, SnapshotError
 from nornir_etcd.model.own_keys import LOCK_KEY
 from nornir_etcd.report.document import from_json
 from nornir_etcd.workspace import create_workspace
-from tests import public
 from tests.mentions import Mentions
 from tests.unit.folders import files_of
 from tests.unit.program import PROGRAM, ROOT, run
-from tests.unit.releases import RELEASES, copy_of
+from tests.unit.releases import PROMISED, RELEASES, copy_of
 from tests.unit.tools import need
 
-LISTS = {
-    "45a4f7b": "9a5525c536c057ed1f44bfc6c7a019cddee014b4ba9030cfe77f0ecd0268c21c",
-    "927b9dc": "10784223e7ba929d32fe618ea03cba0d0982400af178c0163f8d6387b7d6950e",
-    "aa3f642": "f1ffc6ffd578c453af2e26dc358d4c73f2a67f0bc570a09a604f8ba2e8114845",
-    "cbc0b46a": "0d0bfd0ba48609a9c14fb3310f20f762fb9642d71e93395e5a012203c86cd88f",
-}
-"""SHA-256 of what each release could do."""
 NOBODY = Mentions("error: --hosts:", "nobody", "node-1, node-2, node-3", lines=1)
-NEVER_WORKED = {
-    # Typer offered them, but their script sets a variable whose name has a space.
-    ("commands", "nornir-etcd lab"): {"--install-completion", "--show-completion"},
-}
 RELEASED_FILES = [
     line.split()
     for line in (ROOT / "nornir_etcd" / "released_files.txt").read_text(encoding="utf-8").splitlines()
     if not line.startswith("#")
 ]
 RELEASED = {name for _, _, name in RELEASED_FILES}
-EARLIER = {
-    ("variables", "of an inventory"): earlier_names.VARIABLES,
-    ("tasks", "write_manifest"): earlier_names.KEYWORDS,
-}
-"""What is accepted without being listed."""
-
-
-@pytest.fixture(scope="module")
-def today() -> dict[str, dict[str, list[str]]]:
-    """What programs can use now."""
-    return public.public()
 
 
 @pytest.fixture(params=RELEASES, ids=lambda path: path.name)
@@ -78,86 +51,25 @@ def workspace(release: Path, tmp_path: Path) -> Path:
     return copy_of(release, tmp_path / "etcd")
 
 
-def test_the_list_of_a_release_never_changes() -> None:
-    assert {release.name: sha256((release / "public.json").read_bytes()).hexdigest() for release in RELEASES} == LISTS
-
-
-def test_what_a_release_could_do_still_works(release: Path, today: dict[str, dict[str, list[str]]]) -> None:
-    recorded: dict[str, dict[str, list[str]]] = json.loads((release / "public.json").read_text(encoding="utf-8"))
-    assert recorded.pop("documented")
-    lost = {
-        (kind, name): missing
-        for kind, entries in recorded.items()
-        for name, parts in entries.items()
-        if (missing := {*parts, name} - {*today[kind].get(name, ()), *([name] if name in today[kind] else ())})
-    }
-    accepted: dict[tuple[str, str], Any] = NEVER_WORKED | EARLIER
-    assert {key: found for key, found in lost.items() if not found <= set(accepted.get(key, ()))} == {}
-
-
-def test_what_its_documentation_and_files_import_is_there(release: Path) -> None:
-    recorded = json.loads((release / "public.json").read_text(encoding="utf-8"))["documented"]["imports"]
-    nodes = [node for text in public.sources(release / "workspace") for node in ast.walk(ast.parse(text))]
-    imports = [
-        node for node in nodes if isinstance(node, ast.ImportFrom) and str(node.module).startswith("nornir_etcd")
-    ]
-    names = {f"{node.module}.{alias.name}" for node in imports for alias in node.names}
-    assert len(names) > 10
-    for name in sorted({*names, *recorded}):
-        assert public.value(name) is not None, name
-
-
-@pytest.mark.parametrize("name", sorted(earlier_names.MODULES))
-def test_an_earlier_module_can_be_imported_and_has_todays_names(name: str) -> None:
-    module = __import__(name, fromlist=["_"])
-    assert getattr(public.value(name), "__name__", "") == name
-    with pytest.raises(AttributeError):
-        _ = module.no_such_name
-
-
-def test_earlier_names_of_errors_and_their_arguments_are_the_same_errors() -> None:
-    error = PkiError("the key", host="node-1", wanted="mode 0600", found="0644")
-    assert str(error) == "node-1: the key: expected mode 0600, found 0644"
-    assert error.wanted == error.expected == "mode 0600"
-    assert SnapshotError is BackupError
-    with pytest.raises(TypeError):
-        NornirEtcdError("x", no_such_argument="")
+@pytest.mark.filterwarnings("ignore::nornir.core.exceptions.ConflictingConfigurationWarning")
+def test_its_templates_give_the_same_manifest_and_unit(release: Path, workspace: Path) -> None:
+    """Otherwise, the next `deploy` would restart its members."""
+    nr = load_workspace(workspace)
+    rendered = {}
+    for path in workspace.glob("templates/*.j2"):
+        mode = "systemd" if "service" in path.name else "manifest"
+        (cluster,), _ = clusters_in(nr.inventory, {"etcd_deploy_mode": mode})
+        text = render(nr, cluster.members[0], cluster, template=path.read_text(encoding="utf-8"), trusted=b"CA")
+        rendered[f"{release.name}-{path.stem}"] = text
+    stored = PROMISED.glob(f"rendered/{release.name}-*")
+    assert rendered == {path.name: path.read_text(encoding="utf-8") for path in stored} != {}
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize(
-    ("command", "options"),
-    [
-        ("certs", ["--accept-downtime"]),
-        ("certs status", ["--accept-downtime", "--dry-run"]),
-        ("members plan", ["--accept-downtime", "--dry-run"]),
-        ("verify", ["--accept-downtime", "--dry-run"]),
-    ],
-)
-def test_an_earlier_option_is_accepted_and_not_in_the_help(workspace: Path, command: str, options: list[str]) -> None:
-    text = run(PROGRAM, *command.split(), "--help", cwd=workspace).out
-    assert not [option for option in options if option in text]
-    done = run(PROGRAM, *command.split(), *options, "--hosts", "nobody", cwd=workspace)
-    assert (done.code, done.err) == (2, NOBODY)
-
-
-@pytest.mark.costly
-@pytest.mark.parametrize(
-    ("name", "python"),
-    [
-        *(
-            pytest.param(name, (sys.executable,), id=name)
-            for name in ("certs", "deploy", "members", "upgrade", "verify")
-        ),
-        pytest.param("deploy", (PROGRAM, "run"), id="run-deploy"),
-    ],
-)
-def test_its_scripts_have_the_options_of_todays_commands(workspace: Path, name: str, python: tuple[str, ...]) -> None:
-    script = f"runbooks/{name}.py"
-    shown = run(*python, script, "--help", cwd=workspace)
-    assert shown.code == 0, shown.err
-    assert "--output FILE" in shown.out
-    done = run(*python, script, "--dry-run", "--accept-downtime", "--hosts", "nobody", cwd=workspace)
+@pytest.mark.parametrize("name", sorted(path.name for path in PROMISED.glob("workspace/runbooks/*.py")))
+def test_the_runbooks_of_the_promised_release_run_unchanged(name: str, tmp_path: Path) -> None:
+    workspace = copy_of(PROMISED, tmp_path / "etcd")
+    done = run(sys.executable, f"runbooks/{name}", "--hosts", "nobody", cwd=workspace)
     assert (done.code, done.err) == (2, NOBODY)
 
 

@@ -9,7 +9,6 @@ from nornir_etcd.apply.deployment.render import render_definition
 from nornir_etcd.apply.deployment.take_out import next_manifest_path, restart_taken_out
 from nornir_etcd.apply.task_host import member_state, poll_until_ok, refuse_read_only, write_to_host
 from nornir_etcd.deployment.modes import ChangeableMode
-from nornir_etcd.earlier_names import accepts_earlier_keywords
 from nornir_etcd.etcd_client.route import reset_connection
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model import definition as definitions
@@ -32,8 +31,7 @@ IMAGE_POLL_SECONDS = 1.0
 """Pause between checks of a container that the kubelet is about to replace, which takes 7 to 17 s (kubelet 1.36)."""
 
 
-@accepts_earlier_keywords
-def write_manifest(  # noqa: PLR0913 - the arguments of earlier releases, and `planned`
+def write_manifest(  # noqa: PLR0913 - all but two are optional
     task: Task,
     cluster: Cluster,
     observation: ClusterObservation | None = None,

@@ -160,7 +160,3 @@ class LockValidity:
         last = datetime.now(tz=timezone.utc) - timedelta(seconds=age)
         why = self.ended or f"the lock has not been renewed for {age:.0f} s"
         return f"{self.lock} is lost, last confirmed at {last:%H:%M:%S} UTC: {why}"
-
-
-# Programs that were written for an earlier release import this name.
-Hold = LockValidity

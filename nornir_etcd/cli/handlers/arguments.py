@@ -4,7 +4,6 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from inspect import signature
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, TypeVar
 
 from nornir.core import Nornir
@@ -41,7 +40,7 @@ def arguments_for(
     can_ask = prompts.is_interactive()
     get = values.get
     parameters = signature(runbook).parameters
-    arguments = {**values, "options": SimpleNamespace(**session._asdict(), **values)} | {
+    arguments = dict(values) | {
         "hosts": _selected_hosts(nr, split_items(get("hosts") or ""), session.filters),
         "overrides": dict(split_pairs("--set", get("overrides"))),
         "events": EventFile(path) if (path := get("events")) else None,

@@ -199,16 +199,6 @@ class DeployMode(ABC):
         """Return the files that store a definition on the host. The last file is the one that starts etcd."""
         return (DefinitionFile(self.file, text, self.file_mode),)
 
-    @property
-    def is_watched(self) -> bool:
-        """The earlier name of `is_run_by_kubelet`."""
-        return self.is_run_by_kubelet
-
-    @property
-    def has_programs(self) -> bool:
-        """The earlier name of `uses_host_binaries`."""
-        return self.uses_host_binaries
-
 
 class ChangeableMode(DeployMode):
     """A deploy mode in which nornir-etcd can also configure, stop and start etcd.
@@ -329,20 +319,3 @@ class ChangeableMode(DeployMode):
     def stop(self) -> str:
         """Return the script that stops etcd before its files are removed."""
         return ""
-
-
-# In release 0.2.0, every mode had these defaults, and users' programs may rely on that. mypy does not see the copies,
-# so it still refuses their use on a read-only mode.
-for _name in (
-    "template",
-    "template_values",
-    "recognises",
-    "completed",
-    "with_additions",
-    "install",
-    "can_install",
-    "restart",
-    "keep",
-    "stop",
-):
-    setattr(DeployMode, _name, vars(ChangeableMode)[_name])

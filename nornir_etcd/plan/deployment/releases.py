@@ -56,7 +56,7 @@ def with_present_releases(state: ClusterState, *, upgrades: bool) -> Cluster:
     for member, present in zip(state.cluster.members, state.members, strict=True):
         settings = member.settings
         (name, _, tag) = image_of(present.active_definition or "").rpartition(":")
-        is_open = upgrades or not (state.cluster.managed or "etcd_version" in member.given)
+        is_open = upgrades or not (state.cluster.managed or "etcd_version" in member.set_variables)
         is_other = version_or_none(tag) not in {None, parse_version(settings.etcd_version)}
         if is_open and is_other and not has_older_binary(present):
             name = settings.etcd_image.rpartition(":")[0] if present.deploy_mode.uses_host_binaries else name

@@ -186,8 +186,3 @@ class RunbookSession:
         """Close the iterators that are still open, because a traceback or a user's variable refers to them."""
         for loop in list(self._loops):
             loop.close()
-
-
-# Programs that were written for an earlier release import these names.
-Ended = RunbookEnded
-Session = RunbookSession

@@ -117,7 +117,7 @@ def test_only_hosts_of_its_clusters_belong_to_a_workspace(
 def test_the_hosts_of_another_cluster_get_a_workspace_of_their_own_in_every_project(
     inventory: str, hosts: Path
 ) -> None:
-    """As with 45a4f7b. Nobody listens at this port."""
+    """Nobody listens at this port."""
     (hosts.parent / "inventory").mkdir()
     (hosts.parent / "inventory/hosts.yaml").write_text(inventory)
     (hosts.parent / "inventory/groups.yaml").write_text("etcd: {}\n")

@@ -95,12 +95,13 @@ def test_a_package_that_cannot_be_loaded_is_named_in_one_line(workspace: Path) -
 
 
 @pytest.mark.costly
-def test_a_code_that_is_in_use_is_refused(workspace: Path) -> None:
-    own = PACKAGE.replace("acme.name", "cert.expiring")
-    (workspace / "site/acme.py").write_text(own, encoding="utf-8")
-    done = run(PROGRAM, "verify", cwd=workspace, env={"PYTHONPATH": str(workspace / "site")})
-    text = "nornir-etcd already uses this code; choose another"
-    assert (done.code, done.err) == (2, f"error: check cert.expiring: {text}\n")
+def test_a_check_with_a_built_in_code_runs_too(workspace: Path) -> None:
+    (workspace / "site/acme.py").write_text(PACKAGE.replace("acme.name", "member.unhealthy"), encoding="utf-8")
+    words = ("verify", "--check", "member.unhealthy", "--output", "report.json")
+    done = run(PROGRAM, *words, cwd=workspace, env={"PYTHONPATH": str(workspace / "site")})
+    assert (done.code, done.err) == (1, "")
+    (cluster,) = json.loads((workspace / "report.json").read_text(encoding="utf-8"))["clusters"]
+    assert [finding["code"] for finding in cluster["findings"]].count("member.unhealthy") == 2
 
 
 @pytest.mark.costly
@@ -148,14 +149,3 @@ def test_a_check_that_fails_is_unknown_and_the_others_still_run() -> None:
         Mentions("KeyError: 'acme.broken'"),
     )
     assert sound.severity is Severity.OK
-
-
-def test_a_check_may_use_the_names_of_an_earlier_release() -> None:
-    check = Checks()
-
-    @check.member("acme.earlier", "endpoint", "warning")
-    def _earlier(asked: Check, member: MemberState) -> Finding:
-        status = asked.known(member.endpoint.status)
-        return asked.ok(f"{status.version}, one of {len(asked.seen.state.members)}")
-
-    assert {finding.message for finding in check(evidence())} == {"3.5.16, one of 3"}

@@ -199,7 +199,7 @@ def test_a_runbook_offers_every_option_that_applies_to_it_and_no_other(nr: Norni
 
 
 def test_a_function_of_a_user_has_the_options_of_its_arguments() -> None:
-    def mine(nr, hosts=None, dry_run=None, mood="good"):  # type: ignore[no-untyped-def]  # noqa: ANN001, ANN202
+    def mine(nr, hosts=None, dry_run=None, mood="good"):  # type: ignore[no-untyped-def]
         """Do it."""
 
     options = {option.name for option in typer_parameters(mine)}

@@ -21,7 +21,7 @@ from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.events import Boundary, Event
 from nornir_etcd.settings import HostVariables, Settings, load_settings
-from tests import public
+from tests.unit.reference import offered
 from tests.unit.reference.pages import page, rows, sections
 
 PACKAGE = ROOT / "nornir_etcd"
@@ -31,7 +31,7 @@ LAB = get_command(lab)
 COMMANDS = {
     name.removeprefix("nornir-etcd "): options
     for program, name in ((PROGRAM, "nornir-etcd"), (LAB, "nornir-etcd lab"))
-    for name, options in public.commands(program, name)
+    for name, options in offered.commands(program, name)
     if name.removeprefix("nornir-etcd ") not in {"nornir-etcd", *GROUPS}
 }
 
@@ -46,7 +46,7 @@ def test_a_command_has_exactly_the_options_of_its_help(name: str) -> None:
     command = LAB if name.startswith("lab ") else PROGRAM
     for word in name.removeprefix("lab ").split():
         command = command.commands[word]
-    shown = {flag for option in command.params if not option.hidden for flag in option.opts if flag.startswith("--")}
+    shown = {flag for option in command.params for flag in option.opts if flag.startswith("--")}
     own, _, shared = sections("commands")[name].partition("[Shared options]")
     listed = re.findall(r"^\| (?:`-\w`, )?`(--[\w-]+)", own, re.MULTILINE) + re.findall(r"`(--[\w-]+)`", shared)
     assert sorted(listed) == sorted(shown - {"--install-completion", "--show-completion"})
@@ -121,7 +121,7 @@ def test_every_action_has_its_proof_and_undo() -> None:
 
 def test_every_metric_is_listed_with_its_labels() -> None:
     listed = {name: re.findall(r"\w+", row.partition(" | ")[0]) for name, row in rows(page("metrics")).items()}
-    written = {name: [label for label in labels if label != "cluster"] for name, labels in public.metrics().items()}
+    written = {name: [label for label in labels if label != "cluster"] for name, labels in offered.metrics().items()}
     assert {name: listed.get(name) for name in written} == written
     named = set(re.findall(r'"((?:nornir_etcd|x509)_\w+)"', source("prometheus.py"))) - {"nornir_etcd_usage"}
     assert named <= set(listed)

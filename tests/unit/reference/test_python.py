@@ -5,19 +5,20 @@ from __future__ import annotations
 import inspect
 import re
 from operator import attrgetter
+from pkgutil import resolve_name
 
 import pytest
 from pydantic import BaseModel
 
 import nornir_etcd
-from docs.generator.python import ELSEWHERE
+from docs.generator.python import ELSEWHERE, GROUPS
 from nornir_etcd import Check, MemberLog, exceptions, tasks
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report import model
 from nornir_etcd.report.usage import model as usage_model
-from tests import public
-from tests.signatures import attributes
 from tests.unit.builders import deployed
+from tests.unit.reference import offered
+from tests.unit.reference.offered import attributes
 from tests.unit.reference.pages import page, rows, sections
 
 PYTHON = sections("python")
@@ -44,7 +45,13 @@ def test_every_exported_name_has_a_link_and_every_function_its_arguments() -> No
 
 def test_what_the_manual_imports_is_listed_as_public() -> None:
     exported = {f"{module.__name__}.{name}" for module in (nornir_etcd, tasks, exceptions) for name in dir(module)}
-    assert set(public.documented()) - exported == set(ELSEWHERE), "correct ELSEWHERE in docs/generator/python.py"
+    assert set(offered.documented()) - exported == set(ELSEWHERE), "correct ELSEWHERE in docs/generator/python.py"
+
+
+def test_a_name_that_is_given_with_its_module_can_be_imported() -> None:
+    paths = set(re.findall(r"`(nornir_etcd\.[\w.]+)`", page("python") + page("tasks"))) - set(GROUPS)
+    assert len(paths) > 5
+    assert all(map(resolve_name, paths))
 
 
 def test_every_exception_is_in_the_tree() -> None:

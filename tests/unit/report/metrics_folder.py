@@ -9,7 +9,7 @@ from typer.main import get_command
 from nornir_etcd.cli.main import app
 from nornir_etcd.report.aborted import NO_CLUSTER
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
-from tests.public import commands
+from tests.unit.reference.offered import commands
 from tests.unit.report import samples
 from tests.unit.report.metrics import full
 from tests.unit.report.usage import counted, objects

@@ -39,5 +39,5 @@ def test_a_static_pod_gets_the_data_of_the_service(former: str, container: str) 
     member.host.texts[UNIT] = unit.join_parts({UNIT: service, program: "etcd Version: 3.5.24\n"})
     member.host.texts[member.paths.former] = POD.replace("FOLDER", former)
     new = POD.replace("FOLDER", "/data/etcd").replace("/var/lib/etcd", "/data/etcd")
-    text = in_expected_deploy_mode(member, new).manifest or ""
+    text = in_expected_deploy_mode(member, new).definition or ""
     assert (host_flags(text)["data-dir"], command_flags(text)["data-dir"]) == ("/data/etcd", container)
