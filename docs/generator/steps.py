@@ -50,18 +50,6 @@ The gate is the set of safety checks that decide whether a member may be disturb
 before the first step. They run again before each step that disturbs a member, on a fresh reading of hosts and members.
 `restore` and `recover` skip these checks: they stop all members, and need your confirmation instead.
 """
-SUMMARIES: Final = {
-    Action.MAKE_CA: "Create the CA of a cluster that has none.",
-    Action.MAKE_ETCD_CA: "Create a CA for etcd alone, in a cluster that has none.",
-    Action.ISSUE_CERTIFICATE: "Issue the certificates of the host's member.",
-    Action.ISSUE_APISERVER: "Issue the client certificate of the host's API server.",
-    Action.PREPARE_MEMBER: "Copy certificates to the host, and create the data directory for a first start.",
-    Action.REPLACE_APISERVER: "Restart the API server with other certificate files in its manifest.",
-    Action.REPLACE_ETCD_SERVERS: "Restart the API server with other etcd endpoints in its manifest.",
-    Action.REHEARSE_AGAIN: "Repeat the upgrade rehearsal just before the member restarts.",
-    Action.START_MEMBER: "Write the manifest if it differs, and wait until the member answers.",
-}
-"""Actions that share their function, whose docstring describes both."""
 OTHERS: Final = {
     TEST_RESTORE_STEP.action: f"In `nightly`: {TEST_RESTORE_STEP.reason}. Proof: {TEST_RESTORE_STEP.proof}.",
     TASK: "A task of [your own runbook](../python/runbooks.md). Its reason is the task's name, command or path.",
@@ -85,7 +73,7 @@ def _section(action: Action) -> Iterator[str]:
         "Undo": sentence(conditions["undo"]),
     }
     yield f"### {action}"
-    yield paragraph(SUMMARIES.get(action) or Docstring.of(FUNCTIONS[action]).paragraphs[0])
+    yield paragraph(Docstring.of(FUNCTIONS[action]).paragraphs[0])
     yield "\n".join(paragraph(f"- {label}: {text}").replace("\n", "\n  ") for label, text in facts.items())
 
 

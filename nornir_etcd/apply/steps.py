@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, NamedTuple
 
@@ -10,7 +10,7 @@ from nornir.core import Nornir
 from nornir.core.exceptions import NornirSubTaskError
 from nornir.core.task import MultiResult, Result, Task
 
-from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, StepWork
+from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, StepOutcome, StepWork
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.await_member import container_log
 from nornir_etcd.etcd_client.route import disconnect
@@ -18,7 +18,7 @@ from nornir_etcd.exceptions import EtcdError, NornirEtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.actions import DEFRAGMENTS, Action
+from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Step
 from nornir_etcd.report.events import Announcer
@@ -66,12 +66,13 @@ class _RunningStep:
     started_at: datetime | None = None
     seconds: float = 0.0
     announced: float = 0.0  # when progress was last announced
+    outcome: StepOutcome = field(default_factory=StepOutcome)
 
     def work(self, observation: ClusterObservation) -> StepWork:
         """Return the argument for the function in `apply.actions` that carries out this step."""
         context = self.context
         hosts = context.nr.inventory.hosts if context.ssh else {}
-        return StepWork(self.step, context.desired, observation, hosts, self.report_progress)
+        return StepWork(self.step, context.desired, observation, hosts, self.report_progress, self.outcome)
 
     def run(self, act: Callable[[], Any]) -> Any:
         """Announce the step, carry it out, and return the result of `act`."""
@@ -140,22 +141,15 @@ def run_host_steps(
     if remedy:
         errors[not_started[0]] += f"; {remedy}"
     for name, running in steps.items():
-        action = running.step.action
-        result = results[name][0].result
-        if name not in errors:
-            if action is Action.PULL_IMAGE:
-                applied.images[name] = result
-            elif action is Action.SAVE_BACKUP:
-                applied.notes += result.lines
-                applied.backup = result.report
-            elif action is Action.WRITE_AGAIN:
-                applied.notes += tuple(result)
-            elif action in DEFRAGMENTS:
-                applied.notes += (result.line,)
+        outcome = running.outcome
+        applied.notes += outcome.notes
+        applied.backup = outcome.backup or applied.backup
+        if outcome.image_digests is not None:
+            applied.images[name] = outcome.image_digests
         diff = next((subtask.diff for subtask in results[name] if subtask.diff), "")
         log = logs.get(name, []) if name in not_started else []
-        pause = result.pause_seconds if action in DEFRAGMENTS and name not in errors else None
-        applied.steps.append(running.report(error=errors.get(name, ""), log=log, diff=diff, pause_seconds=pause))
+        error = errors.get(name, "")
+        applied.steps.append(running.report(error=error, log=log, diff=diff, pause_seconds=outcome.pause_seconds))
 
 
 def _carry_out(task: Task, steps: Mapping[str, _RunningStep], observation: ClusterObservation) -> Result:

@@ -7,11 +7,11 @@ from typing import Annotated, Literal
 
 import typer
 
-from nornir_etcd import runbooks
 from nornir_etcd.cli.command import commands
 from nornir_etcd.cli.options import ConfigOption, SettingsOption
+from nornir_etcd.runbooks.catalogue import subcommands
 
-app = commands("Save, list, verify and remove backups.", {"create": runbooks.backup})
+app = commands("Save, list, verify and remove backups.", subcommands("backup"))
 
 
 @app.command("list")

@@ -5,22 +5,18 @@ from __future__ import annotations
 import os
 import sys
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import Annotated, Any, Literal
 
 import typer
 from typer.main import get_command, get_group
 
-from nornir_etcd import runbooks
 from nornir_etcd.cli import adopt, backup, completion, hosts, images, prompts, report, safe_to_stop
 from nornir_etcd.cli.command import CONTEXT_SETTINGS, command, commands, group, rarely_collect_garbage, run_app
 from nornir_etcd.cli.help import COMMAND_GROUPS, OTHER_COMMANDS_HEADING, CommandWithHelp, GroupWithHelp
 from nornir_etcd.cli.run_file import run_file
-from nornir_etcd.runbooks import catalogue
-
-if TYPE_CHECKING:
-    from nornir_etcd.report.model import Report
+from nornir_etcd.runbooks.catalogue import subcommands
 
 COMPLETION_VARIABLE = "_NORNIR_ETCD_COMPLETES"
 """The environment variable that a shell sets to ask for completion. The arguments are the words up to the cursor."""
@@ -96,17 +92,12 @@ def _handle_global_options(
     raise typer.Exit
 
 
-def _subcommands(group_name: str) -> dict[str, Callable[..., Report]]:
-    """Return the runbooks of a group by subcommand: `certs_renew` is `certs renew`."""
-    in_group = {name: runbook for name, runbook in catalogue.commands().items() if name.startswith(f"{group_name}_")}
-    return {name.removeprefix(f"{group_name}_").replace("_", "-"): runbook for name, runbook in in_group.items()}
-
-
-for name, runbook in catalogue.commands().items():
-    if name.partition("_")[0] not in {"backup", "certs", "members"}:
-        app.command(name.replace("_", "-"), cls=CommandWithHelp)(command(runbook))
-app.add_typer(group(runbooks.certs, _subcommands("certs")), name="certs")
-app.add_typer(commands("Show and change the members of the clusters.", _subcommands("members")), name="members")
+for name, runbook in subcommands("").items():
+    if below := subcommands(name):
+        app.add_typer(group(runbook, below), name=name)
+    else:
+        app.command(name, cls=CommandWithHelp)(command(runbook))
+app.add_typer(commands("Show and change the members of the clusters.", subcommands("members")), name="members")
 
 
 @app.command()

@@ -1,6 +1,6 @@
 """The options that several commands share."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Any, NamedTuple
 
@@ -28,7 +28,9 @@ class CommonOptions(NamedTuple):
     filters: Annotated[
         list[str] | None, Option("Select hosts by inventory value. Repeatable.", "KEY=VALUE", "--filter")
     ] = None
-    endpoints: Annotated[str, Option("Check etcd at these addresses without an inventory or SSH.", "ADDRESS,...")] = ""
+    endpoints: Annotated[
+        Sequence[str], Option("Check etcd at these addresses without an inventory or SSH.", "ADDRESS,...")
+    ] = ()
     cacert: Annotated[Path | None, Option("CA certificate of etcd. Requires --endpoints.", "FILE")] = None
     cert: Annotated[Path | None, Option("Client certificate. Requires --endpoints.", "FILE")] = None
     key: Annotated[Path | None, Option("Private key of the client certificate. Requires --endpoints.", "FILE")] = None

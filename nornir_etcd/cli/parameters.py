@@ -12,6 +12,7 @@ from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks.arguments import Option, option_of
 from nornir_etcd.runbooks.catalogue import commands
+from nornir_etcd.util.lists import split_items
 
 REQUIRED_ARGUMENTS = (
     {"filters": "hosts", "ask_ca_passphrase": "dry_run"}
@@ -20,15 +21,8 @@ REQUIRED_ARGUMENTS = (
 )
 """For some options of `CommonOptions`, the argument that a runbook must take to get that option.
 
-Every runbook gets the options that are not listed here.
+Every runbook gets the options that are not listed here, and those that it names in `extra_options`.
 """
-EXTRA_OPTIONS = {
-    ("members_plan", "ask_ca_passphrase"),  # Its preflight checks that the CA can sign the planned certificates.
-}
-"""Pairs of a runbook and an option that it gets although it lacks the required argument."""
-SCHEDULED_RUNBOOKS = ("maintain", "nightly")
-SCHEDULER_OPTIONS = ("lock", "quiet", "only_changes")
-"""The options for scheduled runs. `maintain`, `nightly` and users' own runbooks always get them."""
 
 
 def _annotated_parameters(runbook: Callable[..., Any]) -> dict[str, Parameter]:
@@ -74,6 +68,11 @@ def user_argument_names(runbook: Callable[..., Any]) -> tuple[str, ...]:
 
 def typer_parameters(runbook: Callable[..., Any]) -> list[Parameter]:
     """Return a runbook's options as Typer parameters."""
+    return list(map(_typer_option, declared_options(runbook).values()))
+
+
+def declared_options(runbook: Callable[..., Any]) -> dict[str, Parameter]:
+    """Return the declaration of each option of a runbook, by the name of its argument."""
     arguments = _annotated_parameters(runbook)
     built_in = _built_in_arguments()
     common = _common_parameters()
@@ -90,16 +89,9 @@ def typer_parameters(runbook: Callable[..., Any]) -> list[Parameter]:
     if taken := sorted(common.keys() & set(user_argument_names(runbook))):
         raise InventoryError(f"@runbook {runbook.__name__}: every script has the option {taken[0]}; rename it")
     for name, option in common.items():
-        is_for_jobs = name in SCHEDULER_OPTIONS and (
-            runbook.__name__ in SCHEDULED_RUNBOOKS or getattr(runbook, "is_job", False)
-        )
-        if (
-            REQUIRED_ARGUMENTS.get(name) in {None, *arguments}
-            or (runbook.__name__, name) in EXTRA_OPTIONS
-            or is_for_jobs
-        ):
+        if REQUIRED_ARGUMENTS.get(name) in {None, *arguments} or name in getattr(runbook, "extra_options", ()):
             options.setdefault(name, option)
-    return list(map(_typer_option, options.values()))
+    return options
 
 
 def _is_shared(parameter: Parameter) -> bool:
@@ -145,9 +137,6 @@ def _is_list(placeholder: str | None) -> bool:
 
 
 def option_values(options: Sequence[Parameter], typed: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the values that Typer has parsed, with each list of names joined by commas.
-
-    The scripts of release 927b9dc expect such a list as one string.
-    """
+    """Return the values that Typer has parsed, with each list of names split at commas."""
     lists = [option.name for option in options if _is_list(option.default.metavar)]
-    return {**typed, **{name: ",".join(typed.get(name) or ()) for name in lists}}
+    return {**typed, **{name: split_items(*typed.get(name) or ()) for name in lists}}

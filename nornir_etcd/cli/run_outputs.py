@@ -20,12 +20,9 @@ from nornir_etcd.report.events import Event, EventFile
 from nornir_etcd.report.exit_codes import USAGE
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.outputs import save_report
-from nornir_etcd.runbooks import catalogue
 
 if TYPE_CHECKING:
     from nornir_etcd.cli.fleet import JsonLinesWriter
-
-_IRREGULAR_NAMES = {"backup": "backup create", "certs_rotate_ca": "certs rotate-ca", "move_leader": "move-leader"}
 
 
 class RunOutputs:
@@ -44,7 +41,7 @@ class RunOutputs:
     def __init__(self, runbook: Callable[..., Report], session: CommonOptions, values: Mapping[str, Any]) -> None:
         self.stream: JsonLinesWriter | None = None
         self.has_report = False
-        self._name = _name_in_reports(runbook)
+        self._name: str = getattr(runbook, "command_name", runbook.__name__)
         self._session = session
         self._dry_run = bool(values.get("dry_run"))
         self._events: Path | None = values.get("events")
@@ -102,11 +99,3 @@ class RunOutputs:
         if self._events and self._announced_code != str(USAGE):
             with suppress(NornirEtcdError):
                 EventFile(self._events)(Event("run-finished", self._name, status=str(USAGE)))
-
-
-def _name_in_reports(runbook: Callable[..., Report]) -> str:
-    """Return the words of a built-in command, or the name of a user's function."""
-    name = runbook.__name__
-    if catalogue.commands().get(name) is not runbook:
-        return name
-    return _IRREGULAR_NAMES.get(name, name.replace("_", " "))

@@ -7,6 +7,7 @@ import typer
 
 from nornir_etcd.cli.help import WITHOUT_INVENTORY, CommandWithHelp
 from nornir_etcd.cli.options import CommonOptions, ConfigOption, SettingsOption
+from nornir_etcd.util.lists import split_items
 
 app = typer.Typer(add_completion=False, rich_markup_mode=None)
 
@@ -62,7 +63,7 @@ def safe_to_stop(
     """
     from nornir_etcd.cli.handlers.safe_to_stop import print_answer  # noqa: PLC0415 - keeps --help quick
 
-    addresses = ",".join(endpoints or ())
+    addresses = split_items(*endpoints or ())
     session = CommonOptions(config, None, addresses, cacert, cert, key, ask_sudo_password=ask_sudo_password, quiet=True)
     print_answer(
         host, session, settings, hold=hold, release=release, owner=owner, no_ssh=no_ssh, accept_unknown=accept_unknown

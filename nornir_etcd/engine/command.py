@@ -47,7 +47,7 @@ class Command(NamedTuple):
     """The description of a command. Its fields follow the order of a run: read, plan, lock, apply, check, report.
 
     Attributes:
-        name: the command's name on the command line.
+        name: the command's name on the command line. A built-in command gets it from `builtin_command`.
         implies: values that the command sets in `RunOptions`, by argument name. They override the caller's.
         inputs: the command's own options, and all other values that its planners and actions require. See
             `DesiredState.get`.
@@ -70,7 +70,7 @@ class Command(NamedTuple):
             change.
     """
 
-    name: str
+    name: str = ""
     implies: Mapping[str, Any] = {}
     inputs: tuple[object, ...] = ()
     surveys: Callable[[Nornir, Inventory, Sequence[Cluster], frozenset[str]], Mapping[str, object]] | None = None

@@ -129,18 +129,15 @@ class RunOptions(NamedTuple):
     fleet: FleetOptions = FleetOptions()
 
     def with_arguments(self, arguments: Mapping[str, Any]) -> RunOptions:
-        """Return a copy with the options that `arguments` names. Overrides are merged, and other names are ignored.
-
-        This is for arguments that only exist as a mapping: those of users' runbooks, and `Command.implies`.
-        """
-        return _with_fields(self, arguments)._replace(
+        """Return a copy with the options that `arguments` names. Overrides are merged. Other names are ignored."""
+        return with_fields(self, arguments)._replace(
             overrides={**(self.overrides or {}), **(arguments.get("overrides") or {})},
-            confirmations=_with_fields(self.confirmations, arguments),
-            findings=_with_fields(self.findings, arguments),
-            fleet=_with_fields(self.fleet, arguments),
+            confirmations=with_fields(self.confirmations, arguments),
+            findings=with_fields(self.findings, arguments),
+            fleet=with_fields(self.fleet, arguments),
         )
 
 
-def _with_fields(record: _Record, arguments: Mapping[str, Any]) -> _Record:
+def with_fields(record: _Record, arguments: Mapping[str, Any]) -> _Record:
     """Return a copy of a named tuple in which each field is replaced by the argument of the same name, if any."""
     return record._replace(**{name: arguments[name] for name in record._fields if name in arguments})

@@ -1,7 +1,6 @@
-"""The actions that a plan can contain, and what each of them changes.
+"""The actions that a plan can contain, with what a planner must know of each: what it changes, and whom it disturbs.
 
-apply/actions/ has the function for each action, with its prerequisites, its verification and its rollback. To add an
-action, add a name here and a function there.
+An action's function in apply/actions/ says what it does, needs and proves, and how it is undone.
 """
 
 from __future__ import annotations
@@ -56,13 +55,16 @@ class Action(str, Enum):
 
     touches: Touches
     effect: Effect
+    changes: bool
+    """Whether the action changes a host, etcd or the controller's files. Waits, backups and rehearsals do not."""
 
-    def __new__(cls, name: str, touches: Touches, effect: Effect) -> Action:  # noqa: PYI034 - Self needs Python 3.11
-        """Create an enum member whose value is the name, with `touches` and `effect` as attributes."""
+    def __new__(cls, name: str, touches: Touches, effect: Effect, mark: Literal["", "only copies"] = "") -> Action:  # noqa: PYI034 - Self needs Python 3.11
+        """Create an enum member whose value is the name, with the rest of its row as attributes."""
         action = str.__new__(cls, name)
         action._value_ = name
         action.touches = touches
         action.effect = effect
+        action.changes = touches != "nothing" and mark != "only copies"
         return action
 
     __str__ = str.__str__
@@ -73,81 +75,72 @@ class Action(str, Enum):
         return self.touches in {"manifest", "nothing"}
 
     @property
-    def changes(self) -> bool:
-        """Whether the action changes a host, etcd or the controller's files. Waits, backups and rehearsals do not."""
-        only_reads = {Action.SAVE_BACKUP, Action.FETCH_BACKUP, Action.REHEARSE_UPGRADE, Action.REHEARSE_AGAIN}
-        return self.touches != "nothing" and self not in only_reads
-
-    @property
     def disturbance(self) -> Disturbance | None:
         """The disturbance that the gate must allow before this action; None if the action needs no permission."""
         return None if self.effect == "none" or self.effect == "replace-cluster" else self.effect  # noqa: PLR1714 - for mypy
 
     MAKE_CA = "make-ca", "controller", "none"
     MAKE_ETCD_CA = "make-etcd-ca", "controller", "none"
-    ADD_CA = "add-ca", "controller", "none"  # A CA rotation starts to trust a new CA that only etcd uses.
-    SWITCH_SIGNER = "switch-signer", "controller", "none"  # A CA rotation starts to sign with the new CA.
-    RETIRE_CA = "retire-ca", "controller", "none"  # A CA rotation stops trusting the old CA.
+    ADD_CA = "add-ca", "controller", "none"
+    SWITCH_SIGNER = "switch-signer", "controller", "none"
+    RETIRE_CA = "retire-ca", "controller", "none"
     ISSUE_CLIENT = "issue-client", "controller", "none"
     ISSUE_CERTIFICATE = "issue-certificate", "controller", "none"
-    ISSUE_APISERVER = "issue-apiserver", "controller", "none"  # Issues the client certificate of a host's API server.
-    SAVE_BACKUP = "save-backup", "controller", "none"
+    ISSUE_APISERVER = "issue-apiserver", "controller", "none"
+    SAVE_BACKUP = "save-backup", "controller", "none", "only copies"
     PULL_IMAGE = "pull-image", "image", "none"
     PLACE_FILES = "place-files", "files", "none"
-    PREPARE_MEMBER = "prepare-member", "files", "none"  # Places files, and the data directory for a first start.
+    PREPARE_MEMBER = "prepare-member", "files", "none"
     PLACE_APISERVER_FILES = "place-apiserver-files", "files", "none"
-    REPLACE_APISERVER = "replace-apiserver", "files", "none"  # Replaces the API server's manifest.
-    REPLACE_ETCD_SERVERS = "replace-etcd-servers", "files", "none"  # Edits the endpoints in the API server's manifest.
-    UPDATE_KUBEADM_SERVERS = "update-kubeadm-servers", "etcd", "none"  # Edits the endpoints in kubeadm's ConfigMap.
+    REPLACE_APISERVER = "replace-apiserver", "files", "none"
+    REPLACE_ETCD_SERVERS = "replace-etcd-servers", "files", "none"
+    UPDATE_KUBEADM_SERVERS = "update-kubeadm-servers", "etcd", "none"
     START_MEMBER = "start-member", "manifest", "restart"
     REPLACE_MANIFEST = "replace-manifest", "manifest", "restart"
-    PUT_MANIFEST_BACK = "put-manifest-back", "manifest", "none"  # An interrupted restart had moved the manifest out.
-    MOVE_MEMBER = "move-member", "manifest", "restart"  # Switches to another deploy mode, and keeps the data.
-    MOVE_BACK = "move-back", "manifest", "restart"  # Returns to the previous deploy mode after a failed move.
+    PUT_MANIFEST_BACK = "put-manifest-back", "manifest", "none"
+    MOVE_MEMBER = "move-member", "manifest", "restart"
+    MOVE_BACK = "move-back", "manifest", "restart"
     AWAIT_MEMBER = "await-member", "nothing", "none"
-    AWAIT_RESTART = "await-restart", "nothing", "none"  # Waits for a member whose manifest was already changed.
+    AWAIT_RESTART = "await-restart", "nothing", "none"
     MOVE_LEADER = "move-leader", "etcd", "hand-over"
-    REHEARSE_UPGRADE = "rehearse-upgrade", "image", "none"  # Runs on a temporary copy of the member's data.
-    REHEARSE_AGAIN = "rehearse-again", "image", "none"  # Repeats the rehearsal at the member's turn.
+    REHEARSE_UPGRADE = "rehearse-upgrade", "image", "none", "only copies"
+    REHEARSE_AGAIN = "rehearse-again", "image", "none", "only copies"
     UPGRADE_MEMBER = "upgrade-member", "manifest", "restart"
-    FINISH_UPGRADE = "finish-upgrade", "nothing", "none"  # Waits for a member whose manifest was already changed.
+    FINISH_UPGRADE = "finish-upgrade", "nothing", "none"
     ROLL_BACK_MEMBER = "roll-back-member", "manifest", "restart"
     ENABLE_DOWNGRADE = "enable-downgrade", "etcd", "none"
-    UPDATE_KUBEADM_CONFIG = "update-kubeadm-config", "etcd", "none"  # Edits the image tag in kubeadm's ConfigMap.
-    UPDATE_KUBEADM_METRICS = "update-kubeadm-metrics", "etcd", "none"  # Edits the ConfigMap's metrics address.
+    UPDATE_KUBEADM_CONFIG = "update-kubeadm-config", "etcd", "none"
+    UPDATE_KUBEADM_METRICS = "update-kubeadm-metrics", "etcd", "none"
     ADD_LEARNER = "add-learner", "membership", "none"
     START_LEARNER = "start-learner", "manifest", "none"
     PROMOTE_MEMBER = "promote-member", "membership", "none"
     REMOVE_MEMBER = "remove-member", "membership", "remove"
-    CLEAR_MEMBER = "clear-member", "data", "wipe"  # Removes static Pod and certificates, and renames the data.
-    SET_DATA_ASIDE = "set-data-aside", "data", "wipe"  # Removes the static Pod, and renames the data directory.
+    CLEAR_MEMBER = "clear-member", "data", "wipe"
+    SET_DATA_ASIDE = "set-data-aside", "data", "wipe"
     UPDATE_PEER_URL = "update-peer-url", "membership", "readdress"
-    READDRESS_MEMBER = "readdress-member", "manifest", "readdress"  # Writes files and manifest for a new address.
-    FETCH_BACKUP = "fetch-backup", "controller", "none"
-    RESTORE_CAS = "restore-cas", "controller", "none"  # Restores the CAs from the fetched backup.
-    RESTORE_DATA = "restore-data", "image", "none"  # Restores into a new folder, beside the current data.
+    READDRESS_MEMBER = "readdress-member", "manifest", "readdress"
+    FETCH_BACKUP = "fetch-backup", "controller", "none", "only copies"
+    RESTORE_CAS = "restore-cas", "controller", "none"
+    RESTORE_DATA = "restore-data", "image", "none"
     STOP_APISERVER = "stop-apiserver", "files", "none"
     STOP_MEMBER = "stop-member", "data", "replace-cluster"
     REPLACE_DATA = "replace-data", "data", "replace-cluster"
-    # Starts the member as part of the restored cluster.
     START_RESTORED_MEMBER = "start-restored-member", "manifest", "replace-cluster"
     COMPARE_DATA = "compare-data", "nothing", "none"
     START_APISERVER = "start-apiserver", "files", "none"
     KEEP_FORMER_DATA = "keep-former-data", "data", "none"
-    REBUILD_DATA = "rebuild-data", "image", "none"  # Rebuilds from a member's own disk after a loss of quorum.
-    WRITE_AGAIN = "write-again", "etcd", "none"  # Repeats a lost cluster's writes that may not have been committed.
-    # Returns data, manifests and API server to their state before a failed restore.
+    REBUILD_DATA = "rebuild-data", "image", "none"
+    WRITE_AGAIN = "write-again", "etcd", "none"
     PUT_BACK = "put-back", "data", "replace-cluster"
-    DISARM_ALARM = "disarm-alarm", "membership", "none"  # Disarms the alarms of removed members.
+    DISARM_ALARM = "disarm-alarm", "membership", "none"
     COMPACT = "compact", "running", "none"
     DEFRAGMENT = "defragment", "running", "pause"
     DEFRAGMENT_OFFLINE = "defragment-offline", "data", "offline"  # Some releases can damage data if they stay online.
-    # Starts a member that DEFRAGMENT_OFFLINE left stopped.
     FINISH_DEFRAGMENTATION = "finish-defragmentation", "data", "none"
     DISARM_NOSPACE = "disarm-nospace", "running", "none"
     MAKE_LEADER = "make-leader", "running", "take-over"  # The step names the new leader; MOVE_LEADER names the old.
-    CREATE_OBJECTS = "create-objects", "etcd", "none"  # Recreates deleted objects through the API server.
-    WRITE_OBJECTS = "write-objects", "controller", "none"  # Writes deleted objects to files.
+    CREATE_OBJECTS = "create-objects", "etcd", "none"
+    WRITE_OBJECTS = "write-objects", "controller", "none"
 
 
 DEFRAGMENTS = (Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE)

@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     Batch,
     Canary,
@@ -23,7 +22,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("apiservers")
 def apiservers(
     nr: "Nornir",
     *,
@@ -49,15 +48,4 @@ def apiservers(
     first, then the others. They restart one at a time, each after the previous one is ready. One that does not start
     gets its previous manifest back. To continue an interrupted run, run the same command again.
     """
-    from nornir_etcd.runbooks.commands.apiservers import apiservers_command  # noqa: PLC0415 - loads Nornir
-
-    command = apiservers_command(update_kubeadm_config=update_kubeadm_config)
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        accept_downtime=accept_downtime,
-        events=events,
-        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(apiservers, locals())

@@ -6,9 +6,11 @@ An argument is described once, in its annotation: for `help()`, notebooks and `-
 import re
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, get_args
 
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, problem_line
 from nornir_etcd.report.events import Events
+from nornir_etcd.runbooks.argument_values import check_overrides, parse_count, parse_names, parse_switch
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor
@@ -30,6 +32,7 @@ class Option(NamedTuple):
         python: the help text for Python callers, if it differs from `text`.
         is_operand: whether the argument is positional on the command line.
         is_shared: whether a user's function that has an argument of this name gets the option too.
+        read: a function of `argument_values` that converts the value. A boolean needs none.
     """
 
     text: str
@@ -39,7 +42,11 @@ class Option(NamedTuple):
     python: str = ""
     is_operand: bool = False
     is_shared: bool = True
+    read: Callable[[Any], object] | None = None
 
+
+SCHEDULER_OPTIONS = ("lock", "quiet", "only_changes")
+"""The options of the command line for scheduled runs."""
 
 Hosts = Annotated[
     "str | Host | Iterable[str | Host] | Nornir | None",
@@ -48,6 +55,7 @@ Hosts = Annotated[
         "NAME,...",
         kind=str,
         python="The hosts to select: a name, a host of Nornir, an iterable of these, or a filtered Nornir. None: all.",
+        read=parse_names,
     ),
 ]
 Overrides = Annotated[
@@ -58,6 +66,7 @@ Overrides = Annotated[
         "--set",
         list[str] | None,
         "Variables that override the inventory, by name.",
+        read=check_overrides,
     ),
 ]
 DryRun = Annotated[
@@ -114,9 +123,16 @@ Results = Annotated[
         "returned then keeps only what is wrong and what was done.",
     ),
 ]
-Canary = Annotated[int, Option("Change this many clusters first, and the others only if these have no problems.", "N")]
-Batch = Annotated[int, Option("Change this many clusters at a time, and wait for all before the next batch.", "N")]
-MaxFailures = Annotated[int, Option("Stop when more than this many clusters have failed or have problems.", "N")]
+Canary = Annotated[
+    int,
+    Option("Change this many clusters first, and the others only if these have no problems.", "N", read=parse_count),
+]
+Batch = Annotated[
+    int, Option("Change this many clusters at a time, and wait for all before the next batch.", "N", read=parse_count)
+]
+MaxFailures = Annotated[
+    int, Option("Stop when more than this many clusters have failed or have problems.", "N", read=parse_count)
+]
 Ssh = Annotated[
     bool,
     Option(
@@ -136,3 +152,37 @@ def names_backup(source: str | Path) -> bool:
 def option_of(annotation: Any) -> Option | None:
     """Return the option of an annotated argument; None if it has none."""
     return next((part for part in getattr(annotation, "__metadata__", ()) if isinstance(part, Option)), None)
+
+
+def read_arguments(arguments: Mapping[str, Any], annotations: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments of a call, with their text parsed as their annotations declare.
+
+    Raises:
+        InventoryError: with every argument that cannot be read.
+    """
+    values = dict(arguments)
+    problems = []
+    for name, value in arguments.items():
+        read = _reader_of(annotations.get(name))
+        if read and value is not None:
+            try:
+                values[name] = read(value)
+            except NornirEtcdError as error:
+                problems.append(problem_line(argument(name), "", error.expected, _shown(name, value), error.remedy))
+    if problems:
+        raise InventoryError(*problems)
+    return values
+
+
+def _reader_of(annotation: Any) -> Callable[[Any], object] | None:
+    option = option_of(annotation)
+    if option is None:
+        return None
+    return parse_switch if get_args(annotation)[0] in (bool, bool | None) else option.read
+
+
+def _shown(name: str, value: object) -> str:
+    """Return an argument's value for a message. The values of overrides may be secret."""
+    from nornir_etcd.settings.problems import short_repr  # noqa: PLC0415 - loads pydantic
+
+    return type(value).__name__ if name == "overrides" else short_repr(value)

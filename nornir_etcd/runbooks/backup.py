@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     DryRun,
     EventListener,
@@ -21,7 +20,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("backup create")
 def backup(
     nr: "Nornir",
     *,
@@ -43,15 +42,4 @@ def backup(
     their keys, manifests and the API servers' encryption configuration. Afterwards, old backups are removed
     (etcd_backup_keep_*).
     """
-    from nornir_etcd.runbooks.commands.backup import backup_command  # noqa: PLC0415 - loads Nornir
-
-    command = backup_command(accept_new_line=accept_new_line)
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        ssh=ssh,
-        events=events,
-        fleet=FleetOptions(executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(backup, locals())

@@ -1,14 +1,14 @@
 """The code that all command functions share: parsing and documenting their arguments, and calling the engine."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from functools import wraps
 from importlib import import_module
 from inspect import cleandoc, signature
 from typing import TYPE_CHECKING, Any, ParamSpec, get_args
 
-from nornir_etcd.engine.options import RunOptions
+from nornir_etcd.engine.options import RunOptions, with_fields
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.runbooks.arguments import option_of
+from nornir_etcd.runbooks.arguments import option_of, read_arguments
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -25,59 +25,68 @@ Raises:
 _Arguments = ParamSpec("_Arguments")
 
 
-def builtin_command(function: Callable[_Arguments, "Report"]) -> Callable[_Arguments, "Report"]:
-    """Apply `with_arguments` to a command, and mark the command as one that users' runbooks can run."""
-    function.command_name = function.__name__  # type: ignore[attr-defined]  # `describe_call` reads it
-    return with_arguments(function)
+def builtin_command(
+    name: str, *, extra_options: Collection[str] = ()
+) -> Callable[[Callable[_Arguments, "Report"]], Callable[_Arguments, "Report"]]:
+    """Return the decorator that declares a function as a command of this package.
+
+    Args:
+        name: the command's words on the command line and in reports, such as "certs renew".
+        extra_options: fields of `cli.options.CommonOptions` that it gets besides those that its arguments imply.
+    """
+
+    def declare(function: Callable[_Arguments, "Report"]) -> Callable[_Arguments, "Report"]:
+        vars(function).update(command_name=name, extra_options=extra_options)
+        return with_arguments(function)
+
+    return declare
 
 
-def run(command: "Command", nr: "Nornir", options: RunOptions) -> "Report":
-    """Load the engine, and run a command on the selected clusters."""
+def run(function: Callable[..., "Report"], arguments: Mapping[str, Any]) -> "Report":
+    """Run a command on the selected clusters. `arguments` has all arguments of its function, by name."""
     from nornir_etcd.engine.all_clusters import run_clusters  # noqa: PLC0415 - loads Nornir
 
-    return run_clusters(command, nr, options)
+    return run_clusters(_describe(function, arguments), arguments["nr"], RunOptions().with_arguments(arguments))
 
 
 def describe_call(function: Callable[..., "Report"], nr: "Nornir", /, **arguments: Any) -> "Command":
     """Return the `Command` that `function(nr, **arguments)` would run, without running it.
 
-    Users' runbooks need this for `run.command(deploy, ...)`. The command NAME is built by `NAME_command` in
-    `commands/NAME.py`, whose parameters have the same names as those of the command.
+    Users' runbooks need this for `run.command(deploy, ...)`.
 
     Raises:
         InventoryError: the function is not a command, or an argument is invalid.
     """
     name = getattr(function, "__name__", repr(function))
-    command_name = getattr(function, "command_name", None)
-    if command_name is None:
+    if not hasattr(function, "command_name") or _builder(name) is None:
         raise InventoryError(f"expected a command of nornir_etcd, such as nornir_etcd.deploy, found {name}")
     if unknown := sorted(arguments.keys() - signature(function).parameters.keys()):
         raise InventoryError(f"{name} has no argument {unknown[0]}; help(nornir_etcd.{name}) lists them")
-    call = signature(function).bind(nr, **parse_call_arguments(function, arguments))
+    call = signature(function).bind(nr, **read_arguments(arguments, function.__annotations__))
     call.apply_defaults()
-    module = import_module(f"nornir_etcd.runbooks.commands.{command_name}")
-    build: Callable[..., Command] = getattr(module, f"{command_name}_command")
-    return build(**{parameter: call.arguments[parameter] for parameter in signature(build).parameters})
+    return _describe(function, call.arguments)
 
 
-def parse_call_arguments(
-    function: Callable[..., Any], arguments: dict[str, Any], user_parameters: Collection[str] = ()
-) -> dict[str, Any]:
-    """Return the arguments of a call with their text parsed into lists, numbers and booleans.
+def _builder(name: str) -> Any:
+    """Return `NAME_command` of `commands/NAME.py`; None for `usage`, which can run without a cluster."""
+    return getattr(import_module(f"nornir_etcd.runbooks.commands.{name}"), f"{name}_command", None)
 
-    `user_parameters` names the parameters that a user's runbook declares itself. Among these, only booleans are parsed.
+
+def _describe(function: Any, arguments: Mapping[str, Any]) -> "Command":
+    """Build a function's `Command`. A parameter of the builder gets the argument of its name, or is a planner's input.
+
+    Such an input is a named tuple, whose fields get the arguments of their names.
     """
-    from nornir_etcd.runbooks.argument_values import read_arguments  # noqa: PLC0415 - loads pydantic
+    build = _builder(function.__name__)
+    values = {
+        name: arguments[name] if name in arguments else with_fields(parameter.annotation(), arguments)
+        for name, parameter in signature(build).parameters.items()
+    }
+    command: Command = build(**values)
+    return command._replace(name=function.command_name)
 
-    parameters = signature(function).parameters.values()
-    switches = [parameter.name for parameter in parameters if parameter.annotation in (bool, bool | None)]
-    to_parse = {name: value for name, value in arguments.items() if name not in user_parameters or name in switches}
-    return arguments | read_arguments(to_parse, switches)
 
-
-def with_arguments(
-    function: Callable[_Arguments, "Report"], user_parameters: Collection[str] = ()
-) -> Callable[_Arguments, "Report"]:
+def with_arguments(function: Callable[_Arguments, "Report"]) -> Callable[_Arguments, "Report"]:
     """Wrap a runbook so that its arguments are parsed before each call.
 
     For `help()`, the text of each `Option` moves from the signature into the docstring.
@@ -101,7 +110,7 @@ def with_arguments(
     def call(*nornir: Any, **arguments: Any) -> Any:
         if nornir and hasattr(nornir[0], "nornir"):
             return _not_a_task_result(nornir[0], function.__name__)
-        return function(*nornir, **parse_call_arguments(function, arguments, user_parameters))
+        return function(*nornir, **read_arguments(arguments, function.__annotations__))
 
     # The command line reads its options from the annotations. Since Python 3.14, `wraps` only copies annotations that a
     # `def` has made (PEP 749).

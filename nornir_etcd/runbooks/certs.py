@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     Batch,
     Canary,
@@ -22,7 +21,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("certs")
 def certs(
     nr: "Nornir",
     *,
@@ -42,14 +41,4 @@ def certs(
     hosts. It also replaces those that are due, but for expired or expiring certificates use `certs renew`. No member is
     restarted.
     """
-    from nornir_etcd.runbooks.commands.certs import certs_command  # noqa: PLC0415 - loads Nornir
-
-    command = certs_command()
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        events=events,
-        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(certs, locals())

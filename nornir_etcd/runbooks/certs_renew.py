@@ -1,8 +1,8 @@
 """`certs renew`: renew certificates that have expired or expire soon."""
 
-from typing import TYPE_CHECKING, Annotated, cast
+from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
+from nornir_etcd.runbooks.argument_values import parse_days
 from nornir_etcd.runbooks.arguments import (
     Batch,
     Canary,
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("certs renew")
 def certs_renew(
     nr: "Nornir",
     *,
@@ -36,6 +36,7 @@ def certs_renew(
             "Renew what expires within this time, such as 30 (days) or 4w. Defaults to etcd_renew_days.",
             "DAYS",
             kind=str | None,
+            read=parse_days,
         ),
     ] = None,
     force: Annotated[bool, Option("Also renew certificates that are not due.")] = False,
@@ -52,15 +53,4 @@ def certs_renew(
     handshake (https://etcd.io/docs/v3.5/op-guide/security/). If the cluster is running, certificates are replaced one
     member at a time.
     """
-    from nornir_etcd.runbooks.commands.certs_renew import certs_renew_command  # noqa: PLC0415 - loads Nornir
-
-    days = cast("int | None", within)  # The decorator has converted text such as "4w".
-    command = certs_renew_command(within=days, force=force)
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        events=events,
-        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(certs_renew, locals())

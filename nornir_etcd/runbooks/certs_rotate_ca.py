@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     Batch,
@@ -24,7 +23,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("certs rotate-ca")
 def certs_rotate_ca(
     nr: "Nornir",
     *,
@@ -49,15 +48,4 @@ def certs_rotate_ca(
     clients need. Confirm that they have it with --clients-trust-new and --clients-use-new. To continue an interrupted
     rotation, run the same command again. If you pass --hosts, name all members of a cluster.
     """
-    from nornir_etcd.runbooks.commands.certs_rotate_ca import certs_rotate_ca_command  # noqa: PLC0415 - loads Nornir
-
-    command = certs_rotate_ca_command(clients_trust_new=clients_trust_new, clients_use_new=clients_use_new, force=force)
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        accept_downtime=accept_downtime,
-        events=events,
-        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(certs_rotate_ca, locals())

@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -12,7 +11,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("certs status")
 def certs_status(
     nr: "Nornir",
     *,
@@ -23,10 +22,4 @@ def certs_status(
     events: EventListener = None,
 ) -> "Report":
     """Show all certificates and their problems. Covers the members and this machine. Changes nothing."""
-    from nornir_etcd.runbooks.commands.certs_status import certs_status_command  # noqa: PLC0415 - loads Nornir
-
-    command = certs_status_command()
-    options = RunOptions(
-        hosts=hosts, overrides=overrides, events=events, fleet=FleetOptions(executor=executor, results=results)
-    )
-    return run(command, nr, options)
+    return run(certs_status, locals())

@@ -3,7 +3,6 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     AcceptNoMargin,
@@ -27,7 +26,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("deploy")
 def deploy(
     nr: "Nornir",
     *,
@@ -58,16 +57,4 @@ def deploy(
     cluster, changes only what differs, one member at a time and the leader last, and adds new hosts one by one. Refuses
     to remove or replace members (use `members apply`) and to change the version (use `upgrade`).
     """
-    from nornir_etcd.runbooks.commands.deploy import deploy_command  # noqa: PLC0415 - loads Nornir
-
-    command = deploy_command(update_kubeadm_config=update_kubeadm_config)
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        accept_downtime=accept_downtime,
-        events=events,
-        confirmations=Confirmations(accept_no_margin=accept_no_margin, accept_empty=accept_empty, ask=ask, offer=offer),
-        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(deploy, locals())

@@ -3,7 +3,6 @@
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -13,7 +12,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("diagnose")
 def diagnose(
     nr: "Nornir",
     *,
@@ -46,10 +45,4 @@ def diagnose(
     Watches all members and hosts, reads their logs, and names the cause: a disk, the network, CPU or memory, a client,
     or etcd's own maintenance. Only --write writes to etcd. Shows the names of keys, never their values.
     """
-    from nornir_etcd.runbooks.commands.diagnose import diagnose_command  # noqa: PLC0415 - loads Nornir
-
-    command = diagnose_command(duration=duration, since=since, write=write)
-    options = RunOptions(
-        hosts=hosts, overrides=overrides, ssh=ssh, events=events, fleet=FleetOptions(executor=executor, results=results)
-    )
-    return run(command, nr, options)
+    return run(diagnose, locals())

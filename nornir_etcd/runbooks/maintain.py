@@ -2,8 +2,8 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
+    SCHEDULER_OPTIONS,
     Batch,
     Canary,
     DryRun,
@@ -26,7 +26,7 @@ AcceptPause = Annotated[bool, Option("Allow defragmenting in a cluster of one or
 AcceptRestart = Annotated[bool, Option("Allow restarting older etcd releases to defragment them, even if not full.")]
 
 
-@builtin_command
+@builtin_command("maintain", extra_options=SCHEDULER_OPTIONS)
 def maintain(
     nr: "Nornir",
     *,
@@ -53,15 +53,4 @@ def maintain(
     Members older than 3.4.38, 3.5.23 or 3.6.5 must be stopped to be defragmented. Without the alarm, that requires
     --accept-restart.
     """
-    from nornir_etcd.runbooks.commands.maintain import maintain_command  # noqa: PLC0415 - loads Nornir
-
-    command = maintain_command(accept_restart=accept_restart)
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        accept_downtime=accept_downtime,
-        events=events,
-        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(maintain, locals())

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, FleetOptions, RunOptions
+from nornir_etcd.runbooks.argument_values import parse_member_ids
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     AcceptNoMargin,
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("members apply")
 def members_apply(
     nr: "Nornir",
     *,
@@ -41,7 +41,12 @@ def members_apply(
     purge: Annotated[bool, Option("Delete data directories of removed members instead of moving them aside.")] = False,
     remove_joining: Annotated[
         Collection[str],
-        Option("Remove members that are not in the inventory and failed to join.", "ID,...", kind=str),
+        Option(
+            "Remove members that are not in the inventory and failed to join.",
+            "ID,...",
+            kind=str,
+            read=parse_member_ids,
+        ),
     ] = (),
     update_apiserver: Annotated[bool, Option("Update --etcd-servers of the API servers on the hosts.")] = False,
     ask: Annotated[
@@ -61,16 +66,4 @@ def members_apply(
     they have caught up. A learner that does not start is removed again. To continue an interrupted run, run the same
     command again.
     """
-    from nornir_etcd.runbooks.commands.members_apply import members_apply_command  # noqa: PLC0415 - loads Nornir
-
-    command = members_apply_command(purge=purge, remove_joining=remove_joining, update_apiserver=update_apiserver)
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        accept_downtime=accept_downtime,
-        events=events,
-        confirmations=Confirmations(accept_no_margin=accept_no_margin, repair=repair, ask=ask),
-        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(members_apply, locals())

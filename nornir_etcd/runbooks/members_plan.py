@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -12,7 +11,8 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+# Its preflight checks that the CA can sign the planned certificates, which may need the passphrase.
+@builtin_command("members plan", extra_options=("ask_ca_passphrase",))
 def members_plan(
     nr: "Nornir",
     *,
@@ -27,10 +27,4 @@ def members_plan(
     Simulates the whole sequence and shows for each step how many more members may fail. Steps that would lose the
     quorum are refused.
     """
-    from nornir_etcd.runbooks.commands.members_plan import members_plan_command  # noqa: PLC0415 - loads Nornir
-
-    command = members_plan_command()
-    options = RunOptions(
-        hosts=hosts, overrides=overrides, events=events, fleet=FleetOptions(executor=executor, results=results)
-    )
-    return run(command, nr, options)
+    return run(members_plan, locals())

@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, Option, Overrides
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -13,7 +12,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("move-leader")
 def move_leader(
     nr: "Nornir",
     *,
@@ -29,8 +28,4 @@ def move_leader(
 
     Without --to, spreads the leaders of clusters that share hosts over these hosts.
     """
-    from nornir_etcd.runbooks.commands.move_leader import move_leader_command  # noqa: PLC0415 - loads Nornir
-
-    command = move_leader_command(nr=nr, leader=leader, hosts=hosts)
-    options = RunOptions(hosts=hosts, overrides=overrides, dry_run=dry_run, events=events)
-    return run(command, nr, options)
+    return run(move_leader, locals())

@@ -3,8 +3,17 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
-from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, OnExecutor, Option, Overrides, Results
+from nornir_etcd.runbooks.argument_values import parse_words
+from nornir_etcd.runbooks.arguments import (
+    SCHEDULER_OPTIONS,
+    DryRun,
+    EventListener,
+    Hosts,
+    OnExecutor,
+    Option,
+    Overrides,
+    Results,
+)
 from nornir_etcd.runbooks.calling import builtin_command, run
 from nornir_etcd.runbooks.maintain import AcceptPause, AcceptRestart
 
@@ -14,7 +23,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("nightly", extra_options=SCHEDULER_OPTIONS)
 def nightly(
     nr: "Nornir",
     *,
@@ -23,7 +32,12 @@ def nightly(
     dry_run: DryRun = None,
     without: Annotated[
         str | Sequence[str] | None,
-        Option("Leave out backup, prove, maintain, renew or verify. Repeatable.", "PART", kind=list[str] | None),
+        Option(
+            "Leave out backup, prove, maintain, renew or verify. Repeatable.",
+            "PART",
+            kind=list[str] | None,
+            read=parse_words,
+        ),
     ] = None,
     accept_downtime: AcceptPause = False,
     accept_restart: AcceptRestart = False,
@@ -37,15 +51,4 @@ def nightly(
     with one report. A cluster that has problems, or whose backup has failed, is not changed, except to repair a full
     database and to renew certificates that are about to expire. A failure in one cluster does not stop the others.
     """
-    from nornir_etcd.runbooks.commands.nightly import nightly_command  # noqa: PLC0415 - loads Nornir
-
-    command = nightly_command(without=without, accept_restart=accept_restart)
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        accept_downtime=accept_downtime,
-        events=events,
-        fleet=FleetOptions(executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(nightly, locals())

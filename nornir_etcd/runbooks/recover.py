@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, RunOptions
+from nornir_etcd.runbooks.argument_values import parse_names
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("recover")
 def recover(
     nr: "Nornir",
     *,
@@ -23,7 +23,9 @@ def recover(
     dry_run: DryRun = None,
     lost: Annotated[
         "str | Host | Iterable[str | Host]",
-        Option("Hosts that are permanently lost, or whose disks must not be used.", "NAME,...", kind=str),
+        Option(
+            "Hosts that are permanently lost, or whose disks must not be used.", "NAME,...", kind=str, read=parse_names
+        ),
     ] = (),
     write_again: Annotated[bool, Option("Repeat writes that may not have been committed.")] = False,
     confirm: Confirm = None,
@@ -38,10 +40,4 @@ def recover(
 
     If enough members still have their data, start them instead: then nothing is lost.
     """
-    from nornir_etcd.runbooks.commands.recover import recover_command  # noqa: PLC0415 - loads Nornir
-
-    command = recover_command(lost=lost, write_again=write_again)
-    options = RunOptions(
-        hosts=hosts, overrides=overrides, dry_run=dry_run, events=events, confirmations=Confirmations(confirm=confirm)
-    )
-    return run(command, nr, options)
+    return run(recover, locals())

@@ -3,7 +3,6 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, RunOptions
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -13,7 +12,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("restore")
 def restore(
     nr: "Nornir",
     *,
@@ -47,10 +46,4 @@ def restore(
     interrupted restore, run the same command again. A restore always covers all members of a cluster, even with
     --hosts.
     """
-    from nornir_etcd.runbooks.commands.restore import restore_command  # noqa: PLC0415 - loads Nornir
-
-    command = restore_command(backup=backup, file=file, from_cluster=from_cluster)
-    options = RunOptions(
-        hosts=hosts, overrides=overrides, dry_run=dry_run, events=events, confirmations=Confirmations(confirm=confirm)
-    )
-    return run(command, nr, options)
+    return run(restore, locals())

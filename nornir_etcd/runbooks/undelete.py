@@ -5,7 +5,6 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, RunOptions
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -15,7 +14,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("undelete")
 def undelete(
     nr: "Nornir",
     objects: Annotated[
@@ -82,12 +81,4 @@ def undelete(
     the API. Overwrites nothing. Names what differs or is still missing afterwards, with what to do. If an object is
     refused, run the same command again to continue. Without objects, only lists what was deleted.
     """
-    from nornir_etcd.runbooks.commands.undelete import undelete_command  # noqa: PLC0415 - loads Nornir
-
-    command = undelete_command(
-        objects=objects, namespace=namespace, source=source, at=at, exclude=exclude, to_folder=to_folder, via=via
-    )
-    options = RunOptions(
-        hosts=hosts, overrides=overrides, dry_run=dry_run, events=events, confirmations=Confirmations(confirm=confirm)
-    )
-    return run(command, nr, options)
+    return run(undelete, locals())

@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import Confirmations, FleetOptions, RunOptions
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     Batch,
@@ -26,7 +25,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("upgrade")
 def upgrade(
     nr: "Nornir",
     *,
@@ -62,19 +61,4 @@ def upgrade(
     that does not start is rolled back to its previous version, if etcd allows it. An upgrade over several minor
     versions takes several runs. To continue an interrupted upgrade, run the same command again.
     """
-    from nornir_etcd.runbooks.commands.upgrade import upgrade_command  # noqa: PLC0415 - loads Nornir
-
-    command = upgrade_command(
-        to=to, update_kubeadm_config=update_kubeadm_config, rehearse_only=rehearse_only, skip_rehearsal=skip_rehearsal
-    )
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        dry_run=dry_run,
-        accept_downtime=accept_downtime,
-        pause=pause,
-        events=events,
-        confirmations=Confirmations(offer=offer),
-        fleet=FleetOptions(canary=canary, batch=batch, max_failures=max_failures, executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(upgrade, locals())

@@ -3,9 +3,9 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.engine.options import FleetOptions, RunOptions
+from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
-from nornir_etcd.runbooks.calling import with_arguments
+from nornir_etcd.runbooks.calling import builtin_command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@with_arguments
+@builtin_command("usage")
 def usage(
     nr: "Nornir | None",
     *,
@@ -52,7 +52,4 @@ def usage(
     """
     from nornir_etcd.runbooks.commands.usage import report_usage  # noqa: PLC0415 - loads Nornir
 
-    options = RunOptions(
-        hosts=hosts, overrides=overrides, ssh=ssh, events=events, fleet=FleetOptions(executor=executor, results=results)
-    )
-    return report_usage(nr, options, source=source, last=last)
+    return report_usage(nr, RunOptions().with_arguments(locals()), source=source, last=last)

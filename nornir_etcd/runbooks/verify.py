@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Literal
 
-from nornir_etcd.engine.options import FindingFilter, FleetOptions, RunOptions
+from nornir_etcd.runbooks.argument_values import lower_case, parse_words
 from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command
+@builtin_command("verify")
 def verify(
     nr: "Nornir",
     *,
@@ -22,15 +22,24 @@ def verify(
     ssh: Ssh = True,
     check: Annotated[
         str | Sequence[str],
-        Option("Run only these checks, such as cert, cert.* or cis. Repeatable.", "PATTERN", kind=list[str] | None),
+        Option(
+            "Run only these checks, such as cert, cert.* or cis. Repeatable.",
+            "PATTERN",
+            kind=list[str] | None,
+            read=parse_words,
+        ),
     ] = (),
     skip: Annotated[
-        str | Sequence[str], Option("Skip these checks. Repeatable.", "PATTERN", kind=list[str] | None)
+        str | Sequence[str],
+        Option("Skip these checks. Repeatable.", "PATTERN", kind=list[str] | None, read=parse_words),
     ] = (),
     min_severity: Annotated[
         Literal["warning", "critical"] | None,
         Option(
-            "Hide less severe findings, except unknown ones. Metrics keep all.", "warning|critical", kind=str | None
+            "Hide less severe findings, except unknown ones. Metrics keep all.",
+            "warning|critical",
+            kind=str | None,
+            read=lower_case,
         ),
     ] = None,
     last: Annotated[
@@ -44,15 +53,4 @@ def verify(
 
     Always checks whole clusters: --hosts and --filter select the clusters of these hosts.
     """
-    from nornir_etcd.runbooks.commands.verify import verify_command  # noqa: PLC0415 - loads Nornir
-
-    command = verify_command(last=last)
-    options = RunOptions(
-        hosts=hosts,
-        overrides=overrides,
-        ssh=ssh,
-        events=events,
-        findings=FindingFilter(check=check, skip=skip, min_severity=min_severity),
-        fleet=FleetOptions(executor=executor, results=results),
-    )
-    return run(command, nr, options)
+    return run(verify, locals())

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pyrage
 import pytest
 
-from nornir_etcd import runbooks
+import nornir_etcd
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_manifest
 from nornir_etcd.backups.folder import FolderStore
@@ -72,7 +72,7 @@ def test_a_saved_backup_counts_though_nothing_can_be_read_afterwards(
         if event.event == "wave-finished":
             (workspace.directory / "certs/example").chmod(0o777)
 
-    report = runbooks.backup(workspace.nornir(), events=open_certificates_to_all)
+    report = nornir_etcd.backup(workspace.nornir(), events=open_certificates_to_all)
     assert report.exit_code == 0
     (saved,) = list_complete_backups(FolderStore(workspace.directory / "backups"), "example")
     assert report.clusters[0].backup.id == saved.id

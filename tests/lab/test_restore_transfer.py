@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 from nornir import InitNornir
 
-from nornir_etcd import runbooks
+import nornir_etcd
 from nornir_etcd.apply.data import restore_data
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.ssh.upload import UPLOAD_FOLDER
@@ -58,7 +58,7 @@ def test_a_damaged_upload_stops_nothing_and_the_next_run_sends_only_to_that_host
     monkeypatch.setattr(restore_data, "upload", upload_and_damage)
     monkeypatch.setattr(Checksum, "update", lambda self, data: (hashed.append(len(data)), update(self, data)))
     monkeypatch.chdir(workspace.directory)
-    (cluster,) = runbooks.restore(InitNornir("config.yaml", logging={"enabled": False}), confirm="example").clusters
+    (cluster,) = nornir_etcd.restore(InitNornir("config.yaml", logging={"enabled": False}), confirm="example").clusters
     (failed,) = (step for step in cluster.plan if step.status == "failed")
     assert failed.id == f"{NODE}/restore-data"
     assert failed.error == Mentions("wrong SHA-256", "run again")

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd import runbooks
+from nornir_etcd.runbooks.catalogue import commands
 from tests import tiers
 from tests.unit.program import ROOT
 from tests.unit.tools import need
@@ -95,7 +95,7 @@ def test_without_debian_the_last_line_says_that_no_cluster_was_deployed(tmp_path
 
 
 def test_each_runbook_that_can_be_a_dry_run_has_a_test_under_a_writer() -> None:
-    changing = {name for name in runbooks.__all__ if "dry_run" in inspect.signature(getattr(runbooks, name)).parameters}
+    changing = {name for name in commands() if "dry_run" in inspect.signature(commands()[name]).parameters}
     assert changing == UNDER_A_WRITER.keys()
 
 

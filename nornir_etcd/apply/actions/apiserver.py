@@ -1,5 +1,7 @@
 """The actions for API servers."""
 
+from functools import partial
+
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import StepWork, carries_out
@@ -20,20 +22,25 @@ def _place_apiserver_files(task: Task, work: StepWork) -> Result:
     return place_apiserver_files(task, work.cluster, work.observation)
 
 
-@carries_out(
-    Action.REPLACE_APISERVER,
-    Action.REPLACE_ETCD_SERVERS,
+_restarts_apiserver = partial(
+    carries_out,
     needs="what its new flags name is there: files that are mounted, and members that are live voters",
     proof="a new container runs, and reports that it is ready, if it can be asked",
     undo="write the former manifest again, which is kept in the folder above",
 )
+
+
+@_restarts_apiserver(Action.REPLACE_APISERVER)
 def _replace_apiserver(task: Task, work: StepWork) -> Result:
-    """Rewrite the API server's manifest with other certificate files or other etcd endpoints."""
-    if work.step.action is Action.REPLACE_APISERVER:
-        return write_apiserver_manifest(task, work.cluster)
-    return replace_etcd_servers(
-        task, work.cluster, work.observation, all_members=work.desired.get(EndpointOptions).all_members
-    )
+    """Restart the API server with other certificate files in its manifest."""
+    return write_apiserver_manifest(task, work.cluster)
+
+
+@_restarts_apiserver(Action.REPLACE_ETCD_SERVERS)
+def _replace_etcd_servers(task: Task, work: StepWork) -> Result:
+    """Restart the API server with other etcd endpoints in its manifest."""
+    all_members = work.desired.get(EndpointOptions).all_members
+    return replace_etcd_servers(task, work.cluster, work.observation, all_members=all_members)
 
 
 @carries_out(

@@ -1,6 +1,7 @@
 """The actions for CAs and certificates."""
 
 from datetime import datetime, timezone
+from functools import partial
 
 from nornir.core.task import Result, Task
 
@@ -12,18 +13,24 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.store import store_of
 
-
-@carries_out(
-    Action.MAKE_CA,
-    Action.MAKE_ETCD_CA,
+_creates_first_ca = partial(
+    carries_out,
     needs="the controller's folder and every host are without a CA",
     proof="the CA is read again and matches its key",
     undo="remove the CA from the controller's folder before it is used",
 )
-def _make_first_ca(work: StepWork) -> None:
-    """Create a cluster's first CA, either for the whole cluster or for etcd alone."""
-    make = issue.make_ca if work.step.action is Action.MAKE_CA else issue.make_etcd_ca
-    make(work.cluster)
+
+
+@_creates_first_ca(Action.MAKE_CA)
+def _make_ca(work: StepWork) -> None:
+    """Create the CA of a cluster that has none."""
+    issue.make_ca(work.cluster)
+
+
+@_creates_first_ca(Action.MAKE_ETCD_CA)
+def _make_etcd_ca(work: StepWork) -> None:
+    """Create a CA for etcd alone, in a cluster that has none."""
+    issue.make_etcd_ca(work.cluster)
 
 
 @carries_out(
@@ -59,46 +66,51 @@ def _retire_ca(work: StepWork) -> None:
     store_of(work.cluster).retire_previous_ca()
 
 
-@carries_out(
-    Action.ISSUE_CLIENT,
+_issues = partial(
+    carries_out,
     needs="the CA and its key are available",
     proof="the certificate is read again, matches its key and is signed by the CA",
     undo="none needed: nothing is served until it is placed on a host",
 )
+
+
+@_issues(Action.ISSUE_CLIENT)
 def _issue_client(work: StepWork) -> None:
     """Issue the controller's client certificate."""
     issue.issue_client(work.cluster)
 
 
-@carries_out(
-    Action.ISSUE_CERTIFICATE,
-    Action.ISSUE_APISERVER,
-    needs="the CA and its key are available",
-    proof="the certificate is read again, matches its key and is signed by the CA",
-    undo="none needed: nothing is served until it is placed on a host",
-)
-def _issue(task: Task, work: StepWork) -> Result:
-    """Issue the certificates of a host's member, or the client certificate of its API server."""
+@_issues(Action.ISSUE_CERTIFICATE)
+def _issue_certificate(task: Task, work: StepWork) -> Result:
+    """Issue the certificates of the host's member."""
     renewal = work.desired.get(Renewal, default=Renewal())
-    if work.step.action is Action.ISSUE_APISERVER:
-        return issue.issue_apiserver(task, work.cluster, renewal=renewal)
     if work.cluster.managed:
         return issue.issue_certificate(task, work.cluster, renewal=renewal)
     return renew_existing(task, work.cluster, work.observation, renewal)
 
 
-@carries_out(
-    Action.PLACE_FILES,
-    Action.PREPARE_MEMBER,
+@_issues(Action.ISSUE_APISERVER)
+def _issue_apiserver(task: Task, work: StepWork) -> Result:
+    """Issue the client certificate of the host's API server."""
+    return issue.issue_apiserver(task, work.cluster, renewal=work.desired.get(Renewal, default=Renewal()))
+
+
+_places_files = partial(
+    carries_out,
     needs="the host has no other CA",
     proof="the files are read again and are those of the controller's folder; a member that runs serves them",
     undo="place the former files again; etcd reads leaf files at every handshake",
 )
-def place_member_files(task: Task, work: StepWork) -> Result:
-    """Copy certificates to the host, to the paths of the tool that built the cluster.
 
-    For a first start, also prepare the data directory.
-    """
-    first_start = work.step.action in {Action.PREPARE_MEMBER, Action.START_LEARNER}
+
+@_places_files(Action.PLACE_FILES)
+def place_member_files(task: Task, work: StepWork, *, first_start: bool = False) -> Result:
+    """Copy certificates to the host, to the paths of the tool that built the cluster."""
     place = place_files if work.cluster.managed else place_renewed
     return place(task, work.cluster, work.observation, first_start=first_start)
+
+
+@_places_files(Action.PREPARE_MEMBER)
+def prepare_member(task: Task, work: StepWork) -> Result:
+    """Copy certificates to the host, and create the data directory for a first start."""
+    return place_member_files(task, work, first_start=True)

@@ -20,7 +20,9 @@ from nornir_etcd.plan.actions import Action
 )
 def _pull_image(task: Task, work: StepWork) -> Result:
     """Pull the expected image."""
-    return pull_image(task, work.cluster)
+    pulled = pull_image(task, work.cluster)
+    work.outcome.image_digests = pulled.result
+    return pulled
 
 
 @carries_out(
@@ -32,10 +34,10 @@ def _pull_image(task: Task, work: StepWork) -> Result:
 def start_member(
     task: Task, work: StepWork, first_start: FirstStart | None = None, *, take_out: bool = False
 ) -> Result:
-    """Write the member's definition if it differs, and wait until the member answers a linearizable read.
+    """Write the manifest if it differs, and wait until the member answers.
 
-    If the definition has changed, the answer must come from a newly started etcd. A member that joins a cluster starts
-    as a learner, which only has to answer and know the leader.
+    The answer is a linearizable read. If the definition has changed, it must come from a newly started etcd. A member
+    that joins a cluster starts as a learner, which only has to answer and know the leader.
     """
     cluster = work.cluster
     observation = work.observation

@@ -30,7 +30,7 @@ def _compact(task: Task, work: StepWork) -> Result:
 def _defragment(task: Task, work: StepWork) -> Result:
     """Release the free space in the database of a member while it runs."""
     member = cluster_state(work.cluster, work.observation).member(task.host.name)
-    return maintenance.defragment(task, member, work.step.revision, divert=work.step.diverts)
+    return _with_pause(work, maintenance.defragment(task, member, work.step.revision, divert=work.step.diverts))
 
 
 @carries_out(
@@ -41,7 +41,15 @@ def _defragment(task: Task, work: StepWork) -> Result:
 )
 def _defragment_offline(task: Task, work: StepWork) -> Result:
     """Stop the member, release the free space in its database, and start it again."""
-    return offline.defragment_offline(task, cluster_state(work.cluster, work.observation), work.step.revision)
+    state = cluster_state(work.cluster, work.observation)
+    return _with_pause(work, offline.defragment_offline(task, state, work.step.revision))
+
+
+def _with_pause(work: StepWork, defragmented: Result) -> Result:
+    """Report how long a defragmentation has paused the member, and return its result."""
+    work.outcome.notes = (defragmented.result.line,)
+    work.outcome.pause_seconds = defragmented.result.pause_seconds
+    return defragmented
 
 
 @carries_out(

@@ -2,7 +2,7 @@
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.actions.certificates import place_member_files
+from nornir_etcd.apply.actions.certificates import place_member_files, prepare_member
 from nornir_etcd.apply.actions.deployment import start_member
 from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.data import restore
@@ -63,7 +63,7 @@ def _start_learner(task: Task, work: StepWork) -> Result:
             remedy="run the same command again",
         )
     if not MemberState.of(member, work.observation.hosts[member.name]).has_data:
-        task.run(task=place_member_files, work=work)
+        task.run(task=prepare_member, work=work)
     return start_member(task, work, first_start)
 
 

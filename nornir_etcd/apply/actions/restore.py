@@ -38,9 +38,12 @@ etcd's request timeout, 7 s by default (TransferLeadership in server/etcdserver/
 def _save_backup(task: Task, work: StepWork) -> Result:
     """Save a backup of the cluster."""
     accept = work.desired.get(BackupOptions, default=BackupOptions()).accept_new_line
-    return save_backup(
+    saved = save_backup(
         task, work.cluster, work.observation, hosts=work.hosts, tell=work.report_progress, accept_new_line=accept
     )
+    work.outcome.notes = saved.result.lines
+    work.outcome.backup = saved.result.report
+    return saved
 
 
 @carries_out(
@@ -199,7 +202,9 @@ def _rebuild_data(task: Task, work: StepWork) -> Result:
 )
 def _write_again(task: Task, work: StepWork) -> Result:
     """Repeat the writes of a lost cluster that were not known to be committed, unless their keys have changed since."""
-    return recovery.write_lost_writes(task, work.cluster, work.observation)
+    written = recovery.write_lost_writes(task, work.cluster, work.observation)
+    work.outcome.notes = tuple(written.result)
+    return written
 
 
 @carries_out(

@@ -1,5 +1,7 @@
 """The actions for upgrades."""
 
+from functools import partial
+
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import StepWork, carries_out
@@ -9,17 +11,24 @@ from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, up
 from nornir_etcd.apply.upgrade.rehearsal import rehearse_upgrade
 from nornir_etcd.plan.actions import Action
 
-
-@carries_out(
-    Action.REHEARSE_UPGRADE,
-    Action.REHEARSE_AGAIN,
+_rehearses = partial(
+    carries_out,
     needs="the member answers, and its host has the image and space for a copy of its data",
     proof="the new release runs on the copy, without a network, and has applied all committed entries",
     undo="none needed: the data itself is only read, and the copy is removed",
 )
+
+
+@_rehearses(Action.REHEARSE_UPGRADE)
 def _rehearse_upgrade(task: Task, work: StepWork) -> Result:
     """Start the new release on a copy of the member's data, without a network. The member keeps running."""
     return rehearse_upgrade(task, work.cluster, work.observation, planned=work.definition)
+
+
+@_rehearses(Action.REHEARSE_AGAIN)
+def _rehearse_again(task: Task, work: StepWork) -> Result:
+    """Repeat the upgrade rehearsal just before the member restarts."""
+    return _rehearse_upgrade(task, work)
 
 
 @carries_out(

@@ -1,6 +1,7 @@
 """The argument of an action's function, and the registry of these functions."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
 from nornir.core.inventory import Host
@@ -13,6 +14,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Step
+from nornir_etcd.report.model import BackupReport
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -20,6 +22,16 @@ FUNCTIONS: dict[Action, Callable[..., Any]] = {}
 """The function for each action."""
 CONDITIONS: dict[Action, dict[str, str]] = {}
 """The precondition, proof and undo of each action, as texts that are keyed by the field names of `StepReport`."""
+
+
+@dataclass
+class StepOutcome:
+    """What an action's function has to add to the report, once its step has succeeded."""
+
+    notes: tuple[str, ...] = ()  # messages for the operator
+    backup: BackupReport | None = None  # the backup that the step has saved
+    image_digests: frozenset[str] | None = None  # those of the image that the step has pulled
+    pause_seconds: float | None = None  # how long the member did not answer
 
 
 class StepWork(NamedTuple):
@@ -30,6 +42,7 @@ class StepWork(NamedTuple):
     observation: ClusterObservation  # This is the latest observation before the step.
     hosts: Mapping[str, Host]  # These are the cluster's hosts, or none if the run may not use SSH.
     report_progress: Callable[[int, int], None]  # A step calls this with the transferred bytes and their total.
+    outcome: StepOutcome
 
     @property
     def cluster(self) -> Cluster:
@@ -55,12 +68,15 @@ class StepWork(NamedTuple):
         return restoration
 
 
-def carries_out(*actions: Action, needs: str, proof: str, undo: str) -> Callable[[_Function], _Function]:
-    """Return a decorator that registers a function for these actions, with the texts that reports show for them."""
+def carries_out(action: Action, *, needs: str, proof: str, undo: str) -> Callable[[_Function], _Function]:
+    """Return a decorator that registers an action's function, with the texts that reports show for the action.
+
+    The first paragraph of the function's docstring describes the action in the reference.
+    """
 
     def register(function: _Function) -> _Function:
-        FUNCTIONS.update(dict.fromkeys(actions, function))
-        CONDITIONS.update({action: {"precondition": needs, "proof": proof, "undo": undo} for action in actions})
+        FUNCTIONS[action] = function
+        CONDITIONS[action] = {"precondition": needs, "proof": proof, "undo": undo}
         return function
 
     return register

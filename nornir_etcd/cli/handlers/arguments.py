@@ -11,12 +11,12 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.cli import last_run, prompts
 from nornir_etcd.cli.options import CommonOptions, source_file, split_pairs
+from nornir_etcd.cli.parameters import declared_options
 from nornir_etcd.cli.saved_report import read_report
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.model import Report
-from nornir_etcd.runbooks.argument_values import read_arguments
-from nornir_etcd.util.lists import split_items
+from nornir_etcd.runbooks.arguments import read_arguments
 
 _Answer = TypeVar("_Answer")
 
@@ -35,23 +35,19 @@ def arguments_for(
     Raises:
         InventoryError: an option is malformed, or the file for --events cannot be written.
     """
-    # --within is converted to days here, because a user's plain function has no wrapper that would convert it.
-    values = {**values, **read_arguments({name: values[name] for name in ("within",) if name in values})}
+    options = declared_options(runbook)
+    unset = {name: option.default for name, option in options.items() if name in values and values[name] is None}
     can_ask = prompts.is_interactive()
     get = values.get
     parameters = signature(runbook).parameters
-    arguments = dict(values) | {
-        "hosts": _selected_hosts(nr, split_items(get("hosts") or ""), session.filters),
+    arguments = {**values, **unset} | {
+        "hosts": _selected_hosts(nr, get("hosts") or [], session.filters),
         "overrides": dict(split_pairs("--set", get("overrides"))),
         "events": EventFile(path) if (path := get("events")) else None,
-        "lost": split_items(get("lost") or ""),
-        "remove_joining": split_items(get("remove_joining") or ""),
         "ask": _with_progress_paused(nr, prompts.confirm) if can_ask else None,
         "offer": _with_progress_paused(nr, prompts.offer) if can_ask else None,
         "confirm": get("confirm") or (_with_progress_paused(nr, prompts.ask_cluster_name) if can_ask else None),
         "pause": _with_progress_paused(nr, prompts.confirm) if get("pause") else None,
-        "check": get("check") or (),
-        "skip": get("skip") or (),
         "ssh": not (get("ssh") or session.endpoints),
     }
     if get("last"):
@@ -62,7 +58,9 @@ def arguments_for(
         arguments["source"] = file.absolute()  # The run changes its working directory to the workspace.
     if folder := get("to_folder"):
         arguments["to_folder"] = Path(folder).absolute()
-    return {name: arguments[name] for name in parameters if name in arguments}
+    # A user's plain function has no wrapper that would parse the text.
+    annotations = {name: option.annotation for name, option in options.items()}
+    return read_arguments({name: arguments[name] for name in parameters if name in arguments}, annotations)
 
 
 def _read_earlier_report(path: Path, session: CommonOptions) -> Report | None:

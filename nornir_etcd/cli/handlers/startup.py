@@ -16,7 +16,6 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.outputs import check_outputs
 from nornir_etcd.settings import values as settings
 from nornir_etcd.settings.problems import InvalidValue, short_repr
-from nornir_etcd.util.lists import split_items
 
 MAX_PROCESSES = 10000
 
@@ -66,7 +65,7 @@ def _common_option_problems(session: CommonOptions, values: Mapping[str, Any]) -
         yield from (f"{option}: requires --endpoints" for option, path in files.items() if path)
         return
     is_unverified = "etcd_client_tls=auto" in (values.get("overrides") or ())
-    if not session.cacert and not is_unverified and not all(map(is_plain, split_items(session.endpoints))):
+    if not session.cacert and not is_unverified and not all(map(is_plain, session.endpoints)):
         yield "--endpoints: requires --cacert, the CA certificate of etcd; if etcd has no TLS, write http://ADDRESS"
     if (session.cert is None) != (session.key is None):
         yield "--endpoints: pass both --cert and --key, or neither"
@@ -83,7 +82,7 @@ def load_nornir(session: CommonOptions, *, needs_hosts: bool = True) -> Nornir:
     if not needs_hosts and session.config == CommonOptions().config and not session.config.exists():
         return Nornir(Inventory(Hosts()))
     if session.endpoints:
-        return nornir_for(split_items(session.endpoints), cacert=session.cacert, cert=session.cert, key=session.key)
+        return nornir_for(session.endpoints, cacert=session.cacert, cert=session.cert, key=session.key)
 
     nr = init_nornir(session.config, (lambda _: None) if session.is_quiet else prompts.warn)
     if session.ask_sudo_password:

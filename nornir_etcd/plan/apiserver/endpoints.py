@@ -56,11 +56,11 @@ class EndpointOptions(NamedTuple):
     """The operator's options for the etcd endpoints of the API servers on the hosts.
 
     Attributes:
-        follow_members: whether to update the endpoints when the membership changes.
+        update_apiserver: whether to update the endpoints when the membership changes.
         all_members: whether to give every API server all members, even if it now has only one.
     """
 
-    follow_members: bool = False
+    update_apiserver: bool = False
     all_members: bool = False
 
 
@@ -168,7 +168,7 @@ def hosts_to_update(desired: DesiredState, state: ClusterState) -> frozenset[str
     return frozenset(
         member.name
         for member in state.on(desired.scope)
-        if options.follow_members or should_use_all_members(member, requested=options.all_members)
+        if options.update_apiserver or should_use_all_members(member, requested=options.all_members)
     )
 
 

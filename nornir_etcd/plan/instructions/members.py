@@ -47,7 +47,7 @@ def membership_instructions(desired: DesiredState, state: ClusterState) -> str:
     hosts = [_without_data(host) if host.name in outsider_names else host for host in state.hosts]
     corrupt = corruption.corruption_evidence(state)
     differences = member_differences(
-        hosts, entries, state.cluster_id, corrupt, desired.get(Removal, default=Removal()).given_up
+        hosts, entries, state.cluster_id, corrupt, desired.get(Removal, default=Removal()).remove_joining
     )
     differences = in_scope(state, differences, desired.scope)
     order, stuck = in_safe_order(differences.changes)

@@ -35,11 +35,11 @@ class Removal(NamedTuple):
     """The operator's options for removing members.
 
     Attributes:
-        given_up: hexadecimal IDs of members that are not in the inventory and whose join has failed. They are removed.
+        remove_joining: hexadecimal IDs of members that are not in the inventory and whose join has failed.
         purge: delete the data directories of removed members instead of renaming them.
     """
 
-    given_up: frozenset[str] = frozenset()
+    remove_joining: Collection[str] = ()
     purge: bool = False
 
 
@@ -56,7 +56,7 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
     if state.member_list is None:
         return _plan_at_new_addresses(desired, state, store)
     entries = live.entries_of(state)
-    selected = in_scope(state, _find_differences(state, entries, desired.get(Removal).given_up), desired.scope)
+    selected = in_scope(state, _find_differences(state, entries, desired.get(Removal).remove_joining), desired.scope)
     order, stuck = in_safe_order(selected.changes)
     # After an interrupted run, a kubelet may still have to act on a member's new manifest.
     voters = {member.name for member in state.members if member.has_data and member.entry in state.voters}

@@ -22,7 +22,6 @@ from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged,
 def apiservers_command(*, update_kubeadm_config: bool) -> Command:
     """Return the `Command` that describes `apiservers` with these arguments."""
     return Command(
-        "apiservers",
         inputs=(EndpointOptions(all_members=True), KubeadmConfig(gets_servers=update_kubeadm_config)),
         deep="never",
         reads=(read_backups_if_unmanaged, read_kubeadm_servers),

@@ -6,11 +6,10 @@ from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
 from nornir_etcd.plan.planner import Planner
 
 
-def backup_command(*, accept_new_line: bool) -> Command:
+def backup_command(options: BackupOptions) -> Command:
     """Return the `Command` that describes `backup create` with these arguments."""
     return Command(
-        "backup create",
-        inputs=(BackupOptions(accept_new_line),),
+        inputs=(options,),
         deep="never",
         plans=Planner(plan_backup, refuses=(), needs_hosts=False),
         preflight=Preflight(without_tls=None, checks=()),

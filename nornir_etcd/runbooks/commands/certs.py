@@ -1,32 +1,10 @@
 """Describes `certs` to the engine."""
 
-from nornir_etcd.checks.certificates import authorities, served
-from nornir_etcd.engine.command import Command, Locks
-from nornir_etcd.engine.preflight import Preflight
-from nornir_etcd.plan import guards
-from nornir_etcd.plan.data.backup import with_backup_first
+from nornir_etcd.engine.command import Command
 from nornir_etcd.plan.desired import Renewal
-from nornir_etcd.plan.instructions.deployment import certificate_instructions
-from nornir_etcd.plan.planner import Planner
-from nornir_etcd.plan.renewal import plan_renewal
-from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
+from nornir_etcd.runbooks.commands.certs_renew import certs_renew_command
 
 
 def certs_command() -> Command:
-    """Return the `Command` that describes `certs`."""
-    return Command(
-        "certs",
-        inputs=(Renewal(),),
-        deep="never",
-        reads=(read_backups_if_unmanaged,),
-        plans=Planner(
-            refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
-            decides=plan_renewal,
-            completes=(with_backup_first,),
-            for_some_hosts="certs renew --hosts {}",
-        ),
-        preflight=Preflight(access=None),  # If etcd denies access, new certificates may be the remedy.
-        locks=Locks(respects_hold=False),
-        checks=(served.check, authorities.check),
-        instead=certificate_instructions,
-    )
+    """Return the `Command` that describes `certs`. It issues what is missing as well as what is due."""
+    return certs_renew_command(Renewal())

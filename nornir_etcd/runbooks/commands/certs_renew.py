@@ -12,14 +12,13 @@ from nornir_etcd.plan.renewal import plan_renewal
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 
 
-def certs_renew_command(*, within: int | None, force: bool) -> Command:
+def certs_renew_command(renewal: Renewal) -> Command:
     """Return the `Command` that describes `certs renew` with these arguments."""
-    same_options = "" if within is None else f" --within {within}"
-    if force:
+    same_options = "" if renewal.within is None else f" --within {renewal.within}"
+    if renewal.force:
         same_options += " --force"
     return Command(
-        "certs renew",
-        inputs=(Renewal(within, force),),
+        inputs=(renewal,),
         deep="never",
         reads=(read_backups_if_unmanaged,),
         plans=Planner(

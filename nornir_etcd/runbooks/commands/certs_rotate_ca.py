@@ -14,16 +14,10 @@ from nornir_etcd.plan.renewal import plan_rotation
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 
 
-def certs_rotate_ca_command(*, clients_trust_new: bool, clients_use_new: bool, force: bool) -> Command:
+def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
     """Return the `Command` that describes `certs rotate-ca` with these arguments."""
     return Command(
-        "certs rotate-ca",
-        inputs=(
-            RotationOptions(clients_trust_new, clients_use_new, force),
-            EndpointOptions(),
-            KubeadmConfig(),
-            Removal(),
-        ),
+        inputs=(rotation, EndpointOptions(), KubeadmConfig(), Removal()),
         deep="never",
         reads=(read_backups_if_unmanaged,),
         plans=Planner(

@@ -19,7 +19,6 @@ from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged,
 def deploy_command(*, update_kubeadm_config: bool) -> Command:
     """Return the `Command` that describes `deploy` with these arguments."""
     return Command(
-        "deploy",
         inputs=(KubeadmConfig(gets_metrics=update_kubeadm_config), EndpointOptions(), Removal()),
         reads=(read_backups_if_unmanaged, read_kubeadm_metrics),
         plans=Planner(

@@ -39,7 +39,7 @@ def diagnose_command(
         InventoryError: an argument is invalid.
     """
     options = WatchOptions(_watch_seconds(duration), _log_start(since, time.time()), write)
-    return Command("diagnose", inputs=(options,), deep="never", locks=None, sequence=watch_and_diagnose)
+    return Command(inputs=(options,), deep="never", locks=None, sequence=watch_and_diagnose)
 
 
 def watch_and_diagnose(

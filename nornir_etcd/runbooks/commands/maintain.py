@@ -36,11 +36,10 @@ from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 from nornir_etcd.runbooks.commands.saved_usage import backup_usage_command
 
 
-def maintain_command(*, accept_restart: bool) -> Command:
+def maintain_command(maintenance: Maintenance) -> Command:
     """Return the `Command` that describes `maintain` with these arguments."""
     return Command(
-        "maintain",
-        inputs=(Maintenance(accept_restart),),
+        inputs=(maintenance,),
         surveys=choose_leaders,
         deep="always",
         reads=(read_client_compaction, read_backups_if_unmanaged, read_offline_readiness),

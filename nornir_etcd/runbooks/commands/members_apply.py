@@ -1,7 +1,5 @@
 """Describes `members apply` to the engine."""
 
-from collections.abc import Collection
-
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.plan import guards
@@ -15,12 +13,10 @@ from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_servers
 
 
-def members_apply_command(*, purge: bool, remove_joining: Collection[str], update_apiserver: bool) -> Command:
+def members_apply_command(removal: Removal, endpoints: EndpointOptions) -> Command:
     """Return the `Command` that describes `members apply` with these arguments."""
-    removal = Removal(frozenset(map(str.lower, remove_joining)), purge)
     return Command(
-        "members apply",
-        inputs=(removal, EndpointOptions(follow_members=update_apiserver), KubeadmConfig()),
+        inputs=(removal, endpoints, KubeadmConfig()),
         hosts="with former",
         deep="always",
         reads=(read_backups_if_unmanaged, read_kubeadm_servers),

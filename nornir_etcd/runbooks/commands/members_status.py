@@ -8,6 +8,4 @@ from nornir_etcd.plan.members.planner import member_lines
 
 def members_status_command() -> Command:
     """Return the `Command` that describes `members status`."""
-    return Command(
-        "members status", hosts="with former", checks=(membership.check,), notes=(apiserver_lines, member_lines)
-    )
+    return Command(hosts="with former", checks=(membership.check,), notes=(apiserver_lines, member_lines))

@@ -25,7 +25,6 @@ SPREAD = "spreads the leaders of the clusters on these hosts"
 def move_leader_command(*, nr: Nornir, leader: str | Host | None, hosts: object) -> Command:
     """Return the `Command` that describes `move-leader` with these arguments."""
     spreading = Command(
-        "move-leader",
         surveys=choose_leaders,
         deep="never",
         plans=Planner(plan_leader, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),

@@ -23,6 +23,9 @@ from nornir_etcd.engine.one_cluster import run_command
 from nornir_etcd.exceptions import BackupError, BackupNotTested, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.plan.data.backup import BackupOptions
+from nornir_etcd.plan.data.maintenance import Maintenance
+from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
 from nornir_etcd.report.parts import TEST_RESTORE_STEP, merge_reports
 from nornir_etcd.runbooks.commands.backup import backup_command
@@ -36,17 +39,16 @@ _TEST_RESTORE_LOCK = threading.Lock()
 """The lock that allows one test restore at a time. Each needs a member's memory and twice its disk space."""
 
 
-def nightly_command(*, without: str | Sequence[str] | None, accept_restart: bool) -> Command:
+def nightly_command(without: Sequence[str] | None, maintenance: Maintenance) -> Command:
     """Return the `Command` that describes `nightly` with these arguments."""
     parts = parts_without(without or ())
     night = NightlyJob(
         parts,
-        backup=backup_command(accept_new_line=False),
-        maintain=maintain_command(accept_restart=accept_restart)._replace(checks=()),
-        renew=certs_renew_command(within=None, force=False)._replace(name="nightly", checks=()),
+        backup=backup_command(BackupOptions()),
+        maintain=maintain_command(maintenance)._replace(checks=()),
+        renew=certs_renew_command(Renewal())._replace(name="nightly", checks=()),
     )
     return Command(
-        "nightly",
         implies={"max_failures": sys.maxsize},
         surveys=night.maintain.surveys if "maintain" in parts else None,
         locks=Locks() if "maintain" in parts or "renew" in parts else None,
@@ -55,19 +57,18 @@ def nightly_command(*, without: str | Sequence[str] | None, accept_restart: bool
     )
 
 
-def parts_without(skipped: str | Sequence[str]) -> tuple[Part, ...]:
+def parts_without(skipped: Sequence[str]) -> tuple[Part, ...]:
     """Return the parts of the nightly job that are not skipped, in their order.
 
     Raises:
         InventoryError: a name is unknown, or all parts are skipped.
     """
     parts = get_args(Part)
-    names = [skipped] if isinstance(skipped, str) else skipped
-    if wrong := [name for name in names if name not in parts]:
+    if wrong := [name for name in skipped if name not in parts]:
         raise InventoryError(f"{argument('without')}: expected one of {', '.join(parts)}, found {wrong[0]!r}")
-    if set(parts) <= set(names):
+    if set(parts) <= set(skipped):
         raise InventoryError(f"{argument('without')}: this leaves out every part, so nothing would run")
-    return tuple(part for part in parts if part not in names)
+    return tuple(part for part in parts if part not in skipped)
 
 
 class NightlyJob(NamedTuple):

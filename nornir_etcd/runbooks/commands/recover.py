@@ -1,10 +1,7 @@
 """Describes `recover` to the engine, and reads the raft logs from which the newest data is chosen."""
 
-from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
-
-from nornir.core.inventory import Host
 
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
@@ -22,12 +19,11 @@ from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
 
 
-def recover_command(*, lost: str | Host | Iterable[str | Host], write_again: bool) -> Command:
+def recover_command(recovery: Recovery) -> Command:
     """Return the `Command` that describes `recover` with these arguments."""
     return Command(
-        "recover",
         implies={"accept_no_margin": True},  # The new cluster grows from a single member.
-        inputs=(Recovery(frozenset(host_names(lost, "lost")), write_again), EndpointOptions(), Removal()),
+        inputs=(recovery._replace(lost=frozenset(host_names(recovery.lost, "lost"))), EndpointOptions(), Removal()),
         hosts="with former",
         deep="always",
         reads=(read_recovery_sources,),

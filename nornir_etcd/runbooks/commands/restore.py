@@ -51,19 +51,18 @@ class RestoreSource(NamedTuple):
     Attributes:
         backup: ID of the backup; the newest one if None.
         file: a snapshot, or a copy of member/snap/db, to restore instead of a backup.
-        cluster: the cluster whose backup to restore; the cluster itself if None.
+        from_cluster: the cluster whose backup to restore; the cluster itself if None.
     """
 
     backup: str | None = None
     file: str | Path | None = None
-    cluster: str | None = None
+    from_cluster: str | None = None
 
 
-def restore_command(*, backup: str | None, file: str | Path | None, from_cluster: str | None) -> Command:
+def restore_command(restore_source: RestoreSource) -> Command:
     """Return the `Command` that describes `restore` with these arguments."""
     return Command(
-        "restore",
-        inputs=(RestoreSource(backup, file, from_cluster),),
+        inputs=(restore_source,),
         reads=(find_data_to_restore,),
         plans=Planner(
             refuses=(guards.unknown_start, guards.only_endpoints, guards.differing_lists),
@@ -115,7 +114,7 @@ def _choice_refusals(situation: Situation) -> Iterator[Refusal]:
     if source.file or source.backup:
         return
     store = backup_store(situation.cluster.members[0].settings)
-    cluster = source.cluster or name
+    cluster = source.from_cluster or name
     saved = {backup.id: backup for backup in list_complete_backups(store, cluster)}
     history = read_backup_history(store, cluster)
     if backup_being_restored(situation.state) in saved or len(last := _newest_per_lineage(store, saved, history)) < 2:  # noqa: PLR2004 - one line
@@ -204,7 +203,7 @@ def _choose_backup(situation: Situation) -> Restoration:
     """Return the backup to restore: the operator's choice, else that of an interrupted restore, else the newest."""
     source = situation.desired.get(RestoreSource)
     store = backup_store(situation.cluster.members[0].settings)
-    cluster = source.cluster or situation.cluster.name
+    cluster = source.from_cluster or situation.cluster.name
     saved = {backup.id: backup for backup in list_complete_backups(store, cluster)}
     if not saved:
         names = ", ".join(store.folders())

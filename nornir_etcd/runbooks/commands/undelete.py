@@ -108,7 +108,6 @@ def undelete_command(
     folder = Path(to_folder).expanduser() if to_folder else None
     planner = Planner(plan_undelete, refuses=guards.UNCLEAR_CLUSTER, needs_hosts=False)
     return Command(
-        "undelete",
         inputs=(UndeleteRequest(targets, namespace or "", saved, folder, via or "", time, parse_exclusions(exclude)),),
         deep="never",
         plans=planner if targets else None,

@@ -52,7 +52,6 @@ def upgrade_command(
         completes=(guards.with_other_tool_notes, with_kubeadm_servers, with_backup_first, with_kubeadm_config),
     )
     upgrading = Command(
-        "upgrade",
         implies={} if to is None else {"overrides": {"etcd_version": to}},
         inputs=(
             Rehearsal("skip" if skip_rehearsal else "first"),

@@ -21,7 +21,8 @@ from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import ClusterReport, Outcome, Report, StepReport
-from nornir_etcd.runbooks.calling import describe_call, parse_call_arguments
+from nornir_etcd.runbooks.arguments import read_arguments
+from nornir_etcd.runbooks.calling import describe_call
 from nornir_etcd.runbooks.custom.hosts import lock_and_uncordon
 from nornir_etcd.runbooks.custom.nodes import find_cordons
 from nornir_etcd.runbooks.custom.session import RunbookSession
@@ -54,9 +55,8 @@ def _bind_command(
     inherited = {name: value for name, value in session.shared.items() if name in parameters}
     command = describe_call(function, session.nr, **{**inherited, **arguments})
     run = session.run
-    options = run.options.with_arguments(parse_call_arguments(function, dict(arguments))).with_arguments(
-        command.implies
-    )
+    options = run.options.with_arguments(read_arguments(arguments, function.__annotations__))
+    options = options.with_arguments(command.implies)
     has_hosts = "hosts" in arguments or "hosts" in command.implies
     run = run._replace(
         options=options,

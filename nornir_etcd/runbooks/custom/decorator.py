@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, get_args, get_origin, get_type
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks.arguments import (
+    SCHEDULER_OPTIONS,
     Batch,
     Canary,
     DryRun,
@@ -128,8 +129,8 @@ def _make_runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None)
     run.__annotations__ = {name: parameter.annotation for name, parameter in parameters.parameters.items()}
     run.steps = steps  # type: ignore[attr-defined]  # for `run_steps`
     run.user_parameters = tuple(user_parameters)  # type: ignore[attr-defined]  # for the command line
-    run.is_job = options_of is None  # type: ignore[attr-defined]  # for the command line
-    result: Runbook = with_arguments(run, user_parameters.keys())
+    run.extra_options = getattr(options_of, "extra_options", SCHEDULER_OPTIONS)  # type: ignore[attr-defined]  # as above
+    result: Runbook = with_arguments(run)
     return result
 
 

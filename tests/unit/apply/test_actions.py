@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import ast
 import sys
 from pathlib import Path
 
 import pytest
 
-from nornir_etcd.apply import actions
 from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.plan.actions import Action
@@ -17,14 +15,9 @@ from tests.mentions import Mentions
 from tests.unit.program import run
 
 
-def test_every_action_has_exactly_one_function() -> None:
-    trees = [ast.parse(path.read_text(encoding="utf-8")) for path in Path(actions.__file__).parent.glob("*.py")]
-    nodes = [node for tree in trees for node in ast.walk(tree)]
-    calls = [node for node in nodes if isinstance(node, ast.Call) and ast.unparse(node.func) == "carries_out"]
-    assert sorted(ast.unparse(name) for call in calls for name in call.args) == sorted(
-        f"Action.{action.name}" for action in Action
-    )
+def test_every_action_has_a_function_of_its_own() -> None:
     assert set(FUNCTIONS) == set(Action)
+    assert len(set(FUNCTIONS.values())) == len(Action)
 
 
 @pytest.mark.parametrize("action", Action)

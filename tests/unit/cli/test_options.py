@@ -11,20 +11,18 @@ import pytest
 from nornir.core import Nornir
 from nornir.core.inventory import Defaults, Group, Groups, Host, Hosts, Inventory, ParentGroups
 
-from nornir_etcd import runbooks
+import nornir_etcd
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.handlers.arguments import arguments_for
 from nornir_etcd.cli.handlers.startup import check_command_options
 from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.cli.parameters import (
-    EXTRA_OPTIONS,
     REQUIRED_ARGUMENTS,
-    SCHEDULED_RUNBOOKS,
-    SCHEDULER_OPTIONS,
     typer_parameters,
 )
 from nornir_etcd.cli.progress import ProgressProcessor
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.runbooks.catalogue import commands
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -34,7 +32,7 @@ NONE = CommonOptions()
 
 
 def given(
-    nr: Nornir, *, runbook: Any = runbooks.deploy, session: CommonOptions = NONE, **values: Any
+    nr: Nornir, *, runbook: Any = nornir_etcd.deploy, session: CommonOptions = NONE, **values: Any
 ) -> dict[str, Any]:
     """Return the arguments of a runbook for these options."""
     return arguments_for(runbook, nr, session, values)
@@ -79,12 +77,12 @@ def test_filters_choose_members_by_the_values_that_they_have(
 
 def test_hosts_and_filters_together_choose_what_both_allow(nr: Nornir) -> None:
     session = CommonOptions(filters=["deploy_name=green"])
-    assert given(nr, session=session, hosts="node-1,node-2")["hosts"] == ["node-2"]
+    assert given(nr, session=session, hosts=["node-1", "node-2"])["hosts"] == ["node-2"]
 
 
 def test_names_that_are_no_member_are_left_for_the_runbook_to_refuse(nr: Nornir) -> None:
-    assert given(nr, hosts="node-1, bastion,nobody,")["hosts"] == ["node-1", "bastion", "nobody"]
-    assert given(nr, session=CommonOptions(filters=["deploy_name=green"]), hosts="nobody")["hosts"] == ["nobody"]
+    assert given(nr, hosts=["node-1", "bastion", "nobody"])["hosts"] == ["node-1", "bastion", "nobody"]
+    assert given(nr, session=CommonOptions(filters=["deploy_name=green"]), hosts=["nobody"])["hosts"] == ["nobody"]
 
 
 def test_the_last_of_several_values_of_a_variable_counts(nr: Nornir) -> None:
@@ -106,12 +104,12 @@ def test_every_malformed_pair_is_reported(nr: Nornir, option: str) -> None:
 
 def test_verify_hands_its_selection_on(nr: Nornir) -> None:
     selection: dict[str, Any] = {"check": ["cert", "cluster"], "skip": ["cert.placed"], "min_severity": "critical"}
-    arguments = given(nr, runbook=runbooks.verify, ssh=True, **selection)
+    arguments = given(nr, runbook=nornir_etcd.verify, ssh=True, **selection)
     assert {name: arguments[name] for name in ("check", "skip", "min_severity")} == selection
     assert arguments["ssh"] is False, "--no-ssh"
-    assert given(nr, runbook=runbooks.verify)["ssh"] is True
+    assert given(nr, runbook=nornir_etcd.verify)["ssh"] is True
     session = CommonOptions(endpoints="10.0.0.1", cacert=Path("ca.pem"))
-    assert given(nr, runbook=runbooks.verify, session=session)["ssh"] is False
+    assert given(nr, runbook=nornir_etcd.verify, session=session)["ssh"] is False
 
 
 @pytest.mark.parametrize(
@@ -167,7 +165,7 @@ def test_somebody_is_asked_while_nothing_is_drawn(nr: Nornir, monkeypatch: pytes
         return True
 
     monkeypatch.setattr(prompts, "confirm", confirm)
-    asked = given(nr.with_processors([Drawing()]), runbook=runbooks.upgrade, pause=True)["pause"]
+    asked = given(nr.with_processors([Drawing()]), runbook=nornir_etcd.upgrade, pause=True)["pause"]
     assert asked("next node-2") is True
     assert told == ["paused", "next node-2", "drawn again"]
 
@@ -175,22 +173,21 @@ def test_somebody_is_asked_while_nothing_is_drawn(nr: Nornir, monkeypatch: pytes
 def test_what_was_agreed_to_is_handed_on(nr: Nornir, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(prompts, "is_interactive", lambda: False)
     agreed = {"accept_no_margin": True, "repair": True, "purge": True, "update_apiserver": False}
-    arguments = given(nr, runbook=runbooks.members_apply, **agreed)
+    arguments = given(nr, runbook=nornir_etcd.members_apply, **agreed)
     assert agreed.items() <= arguments.items()
     assert arguments["ask"] is None
     monkeypatch.setattr(prompts, "is_interactive", lambda: True)
-    assert given(nr, runbook=runbooks.members_apply)["ask"] is not None
+    assert given(nr, runbook=nornir_etcd.members_apply)["ask"] is not None
 
 
-@pytest.mark.parametrize("name", runbooks.__all__)
+@pytest.mark.parametrize("name", commands())
 def test_a_runbook_offers_every_option_that_applies_to_it_and_no_other(nr: Nornir, name: str) -> None:
-    runbook = getattr(runbooks, name)
+    runbook = commands()[name]
     keywords = set(signature(runbook).parameters) - {"nr"}
-    shown = {option.name: option.default.default for option in typer_parameters(runbook) if not option.default.hidden}
+    shown = {option.name: option.default.default for option in typer_parameters(runbook)}
     no_options = {"ask", "offer", "executor", "results", *(() if name == "usage" else ["last"])}
     assert set(shown) - set(CommonOptions._fields) == keywords - no_options
-    also = {*EXTRA_OPTIONS, *((job, option) for job in SCHEDULED_RUNBOOKS for option in SCHEDULER_OPTIONS)}
-    session = {option for option in shown if option in CommonOptions._fields and (name, option) not in also}
+    session = {option for option in shown if option in CommonOptions._fields and option not in runbook.extra_options}
     assert session == {
         option for option in CommonOptions._fields if REQUIRED_ARGUMENTS.get(option, "events") in keywords
     }

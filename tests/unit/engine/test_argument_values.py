@@ -7,9 +7,12 @@ from inspect import signature
 
 import pytest
 
-from nornir_etcd import InventoryError, runbooks
-from nornir_etcd.runbooks.argument_values import read_arguments
+from nornir_etcd import InventoryError
+from nornir_etcd.runbooks.arguments import read_arguments
+from nornir_etcd.runbooks.catalogue import commands
 from tests.unit.engine.hosts import nornir
+
+ANNOTATIONS = {name: kind for command in commands().values() for name, kind in command.__annotations__.items()}
 
 
 @pytest.mark.parametrize(
@@ -30,20 +33,20 @@ from tests.unit.engine.hosts import nornir
     ],
 )
 def test_text_is_read(name: str, value: object, read: object) -> None:
-    assert read_arguments({name: value}, ["purge"]) == {name: read}
+    assert read_arguments({name: value}, ANNOTATIONS) == {name: read}
 
 
 def test_every_argument_that_cannot_be_read_has_its_line() -> None:
     wrong = {"within": "12h", "remove_joining": ["node-1"], "check": 5, "overrides": ["password=hunter2"]}
     with pytest.raises(InventoryError) as caught:
-        read_arguments(wrong)
+        read_arguments(wrong, ANNOTATIONS)
     assert len(caught.value.problems) == len(wrong)
     assert "hunter2" not in str(caught.value)
 
 
-@pytest.mark.parametrize("name", runbooks.__all__)
+@pytest.mark.parametrize("name", commands())
 def test_no_switch_of_a_runbook_takes_any_text_for_true(name: str) -> None:
-    runbook = getattr(runbooks, name)
+    runbook = commands()[name]
     for parameter in signature(runbook).parameters.values():
         if isinstance(parameter.default, bool) or parameter.name == "dry_run":
             with pytest.raises(InventoryError, match="expected True or False, found 'never'"):

@@ -7,13 +7,12 @@ from functools import cache, partial
 from importlib import import_module
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
-from unittest.mock import create_autospec
 
 import pytest
 
-from nornir_etcd.engine.options import RunOptions
+from nornir_etcd.engine.options import Confirmations, FindingFilter, FleetOptions, RunOptions
+from nornir_etcd.plan.data.recovery import Recovery
 from nornir_etcd.plan.desired import DesiredState, Renewal
-from nornir_etcd.runbooks.calling import describe_call
 from nornir_etcd.runbooks.catalogue import commands
 from tests.unit.commands import command_of
 
@@ -84,15 +83,15 @@ def test_a_missing_input_is_an_error_unless_it_is_optional() -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_call_and_a_users_runbook_pass_on_the_same_arguments(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    function = commands()[name]
-    module = import_module(f"nornir_etcd.runbooks.commands.{name}")
-    build = create_autospec(getattr(module, f"{name}_command"))
-    monkeypatch.setattr(module, f"{name}_command", build)
-    monkeypatch.setattr("nornir_etcd.runbooks.argument_values.read_arguments", lambda values, _: values)
-    monkeypatch.setattr("nornir_etcd.engine.all_clusters.run_clusters", lambda _command, _nr, options: options)
-    arguments = {parameter: {parameter: "value"} for parameter in list(inspect.signature(function).parameters)[1:]}
-    assert function(None, **arguments) == RunOptions().with_arguments(arguments)
-    describe_call(function, None, **arguments)
-    directly, by_runbook = build.call_args_list
-    assert directly == by_runbook
+def test_every_argument_of_a_command_is_used(name: str) -> None:
+    """Arguments are matched by name, so a field with another name would silently keep its default."""
+    build = getattr(import_module(f"nornir_etcd.runbooks.commands.{name}"), f"{name}_command")
+    parameters = inspect.signature(build).parameters
+    records = [RunOptions, Confirmations, FindingFilter, FleetOptions, *(one.annotation for one in parameters.values())]
+    used = {"nr", *parameters, *(field for record in records for field in getattr(record, "_fields", ()))}
+    assert set(inspect.signature(commands()[name]).parameters) - used == set()
+
+
+def test_an_argument_reaches_the_field_of_its_name_in_a_planners_input() -> None:
+    command = command_of("recover", lost="a,b", write_again="yes")
+    assert (command.name, command.inputs[0]) == ("recover", Recovery(frozenset("ab"), write_again=True))

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd import InventoryError, clusters_in, deploy, load_workspace, runbooks, upgrade, verify
+import nornir_etcd
+from nornir_etcd import InventoryError, clusters_in, deploy, load_workspace, upgrade, verify
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.checks import plugins
 from nornir_etcd.cli.fleet import JsonLinesWriter
@@ -24,6 +25,7 @@ from nornir_etcd.report.document import from_json
 from nornir_etcd.report.fleet import FleetTotals
 from nornir_etcd.report.html import to_html
 from nornir_etcd.report.model import ClusterReport, Outcome, Severity
+from nornir_etcd.runbooks.catalogue import commands
 from nornir_etcd.runbooks.commands import live_usage
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, full_device, run
@@ -188,7 +190,7 @@ def test_what_changes_no_host_covers_all_clusters(nr: Nornir, clusters: Clusters
     with ThreadPoolExecutor(1, thread_name_prefix="mine") as pool:
         threads = set()
         verify(nr, executor=pool, events=lambda _: threads.update(one.name for one in threading.enumerate()))
-        runbooks.backup(nr, executor=pool)
+        nornir_etcd.backup(nr, executor=pool)
     assert len(clusters.begun) == 3 * COUNT
     assert "mine_0" in threads
 
@@ -251,10 +253,10 @@ ONLY_HERE = {"restore", "recover", "undelete", "move_leader"}
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("name", sorted(set(runbooks.__all__) - ONLY_HERE - {"nightly", "diagnose"}))
+@pytest.mark.parametrize("name", sorted(set(commands()) - ONLY_HERE - {"nightly", "diagnose"}))
 def test_every_runbook_reaches_a_worker_without_a_secret(nr: Nornir, clusters: Clusters, name: str) -> None:
     executor = Pickling()
-    runbook = getattr(runbooks, name)
+    runbook = commands()[name]
     report = runbook(nr, hosts=["h0", "h1"], executor=executor)
     assert clusters.begun == ["c0", "c1"]
     assert report.clusters == runbook(nr, hosts=["h0", "h1"]).clusters
@@ -269,21 +271,21 @@ def without_times(report: Report) -> list[str]:
 def test_a_diagnosis_reaches_a_worker_without_a_secret(nr: Nornir) -> None:
     """It has a sequence of its own, so it really runs. Its hosts refuse the connection."""
     executor = Pickling()
-    report = runbooks.diagnose(nr, hosts=["h0", "h1"], duration=5, executor=executor)
+    report = nornir_etcd.diagnose(nr, hosts=["h0", "h1"], duration=5, executor=executor)
     summaries = {cluster.name: cluster.diagnosis.summary for cluster in report.clusters}
     assert summaries == {"c0": Mentions("h0", "measured"), "c1": Mentions("h1", "measured")}
     assert len(executor.sent) == 2
-    assert without_times(report) == without_times(runbooks.diagnose(nr, hosts=["h0", "h1"], duration=5))
+    assert without_times(report) == without_times(nornir_etcd.diagnose(nr, hosts=["h0", "h1"], duration=5))
     assert not any(PASSWORD.encode() in job or b"nornir.core" in job for job in executor.sent)
 
 
 @pytest.mark.costly
 def test_the_nightly_job_covers_all_clusters_also_on_workers(nr: Nornir, clusters: Clusters) -> None:
     clusters.states = {"c0": "critical", "c1": "failed"}
-    report = runbooks.nightly(nr, without="prove", executor=Pickling())
+    report = nornir_etcd.nightly(nr, without="prove", executor=Pickling())
     assert [clusters.begun.count(name) for name in ("c0", "c1", "c2", f"c{COUNT - 1}")] == [2, 2, 3, 3]
     assert report.clusters[0].notes == [Mentions("not maintained", "(member.slow)")]
-    assert report.clusters == runbooks.nightly(nr, without=["prove"]).clusters
+    assert report.clusters == nornir_etcd.nightly(nr, without=["prove"]).clusters
 
 
 @pytest.mark.costly
@@ -293,7 +295,7 @@ def test_the_nightly_job_covers_all_clusters_also_on_workers(nr: Nornir, cluster
 )
 def test_only_its_parts_can_be_left_out(nr: Nornir, without: str, problem: str) -> None:
     with pytest.raises(InventoryError, match=problem):
-        runbooks.nightly(nr, without=without)
+        nornir_etcd.nightly(nr, without=without)
 
 
 @pytest.mark.costly

@@ -443,7 +443,6 @@ def test_members_that_an_upgrade_has_not_reached_are_held_to_their_own_release(
 def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., ClusterReport]:
     """Return a function that upgrades the cluster in memory, with locks and a controller's folder that are fakes."""
     store = SimpleNamespace(read=lambda: ground.world.store, controller_files=lambda _: {})
-    saved = SimpleNamespace(lines=(), report=None)
     for module in (reading, outcome):
         monkeypatch.setattr(module, "store_of", lambda _: store)
     monkeypatch.setattr(reading, "observe", ground.observe)
@@ -451,7 +450,7 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     monkeypatch.setattr(
         changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks(hosts={}, etcd=None, notes=("a note",)))
     )
-    monkeypatch.setitem(steps.FUNCTIONS, Action.SAVE_BACKUP, lambda task, **_: Result(task.host, result=saved))
+    monkeypatch.setitem(steps.FUNCTIONS, Action.SAVE_BACKUP, lambda task, **_: Result(task.host))
 
     def run(**expected: Any) -> ClusterReport:
         nr = nornir(etcd_version="3.5.36-0")

@@ -12,10 +12,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd import runbooks
 from nornir_etcd.report.document import from_json
 from nornir_etcd.report.model import BackupReport, ClusterReport, Outcome, Report
 from nornir_etcd.report.prometheus import VERIFICATIONS, to_prometheus
+from nornir_etcd.runbooks.catalogue import commands
 from tests.unit.commands import command_of
 from tests.unit.program import ROOT
 from tests.unit.report import samples
@@ -34,7 +34,7 @@ def series_in(path: Path) -> set[object]:
 
 
 def test_each_command_reports_under_its_own_name() -> None:
-    names = [command_of(name).name for name in runbooks.__all__ if name != "usage"]
+    names = [command_of(name).name for name in commands() if name != "usage"]
     assert sorted([*names, "usage"]) == sorted(COMMANDS)
 
 
