@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from nornir_etcd.apply.temporary_etcd.supervise import supervision_script
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from tests.contract.clients import client_of, put
@@ -33,11 +34,9 @@ def test_a_busy_etcd_finishes_its_replay_even_above_its_quota(tmp_path: Path) ->
     url = f"http://{node.address}"
     flags = [f"--data-dir={copy}", "--quota-backend-bytes=1048576", f"--listen-peer-urls={url}:2380"]
     flags += [f"--listen-client-urls={url}:2379", f"--advertise-client-urls={url}:2379"]
-    call = shell_call("replay", shlex.join(["exec", str(etcd_binary()), *flags]), 'kill -KILL "$etcd"', "0", "60")
-    functions = load_scripts(
-        "ssh/failing.sh", *IDENTITY, "ssh/uptime.sh", "apply/data/recovery.sh", work="replay", member="", copy=copy
-    )
-    hurry = 'sleep() { [ "$1" = 1 ] || command sleep "$1"; left=60; }'  # The start is noticed at once.
-    subprocess.run(["/bin/sh", "-c", f"{functions}\n{hurry}\n{call}"], check=True, timeout=90)  # noqa: S603 - our script
+    call = shell_call("replay", shlex.join(["exec", str(etcd_binary()), *flags]), "0", "60")
+    functions = load_scripts("ssh/failing.sh", *IDENTITY, "apply/data/recovery.sh", work="replay", member="", copy=copy)
+    supervision = supervision_script(str(copy), 'kill -KILL "$child"', afterwards="")
+    subprocess.run(["/bin/sh", "-c", f"{functions}\n{supervision}\n{call}"], check=True, timeout=90)  # noqa: S603 - our script
     has_last_key = b"key-149-end" in database.read_bytes()
     assert has_last_key

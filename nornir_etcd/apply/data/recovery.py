@@ -12,6 +12,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.restore_data import RestoreArguments, restore_script, restored_folder, seconds_to_restore
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, write_to_host
+from nornir_etcd.apply.temporary_etcd.supervise import supervision_script
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.database import current_revision, last_applied_entry
 from nornir_etcd.etcd.durations import seconds_to_read
@@ -101,7 +102,7 @@ def _read_revision(task: Task, database: str) -> int:
 
 def _script_functions(member: Member, copy: str) -> str:
     folders = {"member": layout(member.settings).guard, "copy": copy}
-    parts = ("ssh/failing.sh", "ssh/progress.sh", *IDENTITY, "ssh/uptime.sh", "apply/data/recovery.sh")
+    parts = ("ssh/failing.sh", "ssh/progress.sh", *IDENTITY, "apply/data/recovery.sh")
     return load_scripts(*parts, work="replay", **folders)
 
 
@@ -158,7 +159,7 @@ def _replay_log(task: Task, member: Member, copy: str, written: int, size: int) 
 
 
 def _replay_call(member: Member, copy: str, seconds: int, limit: int) -> str:
-    """Return the shell command that runs an isolated etcd on the copy: see `replay` in recovery.sh."""
+    """Return the script that runs an isolated etcd on the copy: see `replay` in recovery.sh."""
     name = f"replay-{secrets.token_hex(4)}"
     runtime = member.deploy_mode.runtime
     client_url = "http://127.0.0.1:2379"
@@ -168,7 +169,8 @@ def _replay_call(member: Member, copy: str, seconds: int, limit: int) -> str:
     # A larger database loses nothing: etcd applies a committed write anyway, and raises no alarm without a leader.
     flags += [f"--quota-backend-bytes={member.settings.etcd_quota_backend_bytes}"]
     command = runtime.run(member.settings.etcd_image, name, [copy], "etcd", *flags, isolated=True)
-    return shell_call("replay", command, runtime.kill(name), str(seconds), str(limit))
+    supervision = supervision_script(copy, runtime.kill(name), afterwards="")  # The copy is the result.
+    return f"{supervision}\n{shell_call('replay', command, str(seconds), str(limit))}"
 
 
 def write_lost_writes(task: Task, cluster: Cluster, observation: ClusterObservation) -> Result:

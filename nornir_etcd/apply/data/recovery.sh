@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Copies a stopped member's data, the folder `member`, and lets an etcd apply the committed WAL entries to the copy. The
 # original is only read. The folder `copy` only appears once it is complete.
-# It needs progress.sh, identity.sh and uptime.sh.
+# It needs progress.sh, and `replay` also identity.sh and supervise.sh.
 : "${member?}" "${copy?}"
 
 part=$copy.part
@@ -30,44 +30,27 @@ copy_data() {
 }
 copy_files() { for file; do attempt "$part" cp -p "$file" "$part/member${file#"$member"}"; done; }
 copied() { du -sk "$part" | cut -f 1; }
-is_running() { kill -0 "$etcd" 2>/dev/null; }
 
-# replay COMMAND KILL SECONDS START: runs etcd on the copy, and kills it once it has served for SECONDS and is idle. It
-# has START seconds for its work. Without a leader, it applies what is committed and nothing else, and does not handle
-# SIGTERM.
+# replay COMMAND SECONDS START: runs etcd on the copy until it has served for SECONDS and is idle. It has START seconds
+# for its work. Without a leader, it applies what is committed and nothing else, and does not handle SIGTERM.
 replay() {
-    log=$copy/log left=$4
-    trap 'eval "$kill" >/dev/null 2>&1' EXIT
-    trap 'exit 129' HUP INT TERM PIPE
-    kill=$2
-    : >"$log"  # The log of an earlier attempt must not be taken for this one's.
-    (eval "$1") >"$log" 2>&1 &
-    etcd=$!
-    while is_running && ! grep -q 'now serving' "$log"; do
-        [ "$left" -gt 0 ] || fail "$copy" "etcd did not start on it within $4 s"
-        left=$((left - 1))
-        sleep 1
-    done
-    ! is_running || sleep "$3"
-    await_idle "$left" || fail "$copy" "etcd was still busy with it after $4 s: run again to continue"
-    is_running || fail "$copy" "etcd cannot use this data: $(reason <"$log" | tail -n 1 | cut -c 1-400)"
-    eval "$2" >/dev/null 2>&1
-    wait "$etcd"
-    trap - EXIT
+    clean_up_at_exit
+    start_program "$1" $(($2 + $3))
+    unfinished="etcd did not start on it within $3 s"
+    if await has_logged 'now serving'; then
+        sleep "$2"
+        unfinished="etcd was still busy with it after $3 s: run again to continue"
+        pid=$(database_holder "$copy/member/snap/db") idle=0
+        await is_idle
+    fi
+    is_running || fail "$copy" "etcd cannot use this data: $(exit_reason | cut -c 1-400)"
+    stop_program || fail "$copy" 'the etcd on it could not be killed'
 }
-# await_idle SECONDS: waits until no thread of etcd computes or waits for the disk, three times in a row. If a slow etcd
-# were killed before its first commit, the unchanged database would look as if there had been nothing to apply.
-await_idle() {
-    pid=$(database_holder "$copy/member/snap/db") || return 0
-    until_=$(($(uptime_seconds) + $1))
-    idle=0
-    while [ "$idle" -lt 3 ]; do
-        idle=$((idle + 1))
-        if grep -qs '^State:.[RD]' "/proc/$pid"/task/*/status; then
-            [ "$(uptime_seconds)" -lt "$until_" ] || return 1
-            idle=0
-        fi
-        sleep 0.15 2>/dev/null || sleep 1
-    done
+time_is_over() { fail "$copy" "$unfinished"; }
+# is_idle: succeeds once no thread of etcd has computed or waited for the disk, five times in a row. If a slow etcd were
+# killed before its first commit, the unchanged database would look as if there had been nothing to apply.
+is_idle() {
+    idle=$((idle + 1))
+    ! grep -qs '^State:.[RD]' "/proc/${pid:-none}"/task/*/status || idle=0
+    [ "$idle" -ge 5 ]
 }
-reason() { grep -e '^panic: ' -e '"level":"fatal"' -e '"level":"panic"' || echo 'it exited; see its log'; }

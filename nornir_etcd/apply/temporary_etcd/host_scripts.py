@@ -10,6 +10,7 @@ import shlex
 from typing import NamedTuple
 
 from nornir_etcd.apply.temporary_etcd.on_controller import MEMBER_FLAGS, WAL_BYTES, client_tls_flags
+from nornir_etcd.apply.temporary_etcd.supervise import REMOVE_FOLDER, supervision_script
 from nornir_etcd.deployment.runtimes import Runtime
 from nornir_etcd.deployment.runtimes.identity import LAUNCH
 from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
@@ -67,14 +68,16 @@ def script_with_member_binaries(job: RestoreJob, paths: Layout) -> str:
     }
     # If the process has exited by itself, its PID may now belong to another process.
     kill = f'pid=$(cat {folder}/pid) && [ "/proc/$pid/cwd" -ef {folder}/run ] && kill -KILL "$pid"'
-    clean = load_scripts("apply/temporary_etcd/clean.sh", copy=folder, kill=kill)
     # The kernel counts the member's cached database as available, but the member needs it.
     memory = job.space + job.size + MEMORY_RESERVE_BYTES
+    # Each program is started by a shell of its own, which lacks the functions of this script.
+    launch = f'{load_scripts(*LAUNCH)}\nlaunch "$member"'
+    tool = f'{launch} "$tool" {shlex.join(_tool_arguments(folder))}'
+    etcd = f'{launch} "/proc/$member/exe" {shlex.join(_etcd_flags(job, folder))}'
     parts = (
         load_scripts(*LAUNCH, "apply/temporary_etcd/member_programs.sh", **values),
-        f'run_tool() {{ launch "$member" "$tool" {shlex.join(_tool_arguments(folder))}; }}',
-        f'run_etcd() {{ launch "$member" "/proc/$member/exe" {shlex.join(_etcd_flags(job, folder))} {_CLIENT_URLS}; }}',
-        _serve_script(job, folder, clean, space=job.space, memory=memory),
+        supervision_script(folder, kill),
+        _serve_script(job, tool, etcd, space=job.space, memory=memory),
     )
     return "\n".join(parts)
 
@@ -86,15 +89,13 @@ def script_with_image(job: RestoreJob, runtime: Runtime, image: str) -> str:
     folder = f"{UPLOAD_FOLDER}/rehearsal-{token}"
     tool = runtime.run(image, f"{name}-tool", [folder], tools_of(job.release)[0], *_tool_arguments(folder))
     etcd = runtime.run(image, name, [folder], "etcd", *_etcd_flags(job, folder))
-    clean = load_scripts(
-        "apply/temporary_etcd/clean.sh", copy=folder, kill=f"{runtime.kill(name)} || {runtime.kill(f'{name}-tool')}"
-    )
-    clean += f" && {{ rmdir {UPLOAD_FOLDER} 2>/dev/null || :; }}"
+    kill = f"{runtime.kill(name)} || {runtime.kill(f'{name}-tool')}"
     parts = (
         load_scripts("apply/temporary_etcd/image_programs.sh", folder=folder),
-        f"run_tool() {{ {tool}; }}",
-        f"run_etcd() {{ {etcd} {_CLIENT_URLS}; }}",
-        _serve_script(job, folder, clean, space=job.space + DISK_RESERVE_BYTES, memory=job.size + MEMORY_RESERVE_BYTES),
+        supervision_script(
+            folder, kill, afterwards=f"{REMOVE_FOLDER} && {{ rmdir {UPLOAD_FOLDER} 2>/dev/null || :; }}"
+        ),
+        _serve_script(job, tool, etcd, space=job.space + DISK_RESERVE_BYTES, memory=job.size + MEMORY_RESERVE_BYTES),
     )
     return "\n".join(parts)
 
@@ -114,18 +115,16 @@ def _etcd_flags(job: RestoreJob, folder: str) -> list[str]:
     ]
 
 
-def _serve_script(job: RestoreJob, folder: str, clean: str, *, space: int, memory: int) -> str:
+def _serve_script(job: RestoreJob, tool: str, etcd: str, *, space: int, memory: int) -> str:
     return load_scripts(
         "ssh/failing.sh",
-        "ssh/finally.sh",
-        "ssh/uptime.sh",
         "apply/temporary_etcd/on_host.sh",
         work="rehearsal",
-        folder=folder,
         size=job.size,
         space_mib=math.ceil(space / _MIB),
         memory_mib=math.ceil(memory / _MIB),
         stall_seconds=job.seconds,
         seconds=job.work_seconds,
-        clean=clean,
+        run_tool=tool,
+        run_etcd=f"{etcd} {_CLIENT_URLS}",
     )

@@ -7,7 +7,7 @@
 # has_release PROGRAM ARGUMENT: checks a binary's release series. Scripts are never run, as they may start a container.
 has_release() { head -c 4 "$1" | grep -q ELF && (launch "$member" "$@") | grep -q "^etcd.* [Vv]ersion: ${line}[.]"; } 2>/dev/null
 
-# shellcheck disable=SC2034 # on_host.sh reads `owner`, and rights.sh GOMAXPROCS
+# shellcheck disable=SC2034 # on_host.sh reads `owner`
 find_programs() {
     member=$(eval "$find") || unfit 'its member does not run, or it is unclear which process that is'
     owner=$(ids_of "$member")
@@ -15,6 +15,7 @@ find_programs() {
     # core.
     renice -n 10 -p $$ >/dev/null 2>&1
     GOMAXPROCS=1
+    export member tool GOMAXPROCS  # for the commands `run_tool` and `run_etcd`
     has_release "/proc/$member/exe" --version || unfit "its member's program does not run as etcd $line"
     for name in $tools; do
         for tool in "$(beside_program "$member" "$name")" "$releases"/*/"$name" "/usr/local/bin/$name" "/usr/bin/$name"; do

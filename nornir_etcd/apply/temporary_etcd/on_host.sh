@@ -4,15 +4,14 @@
 #   port NUMBER: etcd serves clients                    unfit REASON: this host cannot run the test restore
 #   restore LINE: the tool has failed with this line    start LINE: etcd has failed with this line
 # The upload may stall for `stall_seconds`. The tool and the start of etcd may take `seconds` each.
-# host_scripts.py adds uptime.sh, and the functions `run_tool`, `run_etcd` and `find_programs`, which sets `owner`.
-: "${folder?}" "${size?}" "${space_mib?}" "${memory_mib?}" "${stall_seconds?}" "${seconds?}" "${clean?}" "${newline?}" "${owner=}"
+# host_scripts.py adds supervise.sh, the commands `run_tool` and `run_etcd`, and `find_programs`, which sets `owner`.
+: "${folder?}" "${size?}" "${space_mib?}" "${memory_mib?}" "${stall_seconds?}" "${seconds?}" "${newline?}" "${owner=}"
+: "${run_tool?}" "${run_etcd?}"
 
-log=$folder/log
 unfit() { printf 'unfit %s\n' "$1"; exit 1; }
 # has_failed WORD: prints the line of the log that shows why a program has ended.
 has_failed() {
-    reason=$(grep -m 1 -e '^Error: ' -e '^panic: ' -e '"level":"fatal"' -e '"level":"panic"' "$log" || tail -n 1 "$log")
-    printf '%s %.20000s\n' "$1" "$reason"
+    printf '%s %.20000s\n' "$1" "$(exit_reason)"
     exit 1
 }
 require_room() {
@@ -34,30 +33,14 @@ read_frames() {
     read_frame='read -r length && [ "$length" -gt 0 ] && exec dd iflag=fullblock bs="$length" count=1'
     while timeout "$stall_seconds" sh -c "$read_frame" 2>/dev/null; do :; done
 }
-# begin FUNCTION: starts a program in the background. clean.sh waits for it.
-begin() {
-    : >"$log"
-    "$1" >"$log" 2>&1 </dev/null &
-    child=$!
-    echo "$child" >"$folder/pid"
-    deadline=$(($(uptime_seconds) + seconds))
-    pauses=0
-}
-# is_running: pauses briefly, and succeeds if the program that `begin` has started still runs.
-is_running() {
-    [ "$(uptime_seconds)" -lt "$deadline" ] || unfit "it took longer than etcd_snapshot_timeout allows for its size ($seconds s)"
-    pauses=$((pauses + 1))
-    [ $((pauses % 50)) -ne 0 ] || echo >&2 # This shows the controller that the host still answers.
-    sleep 0.1 2>/dev/null || sleep 1
-    kill -0 "$child" 2>/dev/null
-}
+time_is_over() { unfit "it took longer than etcd_snapshot_timeout allows for its size ($seconds s)"; }
 
 # serve CA CERTIFICATE KEY COMMAND: receives the snapshot, decompresses it with COMMAND, restores it, and runs etcd on the data.
 serve() {
     find_programs
     # The user that runs the binaries only owns the inner folder, and root writes nothing there after handing it over.
     attempt "$folder" mkdir -m 711 "$folder"
-    finally "$clean"
+    clean_up_at_exit
     require_room
     mkdir "$folder/run" && cd "$folder/run" || exit
     printf %s "$1" >cacert.pem
@@ -66,14 +49,14 @@ serve() {
     why=$(read_frames | eval "$4" 2>&1 >etcd.db) && [ "$(stat -c %s etcd.db)" -eq "$size" ] ||
         unfit "the snapshot did not arrive completely${why:+: ${why##*"$newline"}}"
     attempt "$folder" chown "$owner" ./* .
-    begin run_tool
-    while is_running; do :; done
-    wait "$child" || has_failed restore
+    start_program "$run_tool" "$seconds"
+    await_success || has_failed restore
     rm -f etcd.db
     port=$(free_port)
-    begin run_etcd
+    export port
+    start_program "$run_etcd" "$seconds"
     # With zap, 3.4 does not log "ready to serve client requests". All releases log this line (embed/serve.go).
-    until grep -q 'serving client traffic' "$log"; do is_running || has_failed start; done
+    await has_logged 'serving client traffic' || has_failed start
     echo "port $port"
     timeout "$((seconds * 3))" cat >/dev/null
 }

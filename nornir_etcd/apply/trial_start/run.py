@@ -8,6 +8,7 @@ from functools import partial
 from nornir.core import Nornir
 from nornir.core.task import Task
 
+from nornir_etcd.apply.temporary_etcd.supervise import supervision_script
 from nornir_etcd.apply.trial_start import pod, service
 from nornir_etcd.apply.trial_start.alone import trial_invocation
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
@@ -77,15 +78,13 @@ def _trial_script(start: NextStart) -> str:
     name = f"{TRIAL_PREFIX}{secrets.token_hex(4)}"
     folder = f"/run/{name}"
     watch = load_scripts(
-        "ssh/finally.sh",
-        "ssh/uptime.sh",
         "apply/trial_start/trial.sh",
         ready=_SERVES_TLS if "https:" in trial.flags().get("listen-client-urls", "") else _SERVES,
-        clean=load_scripts("apply/temporary_etcd/clean.sh", copy=folder, kill=deploy_mode.runtime.kill(name)),
         seconds=start.member.settings.etcd_health_timeout,
         new_ports=" ".join(_listen_ports(start.flags) - _listen_ports(start.running_flags or start.flags)),
     )
-    return "\n".join([build_script(start, trial, name, folder), watch, "try_start"])
+    supervision = supervision_script(folder, deploy_mode.runtime.kill(name))
+    return "\n".join([build_script(start, trial, name, folder), supervision, watch, "try_start"])
 
 
 def _listen_ports(flags: Mapping[str, str]) -> set[str]:

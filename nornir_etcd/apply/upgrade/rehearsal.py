@@ -18,6 +18,7 @@ from typing import Any
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.temporary_etcd.supervise import supervision_script
 from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.durations import seconds_to_read
@@ -181,11 +182,9 @@ def _rehearsal_script(member: MemberState, image: str, definition: str, size: in
     name = f"rehearsal-{token}"
     copy = f"{paths.data}/{REHEARSAL_PREFIX}{token}"
     flags = flags_for_copy(definition, parse_version(image.rpartition(":")[2]), copy)
-    return load_scripts(
+    rehearsal = load_scripts(
         "ssh/failing.sh",
-        "ssh/finally.sh",
         *IDENTITY,
-        "ssh/uptime.sh",
         "apply/upgrade/rehearsal.sh",
         work="rehearsal",
         member=paths.guard,
@@ -196,15 +195,15 @@ def _rehearsal_script(member: MemberState, image: str, definition: str, size: in
         size=size,
         reserve=settings.etcd_free_data_bytes,
         start=runtime.run(image, name, [copy], "etcd", *flags, isolated=True),
-        clean=load_scripts("apply/temporary_etcd/clean.sh", copy=copy, kill=runtime.kill(name)),
         port=METRICS_PORT,
         seconds=settings.etcd_start_timeout + seconds_to_read(size),
     )
+    return f"{supervision_script(copy, runtime.kill(name))}\n{rehearsal}"
 
 
 def _log_lines(tried: CompletedScript) -> list[str]:
     lines = tried.stdout.decode(errors="replace").splitlines()
-    return [line for line in lines if line.strip(".") and line != PROMPT]
+    return [line for line in lines if line not in {"", PROMPT}]
 
 
 def _runtime_error(tried: CompletedScript) -> str:

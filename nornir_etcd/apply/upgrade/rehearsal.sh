@@ -3,13 +3,11 @@
 # `start`. The original is only read. Its database has about `size` bytes. After the line `prompt`, stdin has a line with
 # two numbers, `head` and `size`, and then the first `head` bytes of a snapshot of `size` bytes: see rehearsal.py.
 # Exits with 3 if etcd exits, with the end of its log on stdout, with 4 if it does not get through its entries, with 5 if
-# the copy is not consistent, and with 6 if there is no space for it. It needs identity.sh and uptime.sh.
-: "${member?}" "${wal?}" "${copies?}" "${copy?}" "${prompt?}" "${size?}" "${reserve?}" "${start?}" "${clean?}"
+# the copy is not consistent, and with 6 if there is no space for it. It needs identity.sh and supervise.sh.
+: "${member?}" "${wal?}" "${copies?}" "${copy?}" "${prompt?}" "${size?}" "${reserve?}" "${start?}" "${log?}"
 : "${port?}" "${seconds?}"
 
-log=$copy/log database=$copy/member/snap/db copied=0
-# pause SECONDS: prints a line and sleeps. If the controller is gone, printing ends the script with SIGPIPE.
-pause() { echo .; sleep "$1" 2>/dev/null || sleep 1; }
+database=$copy/member/snap/db copied=0
 
 # require_space KIB: exits unless KIB are free, in addition to the `reserve` that the member needs.
 require_space() {
@@ -29,9 +27,10 @@ copy_slowly() {
     while [ $((block * 1048576)) -lt "$bytes" ] && [ -e "$1" ]; do
         attempt "$2" dd if="$1" of="$2" bs=1048576 skip="$block" seek="$block" count=4 conv="fsync$sparse"
         before=$written written=$(stat -c %b "$2") block=$((block + 4))
-        [ $((written - before)) -ge 2048 ] || { echo .; continue; }  # most of the newest WAL file is a hole
+        show_progress
+        [ $((written - before)) -ge 2048 ] || continue  # most of the newest WAL file is a hole
         copied=$((copied + 4))
-        if [ "$copied" -gt 128 ]; then pause 0.05; else echo .; fi
+        [ "$copied" -le 128 ] || pause 0.05
     done
 }
 # copy_log: copies the WAL, before the snapshot stream fixes the state of the database. etcd commits the database before
@@ -100,26 +99,22 @@ has_applied() {
     applied=$(metrics | awk '$1 == "etcd_server_proposals_applied_total" { printf "%.0f", $2 }')
     [ "${applied:--1}" -ge "$committed" ]
 }
-is_running() { kill -0 "$runtime" 2>/dev/null; }
+time_is_over() {
+    echo "${applied:-none} of ${committed:-all} entries applied after $seconds s" >&2
+    exit 4
+}
 
 command -v nsenter >/dev/null || fail nsenter 'is not on the host (Debian, RHEL: util-linux)'
 command -v bash >/dev/null || command -v wget >/dev/null || fail bash 'is not on the host, nor is wget'
 # A power loss may have left earlier copies behind.
 rm -rf "$copies"*
-finally "$clean"
+clean_up_at_exit
 attempt "$copy" mkdir -p "$copy/member/snap" "$copy/member/wal"
 copy_log
 copy_database
-: >"$log"
-# The runtime's client removes the container at its end, so it must outlive this script.
-# shellcheck disable=SC2016,SC2154 # that shell expands it; finally.sh sets `detach`
-$detach sh -c 'echo $$ >"$1" && eval "$2"' rehearsal "$copy/pid" "$start" </dev/null >"$log" 2>&1 &
-runtime=$! pid='' committed='' applied='' until_=$(($(uptime_seconds) + seconds))
-while is_running && ! has_applied; do
-    if [ "$(uptime_seconds)" -ge "$until_" ]; then
-        echo "${applied:-none} of ${committed:-all} entries applied after $seconds s" >&2
-        exit 4
-    fi
-    pause 0.1
-done
-is_running || { tail -n 400 "$log" | cut -c 1-20000; exit 3; }
+pid='' committed='' applied=''
+start_program "$start" "$seconds"
+if ! await has_applied || ! is_running; then
+    tail -n 400 "$log" | cut -c 1-20000
+    exit 3
+fi

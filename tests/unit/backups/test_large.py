@@ -9,6 +9,7 @@ import pytest
 from nornir_etcd.apply.data.backup import estimate_archive_size
 from nornir_etcd.apply.temporary_etcd.host_scripts import RestoreJob, _serve_script
 from nornir_etcd.apply.temporary_etcd.on_host import frames_with_lengths
+from nornir_etcd.apply.temporary_etcd.supervise import supervision_script
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.etcd_client.stall import StallTimer
 from nornir_etcd.images.blob import Blob
@@ -56,8 +57,8 @@ def receive(original: Path, codec: Codec, stdin: bytes) -> bytes:
     job = RestoreJob(RELEASE, original.stat().st_size, "", 0, 3)
     parts = (
         "find_programs() { owner=$(id -u); }",
-        f"run_tool() {{ {shell_call('cmp', 'etcd.db', str(original))} && echo same; false; }}",
-        _serve_script(job, str(folder), shell_call("rm", "-r", str(folder)), space=0, memory=0),
+        supervision_script(str(folder), "false"),
+        _serve_script(job, f"{shell_call('cmp', 'etcd.db', str(original))} && echo same; false", "", space=0, memory=0),
         shell_call("serve", "", "", "", codec.command),
     )
     command = ["/bin/sh", "-c", "\n".join(parts)]
