@@ -1,7 +1,10 @@
 """Tab completion for bash, zsh and fish: computes the candidates, and installs the shells' scripts.
 
-Typer's own completion is not used, because it rewrites the shell's configuration file and is slow in zsh and fish,
-where it loads rich. The scripts beside this module call the program with the words so far; `complete_words` answers.
+The scripts beside this module call the program with the words so far; `complete_words` answers.
+
+Typer's own completion is as fast, but measurably worse. With Typer 0.29, 8 of 42 completions failed in real shells
+(14 in each): the first Tab of each zsh session, values after `--option=`, and the options after `run FILE`. Its
+installer also rewrites .bashrc or .zshrc, fails if that is not UTF-8, and changes zsh's menu for all programs.
 """
 
 import os

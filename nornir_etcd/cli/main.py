@@ -19,7 +19,10 @@ from nornir_etcd.cli.run_file import run_file
 from nornir_etcd.runbooks.catalogue import subcommands
 
 COMPLETION_VARIABLE = "_NORNIR_ETCD_COMPLETES"
-"""The environment variable that a shell sets to ask for completion. The arguments are the words up to the cursor."""
+"""The environment variable that a shell sets to ask for completion. The arguments are the words up to the cursor.
+
+Users' shells have stored scripts with this name. If the program ignored it, the Tab key would run the command.
+"""
 
 
 class _TopLevelCommands(GroupWithHelp):
