@@ -180,7 +180,6 @@ def _redraw() -> None:
     _write_imports()
     _write_usage()
     _write_restore()
-    _write("optimizations", tables.optimizations(read("optimizations", RESULTS)))
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from statistics import median
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from benchmarks.figures import (
     BY_HAND,
@@ -50,20 +50,6 @@ def comparison(figures: Figures) -> str:
         markdown(columns, (_row(figures, case, who) for case, who in _measured(figures))),
     )
     return "\n\n".join(parts)
-
-
-def optimizations(saved: dict[str, Any]) -> str:
-    """Return how much longer `verify` takes without each optimization."""
-    rows = [[row["name"], _percent(row["50 ms"]), _percent(row["30 hosts"]), row["used"]] for row in saved["effects"]]
-    table = markdown(["optimization", "without it: at 50 ms, %", "on 30 hosts, %", "in use"], rows)
-    return f"{saved['setting']}.\n\n{table}"
-
-
-def _percent(effect: Sequence[float] | None) -> str:
-    if effect is None:
-        return ""
-    estimate, margin = effect
-    return f"{estimate:+.1f} ± {margin:.1f}"
 
 
 def distance(figures: Figures) -> str:

@@ -57,9 +57,8 @@ def _folders(results: Sequence[Result]) -> str:
     for folder in sorted({result.folder for result in results}):
         own = [result for result in results if result.folder == folder]
         counts = Counter(result.outcome for result in own)
-        commits = ", ".join(dict.fromkeys(result.commit for result in own))
-        rows.append((f"`{folder}`", *(f"{counts[outcome]:,}" for outcome in OUTCOMES), commits))
-    return _table(("tests", *OUTCOMES, "commits"), rows)
+        rows.append((f"`{folder}`", *(f"{counts[outcome]:,}" for outcome in OUTCOMES)))
+    return _table(("tests", *OUTCOMES), rows)
 
 
 def _not_passed(results: Sequence[Result]) -> str:

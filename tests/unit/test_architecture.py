@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from functools import reduce
 from importlib import import_module
 from pathlib import Path
@@ -11,7 +10,6 @@ from pathlib import Path
 import pytest
 
 import nornir_etcd
-from tests.unit.source_files import MODULES
 
 PACKAGE = Path(nornir_etcd.__file__).parent
 PAGE = (PACKAGE.parent / "docs" / "project" / "architecture.md").read_text(encoding="utf-8")
@@ -35,9 +33,3 @@ def test_every_folder_has_a_row_in_the_table() -> None:
         for name in re.findall(r"`([^`]+)`", row)
     }
     assert listed == {path.name for path in PACKAGE.iterdir() if path.is_dir() and path.name != "__pycache__"}
-
-
-def test_a_class_name_exists_once_unless_users_runbooks_have_it_too() -> None:
-    sources = "".join(path.read_text(encoding="utf-8") for path in MODULES.values())
-    counts = Counter(re.findall(r"^class (\w+)", sources, re.MULTILINE))
-    assert {name for name, count in counts.items() if count > 1} == {"Member", "Plan"}

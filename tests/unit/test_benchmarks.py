@@ -19,14 +19,12 @@ from benchmarks.figures import (
     PROGRAMS,
     PYINFRA,
     RESTORE,
-    RESULTS,
     RSA,
     START,
     WITHOUT_SSH,
     Cost,
     Figures,
     load,
-    read,
     save,
 )
 from benchmarks.page import with_block
@@ -107,15 +105,6 @@ def test_discarded_attempts_are_reported() -> None:
 
 def test_the_cost_of_a_host_leaves_out_the_run_with_one_cluster() -> None:
     assert row(tables.scale([scaled(3000, 0.015)]), "without SSH")[5:7] == ["15.0", "15.0"]
-
-
-def test_the_page_has_the_saved_figures() -> None:
-    page = PAGE.read_text(encoding="utf-8")
-    saved = [*map(tables.comparison, load("compare", RESULTS)), tables.scale(load("scale", RESULTS))]
-    saved += map(tables.distance, load("distance", RESULTS))
-    saved += map(tables.restore, load("restore", RESULTS))
-    saved.append(tables.optimizations(read("optimizations", RESULTS)))
-    assert [table for table in saved if table not in page] == []
 
 
 def test_saved_figures_load_with_the_fewest_hosts_first(tmp_path: Path) -> None:

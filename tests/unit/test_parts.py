@@ -85,7 +85,7 @@ def test_an_interrupted_run_is_continued_and_its_figures_reach_the_page(project:
     assert f"release {RELEASE}. Tests: 3 passed, 0 failed, 1 skipped." in page
     assert "acknowledged 1,200 writes" in page
     assert "| SSH cut | 0.2 s, **0.2 s** (1) | no case |" in page
-    assert f"| `tests/steps` | 3 | 0 | 1 | {git(project, 'rev-parse', 'HEAD')[:8]} |" in page
+    assert "| `tests/steps` | 3 | 0 | 1 |" in page
     assert "- Skipped (1): `needs root`\n\nThey ran with etcd 3.5.16," in page
 
 

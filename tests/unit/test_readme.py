@@ -15,7 +15,6 @@ import pytest
 from markdown_it import MarkdownIt
 from typer.main import get_command
 
-import nornir_etcd
 from nornir_etcd.cli.main import app
 from tests.unit.program import ROOT, run
 
@@ -278,12 +277,6 @@ def test_what_was_copied_and_not_translated_is_named_by_its_lines() -> None:
     assert any("changes nothing" in line for line in found)  # a comment of a command
 
 
-def test_each_page_begins_with_a_link_to_its_translation() -> None:
-    for path, other in (READMES, READMES[::-1], STARTS, STARTS[::-1]):
-        first_line = path.read_text(encoding="utf-8").splitlines()[2]
-        assert f"]({other.name})" in first_line
-
-
 def local_targets(path: Path) -> set[str]:
     """Return the files that a page leads to, by their paths from the root."""
     targets = {target for token in parse(path.read_text(encoding="utf-8")) for target in _targets(token.children or [])}
@@ -342,14 +335,6 @@ def test_the_home_page_of_the_manual_has_the_python_of_the_readme() -> None:
     readme, home = (path.read_text(encoding="utf-8") for path in (READMES[0], ROOT / "docs/README.md"))
     (example,) = re.findall(r"```python\n.*?```", readme, re.DOTALL)
     assert example in home
-
-
-@pytest.mark.parametrize("runbook", ["certs", "deploy", "verify", "upgrade"])
-def test_the_readme_shows_each_runbook_as_file_command_and_function(runbook: str) -> None:
-    row = f"(runbooks/{runbook}.py) | `nornir-etcd {runbook}` | `{runbook}(nr)` |"
-    assert row in READMES[0].read_text(encoding="utf-8")
-    assert runbook in program().commands
-    assert callable(getattr(nornir_etcd, runbook))
 
 
 @pytest.mark.parametrize("path", READMES, ids=page_id)

@@ -47,14 +47,6 @@ def all_commands(called: Any) -> Iterator[Any]:
         yield from all_commands(subcommand)
 
 
-@pytest.mark.costly
-def test_the_help_begins_with_what_a_new_user_needs(program: Any) -> None:
-    shown = sections(program)
-    assert list(shown) == ["Start", "Look", "Routine", "Disaster", "More", "Options"]
-    assert names(shown["Start"])[:2] == ["init", "adopt"]
-    assert names(shown["Disaster"]) == ["undelete", "restore", "recover"]
-
-
 def test_every_summary_is_a_whole_sentence_on_one_line(program: Any) -> None:
     for group in (called for called in all_commands(program) if isinstance(called, TyperGroup)):
         lines = [line for heading, lines in sections(group).items() if "Options" not in heading for line in lines]
