@@ -49,7 +49,9 @@ class Member:
         """Nornir's host, with its variables."""
         return self._session.nr.inventory.hosts[self.name]
 
-    def read(self, task: NornirTask, *, name: str = "", hide_output: bool = False, **arguments: Any) -> MultiResult:
+    def read(
+        self, task: NornirTask, *, name: str | None = None, hide_output: bool = False, **arguments: Any
+    ) -> MultiResult:
         """Run a task that changes nothing, even in a dry run. If it fails, the runbook ends. See `run`."""
         from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
@@ -59,7 +61,13 @@ class Member:
         return results[self.name]
 
     def run(
-        self, task: NornirTask, *, name: str = "", hide_output: bool = False, in_dry_run: bool = False, **arguments: Any
+        self,
+        task: NornirTask,
+        *,
+        name: str | None = None,
+        hide_output: bool = False,
+        in_dry_run: bool = False,
+        **arguments: Any,
     ) -> MultiResult:
         """Run a task that may change the host or disturb its member. If it fails, the runbook ends.
 
@@ -174,7 +182,7 @@ class Run:
         return self._session.run.dry_run
 
     def read(
-        self, task: NornirTask, *, name: str = "", hide_output: bool = False, **arguments: Any
+        self, task: NornirTask, *, name: str | None = None, hide_output: bool = False, **arguments: Any
     ) -> AggregatedResult:
         """Run a task that changes nothing on all selected hosts at once, even in a dry run. See `Member.run`.
 
@@ -187,7 +195,13 @@ class Run:
         return results
 
     def on_all_hosts(
-        self, task: NornirTask, *, name: str = "", hide_output: bool = False, in_dry_run: bool = False, **arguments: Any
+        self,
+        task: NornirTask,
+        *,
+        name: str | None = None,
+        hide_output: bool = False,
+        in_dry_run: bool = False,
+        **arguments: Any,
     ) -> AggregatedResult:
         """Run a task on all selected hosts at once, under the cluster's locks. See `Member.run`.
 

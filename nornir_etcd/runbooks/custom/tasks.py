@@ -5,6 +5,7 @@ import logging
 import time
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timezone
+from functools import partial
 from typing import Any, NamedTuple
 
 from nornir.core import Nornir
@@ -25,6 +26,8 @@ logger = logging.getLogger(__name__)
 MAX_OUTPUT_CHARACTERS = 100_000
 """Maximum length of a step's output, and of its diff, in the report. A longer text loses its beginning."""
 HIDDEN = "its output is hidden"
+_RUN_ARGUMENTS = ("severity_level", "raise_on_error", "on_good", "on_failed")
+"""The arguments that `Nornir.run` does not pass to a task."""
 
 
 class TaskCall(NamedTuple):
@@ -37,7 +40,7 @@ class TaskCall(NamedTuple):
 
     task: Callable[..., object]
     arguments: Mapping[str, Any]
-    name: str = ""
+    name: str | None = None
     hide_output: bool = False
     in_dry_run: bool = False
     reads: bool = False
@@ -46,7 +49,7 @@ class TaskCall(NamedTuple):
     @property
     def short_name(self) -> str:
         """The task's name in step IDs and in Nornir's results."""
-        return " ".join(self.name.split()) or getattr(self.task, "__name__", TASK)
+        return " ".join(str(self.name or "").split()) or _function_name(self.task)
 
     @property
     def description(self) -> str:
@@ -56,6 +59,13 @@ class TaskCall(NamedTuple):
         if self.task is put_file:
             return f"write {self.arguments.get('path', 'a file')}"
         return str(self.arguments.get("command", self.short_name))
+
+
+def _function_name(task: Callable[..., object]) -> str:
+    """Return the name of a function, of the function in a `partial`, or of a callable object's class."""
+    if isinstance(task, partial) and not hasattr(task, "__name__"):
+        return _function_name(task.func)
+    return getattr(task, "__name__", type(task).__name__)
 
 
 def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
@@ -69,6 +79,7 @@ def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> A
         raise InventoryError(
             f"task: expected a Nornir task, found {type(call.task).__name__}; for a command, use shell"
         )
+    call = _without_unset_arguments(call)
     if call.task is put_file:
         call = _put_file_call(call)
     steps = {host: _new_step(session, call, host) for host in hosts}
@@ -83,11 +94,17 @@ def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> A
     return results
 
 
+def _without_unset_arguments(call: TaskCall) -> TaskCall:
+    """Return a call without those of Nornir's own arguments that are None, as a wrapper of `Nornir.run` passes them."""
+    unset = {name for name in _RUN_ARGUMENTS if call.arguments.get(name) is None}
+    return call._replace(arguments={name: value for name, value in call.arguments.items() if name not in unset})
+
+
 def _put_file_call(call: TaskCall) -> TaskCall:
     """Return a call of `put_file` that shows its diff in a dry run, and treats a file with hidden output as secret."""
     if call.reads:
         raise InventoryError("put_file changes hosts, so `read` cannot run it; use `on_all_hosts` or `member.run`")
-    if "dry_run" in call.arguments:
+    if call.arguments.get("dry_run") is not None:
         raise InventoryError("put_file: the runbook decides whether this is a dry run; remove dry_run")
     arguments = {**call.arguments, "secret": True} if call.hide_output else call.arguments
     return call._replace(arguments=arguments, in_dry_run=True)

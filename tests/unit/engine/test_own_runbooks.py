@@ -6,6 +6,7 @@ import inspect
 import logging
 import re
 import sys
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any
 
 import pytest
@@ -56,6 +57,28 @@ def test_results_of_a_task_and_its_subtasks_are_one_step(nr: Nornir) -> None:
     assert (step.output, step.diff) == ('{\n  "load": 1\n}\n[bold]ok', "-a\n+b")
     assert step.started_at is not None
     assert (report.runbook, [member.name for member in report.members]) == ("look", ["h0"])
+
+
+def greet(_task: Task, word: str | None = "hello") -> str:
+    return str(word)
+
+
+class Greeter:
+    def __call__(self, _task: Task) -> str:
+        return "hello"
+
+
+@pytest.mark.parametrize(
+    ("task", "name"), [(greet, "greet"), (partial(greet, word="hello"), "greet"), (Greeter(), "Greeter")]
+)
+def test_a_task_without_a_name_has_that_of_its_function(nr: Nornir, task: Callable[..., str], name: str) -> None:
+    (step,) = reading(nr, task, name=None).plan
+    assert (step.id, step.output) == (f"h0/{name}", "hello")
+
+
+def test_none_is_the_default_of_nornirs_arguments_and_a_value_for_those_of_the_task(nr: Nornir) -> None:
+    (step,) = reading(nr, greet, severity_level=None, raise_on_error=None, on_failed=None, word=None).plan
+    assert (step.status, step.output) == (StepStatus.DONE, "None")
 
 
 @pytest.mark.costly
