@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import logging
+import pickle
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from nornir import InitNornir
+from nornir.core.exceptions import NornirExecutionError
 
 from nornir_etcd import Run, load_workspace, runbook
+from nornir_etcd.engine.files import variables
 from nornir_etcd.engine.files.template import render_template
 from nornir_etcd.tasks import put_file, shell
 from tests.mentions import Mentions
@@ -64,6 +69,48 @@ def test_a_template_is_rendered(nr: Nornir, tmp_path: Path, source: str, text: s
     arguments = {"token": "{{ literal", "template": "a"}
     filters = {"twice": lambda value: value * 2}
     assert nr.run(render_template, path=path, arguments=arguments, filters=filters, secret=False)["h0"].result == text
+
+
+def render(nr: Nornir, path: Path, **options: Any) -> dict[str, str]:
+    results = nr.run(render_template, path=path, arguments={}, filters={}, secret=False, **options)
+    return {name: result.result for name, result in results.items()}
+
+
+@pytest.mark.parametrize("is_valid", [True, False])
+def test_a_plain_run_reads_the_inventory_once_for_all_hosts(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_valid: bool
+) -> None:
+    monkeypatch.chdir(write_fleet(tmp_path, [""] * 6))
+    plain = InitNornir(config_file="config.yaml")
+    plain.inventory.hosts["h5"].data["etcd_timeout"] = 5 if is_valid else "never"
+    calls: list[str] = []
+
+    def count(name: str) -> None:
+        function = getattr(variables, name)
+        monkeypatch.setattr(variables, name, lambda *arguments: calls.append(name) or function(*arguments))
+
+    count("whole_inventory")
+    count("clusters_in")
+    (tmp_path / "a.j2").write_text("{{ cluster.name }} {{ groups.etcd.pop() }} {{ hostvars.h0.etcd_name }}")
+    texts = render(plain, tmp_path / "a.j2")
+    assert calls == ["whole_inventory", "clusters_in"]
+    for number in range(6):
+        assert texts[f"h{number}"] == (f"c{number} h5 h0" if is_valid else Mentions("h5", "etcd_timeout"))
+
+
+@pytest.mark.parametrize("is_first_run_aborted", [False, True])
+def test_the_next_run_sees_a_changed_inventory(nr: Nornir, tmp_path: Path, *, is_first_run_aborted: bool) -> None:
+    path = tmp_path / "a.j2"
+    path.write_text("{{ cluster.name }} {{ groups.etcd | length }}" + "{{ missing }}" * is_first_run_aborted)
+    with suppress(NornirExecutionError):
+        render(nr, path, raise_on_error=True)
+    path.write_text("{{ cluster.name }} {{ groups.etcd | length }}")
+    nr.inventory.hosts["h0"].data["deploy_name"] = "second"
+    assert render(nr, path) == {"h0": "second 3"}
+    nr.inventory.hosts["h0"].data["deploy_name"] = "third"
+    nr.processors.clear()
+    assert render(nr, path) == {"h0": "third 3"}
+    assert pickle.loads(pickle.dumps(nr.processors)) == nr.processors  # noqa: S301 - its own bytes
 
 
 def test_any_task_of_a_runbook_renders_with_its_overrides(nr: Nornir, tmp_path: Path) -> None:
