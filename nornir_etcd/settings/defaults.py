@@ -186,7 +186,7 @@ class Settings(BaseModel):
     etcd_ca_passphrase_env: EnvironmentVariable | None = None
     """Environment variable on the controller with the passphrase of the CA's key."""
     etcd_ca_passphrase_file: ControllerPath | None = None
-    """File on the controller (mode 0600) with the passphrase of the CA's key."""
+    """File on the controller (mode 0600) whose first line is the passphrase of the CA's key."""
     # kubeadm's budgets: 5 minutes for the new container (UpgradeManifestTimeout), 10 tries of 15 s for the cluster
     # (performEtcdStaticPodUpgrade), both in cmd/kubeadm/app/phases/upgrade/staticpods.go.
     etcd_start_timeout: Seconds = 300

@@ -1,10 +1,14 @@
 """The passphrase of the CA's private key: from a prompt, or from the source named in the settings."""
 
+import io
 import os
+from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 from nornir_etcd.exceptions import InventoryError, PkiError
-from nornir_etcd.pki import keys
+from nornir_etcd.pki import keys, pem
+from nornir_etcd.pki.store_content import CA_KEYS
 from nornir_etcd.settings import Settings
 from nornir_etcd.signers import private_files
 from nornir_etcd.util import textfile
@@ -23,7 +27,7 @@ def ca_passphrase(settings: Settings) -> bytes | None:
         settings: settings of a member of the cluster.
 
     Raises:
-        PkiError: the source is missing or empty, or is a file that other users can read.
+        PkiError: the source is missing or empty, or is a file that other users can read or that is not UTF-8.
     """
     if prompted_passphrase:
         return _check_length(prompted_passphrase[0], "--ask-ca-passphrase")
@@ -37,32 +41,46 @@ def ca_passphrase(settings: Settings) -> bytes | None:
         source = f"{path} (etcd_ca_passphrase_file)"
         if (content := private_files.read_private_file(Path(path), secret=True)) is None:
             raise PkiError(source, found="no such file", remedy="write the passphrase of the CA's key into it")
-        return _check_length(_passphrase_from_file(content, Path(settings.generate_certs_dir)), source)
+        return _check_length(_passphrase_from_file(content, Path(settings.generate_certs_dir), source), source)
     return None
 
 
-def _passphrase_from_file(content: bytes, store: Path) -> bytes:
-    """Return the passphrase in a file's content, without a byte-order mark and the line ending.
-
-    Earlier releases treated a byte-order mark and a carriage return as part of the passphrase. If a CA key in the store
-    can only be decrypted that way, the earlier reading is returned.
-    """
+def _passphrase_from_file(content: bytes, store: Path, source: str) -> bytes:
+    """Return a file's first line, as openssl does, unless a CA key in the store needs another reading of the file."""
+    first_line = content.partition(b"\n")[0]
     try:
-        text = textfile.decode_text(content, "").encode()
-    except InventoryError:  # The file has another encoding, so its raw bytes are the passphrase.
-        text = content.replace(b"\r\n", b"\n")
-    passphrase = text.removesuffix(b"\n")
-    earlier = content.removesuffix(b"\n")
-    if passphrase != earlier:
-        for path in store.rglob("ca-key.pem"):
-            if not _can_decrypt(path, passphrase) and _can_decrypt(path, earlier):
-                return earlier
-    return passphrase
+        passphrase = textfile.decode_text(first_line, source).partition("\n")[0].encode()
+    except InventoryError as error:
+        if stored := _reading_of_stored_key(content, store, b""):
+            return stored
+        raise PkiError(str(error)) from None
+    return _reading_of_stored_key(content, store, passphrase) or passphrase
+
+
+def _reading_of_stored_key(content: bytes, store: Path, passphrase: bytes) -> bytes | None:
+    """Return the reading of a passphrase file that opens a CA key which `passphrase` does not open; None if none."""
+    readings = set(_other_readings(content)) - {passphrase}
+    if not readings:
+        return None
+    paths = sorted(path for name in CA_KEYS for path in store.rglob(name))
+    locked = [path for path in paths if not _can_decrypt(path, passphrase)]
+    return next((reading for path in locked for reading in readings if _can_decrypt(path, reading)), None)
+
+
+def _other_readings(content: bytes) -> Iterator[bytes]:
+    """Yield the passphrases with which openssl or a release up to 0.3.0 has encrypted a key, given this file."""
+    yield content.partition(b"\n")[0]  # openssl keeps a byte-order mark and a carriage return.
+    yield content.removesuffix(b"\n")
+    yield content.replace(b"\r\n", b"\n").removesuffix(b"\n")
+    for encoding in ("utf-8-sig", "utf-16", "utf-32"):
+        with suppress(UnicodeError):
+            yield io.TextIOWrapper(io.BytesIO(content), encoding).read().removesuffix("\n").encode()
 
 
 def _can_decrypt(path: Path, passphrase: bytes) -> bool:
     try:
-        return bool(keys.load_key(private_files.read_private_file(path, secret=True) or b"", passphrase))
+        content = private_files.read_private_file(path, secret=True) or b""
+        return bool(keys.load_key(keys.first_key(pem.to_pem(content, path)), passphrase))
     except PkiError:
         return False
 

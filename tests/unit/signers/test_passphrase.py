@@ -48,52 +48,59 @@ def test_it_is_in_the_variable_that_the_settings_name(monkeypatch: pytest.Monkey
         ca_passphrase(named)
 
 
-@pytest.mark.parametrize(
-    ("content", "found"),
-    [(SECRET, SECRET), (SECRET + b"\n", SECRET), (SECRET + b"\n\n", SECRET + b"\n"), (b" x \n", b" x ")],
-)
-def test_it_is_in_the_file_that_the_settings_name_less_one_newline(
-    tmp_path: Path, content: bytes, found: bytes
-) -> None:
-    path = tmp_path / "passphrase"
-    path.touch(mode=0o600)
-    path.write_bytes(content)
-    assert ca_passphrase(settings(etcd_ca_passphrase_file=str(path))) == found
-
-
-def windows_file(path: Path, content: bytes) -> Path:
+def private_file(path: Path, content: bytes) -> Path:
     path.touch(mode=0o600)
     path.write_bytes(content)
     return path
 
 
+def read(folder: Path, content: bytes) -> bytes | None:
+    """Return the passphrase of a file with this content, for the certificate store in the folder."""
+    path = private_file(folder / "passphrase", content)
+    return ca_passphrase(settings(etcd_ca_passphrase_file=str(path), generate_certs_dir=str(folder)))
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+@pytest.mark.parametrize("rest", ["", "\n", "\n\n", "\r\n", "\r\n\r\n", "\r", "\n \n", "\n# of the east\n"])
+def test_it_is_the_first_line_of_the_file(tmp_path: Path, rest: str, encoding: str) -> None:
+    assert read(tmp_path, f" gehäim {rest}".encode(encoding)) == " gehäim ".encode()
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "latin-1", "gbk"])
+def test_no_new_key_gets_a_passphrase_that_nobody_can_type(tmp_path: Path, encoding: str) -> None:
+    with pytest.raises(PkiError) as caught:
+        read(tmp_path, "grün\r\n".encode(encoding))
+    assert str(caught.value) == Mentions("etcd_ca_passphrase_file", "encoding", "UTF-8", lines=1)
+
+
 @pytest.mark.parametrize(
-    "content",
+    ("content", "of_key"),
     [
-        "gehäim\r\n".encode(),
-        "gehäim\r\n".encode("utf-8-sig"),
-        "gehäim\r\n".encode("utf-16"),
+        (b"geheim\n\n", b"geheim"),
+        (b"geheim\n\n", b"geheim\n"),
+        (b"\ngeheim\n", b"\ngeheim"),
+        (b"geheim\r\n", b"geheim\r"),
+        (b"geheim\r\n\r\n", b"geheim\r"),
+        (b"geheim\r\n\r\n", b"geheim\r\n\r"),
+        (b"one\r\ntwo\r\n", b"one\ntwo"),
+        (b"geh\xe4im\r\n\r\n", b"geh\xe4im\n"),
+        ("gehäim\r\n\r\n".encode("utf-8-sig"), "gehäim\n".encode()),
+        ("gehäim\r\n".encode("utf-16"), "gehäim".encode()),
+        ("gehäim\r\n".encode("utf-32"), "gehäim".encode()),
     ],
 )
-def test_a_file_saved_by_windows_has_the_passphrase_that_its_user_typed(tmp_path: Path, content: bytes) -> None:
-    path = windows_file(tmp_path / "passphrase", content)
-    assert ca_passphrase(settings(etcd_ca_passphrase_file=str(path))) == "gehäim".encode()
-
-
-def test_a_passphrase_in_another_encoding_is_its_bytes(tmp_path: Path) -> None:
-    path = windows_file(tmp_path / "passphrase", b"geh\xe4im\r\n")
-    assert ca_passphrase(settings(etcd_ca_passphrase_file=str(path))) == b"geh\xe4im"
-
-
-@pytest.mark.parametrize(
-    ("of_key", "expected"), [(b"geheim", b"geheim"), (b"geheim\r", b"geheim\r"), (None, b"geheim")]
-)
-def test_a_key_of_an_earlier_release_with_the_line_end_in_its_passphrase_still_opens(
-    tmp_path: Path, of_key: bytes | None, expected: bytes
+@pytest.mark.parametrize("name", ["ca.key", "authorities/first/ca-key.pem"])
+def test_a_key_that_was_encrypted_with_another_reading_of_the_file_opens(
+    tmp_path: Path, name: str, content: bytes, of_key: bytes
 ) -> None:
-    path = windows_file(tmp_path / "passphrase", b"geheim\r\n")
-    windows_file(tmp_path / "ca-key.pem", keys.dump_key(keys.make_key("ecdsa-p256"), of_key))
-    assert ca_passphrase(settings(etcd_ca_passphrase_file=str(path), generate_certs_dir=str(tmp_path))) == expected
+    (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+    private_file(tmp_path / name, keys.dump_key(keys.make_key("ecdsa-p256"), of_key))
+    assert read(tmp_path, content) == of_key
+
+
+def test_a_key_without_a_passphrase_does_not_change_the_reading(tmp_path: Path) -> None:
+    private_file(tmp_path / "ca-key.pem", keys.dump_key(keys.make_key("ecdsa-p256")))
+    assert read(tmp_path, b"geheim\r\n\r\n") == b"geheim"
 
 
 @pytest.mark.parametrize("mode", [0o644, 0o640, 0o604, 0o620])
