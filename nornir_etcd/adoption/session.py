@@ -113,7 +113,7 @@ class Sessions:
         for name, connection in connections.items():
             connection.extras |= {"alt_host_keys": True, "alt_key_file": str(self.known_hosts)}
             self._set_host(name, connection)
-        entries = known_hosts.parse_known_hosts(known_hosts.read_known_hosts(USER_KNOWN_HOSTS.expanduser()))
+        entries = known_hosts.read_known_hosts(USER_KNOWN_HOSTS.expanduser())
 
         def fetch_key_statuses(name: str) -> dict[HostKey, known_hosts.KeyStatus]:
             return known_hosts.compare_host_keys(name, fetch_keys(self[name], self.config), entries, USER_KNOWN_HOSTS)

@@ -1,6 +1,6 @@
 """Checks the private keys, known_hosts files and ssh configs on the controller before the first login."""
 
-import logging
+from codecs import BOM_UTF8
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -10,12 +10,10 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import AuthenticationFailed, InventoryError
-from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS, damaged_lines, read_known_hosts
+from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS, read_known_hosts
 from nornir_etcd.ssh.login_key import load_login_key
 from nornir_etcd.ssh.options import look_up_destination, merged_options
 from nornir_etcd.util import textfile
-
-logger = logging.getLogger(__name__)
 
 
 def session_file_checks(host: Host, config: Config) -> Iterator[tuple[Any, ...]]:
@@ -45,11 +43,9 @@ def _key_problem(name: str, passphrase: str) -> str:
 def _known_hosts_problem(name: str) -> str:
     path = Path(name).expanduser()
     try:
-        damaged = damaged_lines(read_known_hosts(path))  # A missing file is reported when the options are checked.
+        read_known_hosts(path)  # A missing file is reported when the options are checked.
     except InventoryError as error:
         return str(error).replace(str(path), name)
-    for number in damaged:
-        logger.warning("%s: line %s is damaged and not used: expected names, type and key of a host", name, number)
     return ""
 
 
@@ -58,9 +54,15 @@ def _config_problem(path: str) -> str:
     try:
         look_up_destination("localhost", None, None, path)
     except InventoryError as error:
-        with suppress(OSError):
-            if textfile.byte_order_mark(textfile.read_bytes(Path(path).expanduser())):
-                expected = "expected text that ssh can read, found a byte-order mark"
-                return f"{path}: {expected}; save the file as UTF-8 without BOM"
-        return str(error).removeprefix("localhost: ")
+        return _encoding_problem(path) or str(error).removeprefix("localhost: ")
+    return ""
+
+
+def _encoding_problem(path: str) -> str:
+    """Return a message if ssh cannot read a config file because of its encoding. Its comments may have any."""
+    with suppress(OSError):
+        content = textfile.read_bytes(Path(path).expanduser())
+        if content.startswith(BOM_UTF8) or b"\0" in content:
+            found = "a byte-order mark or UTF-16"
+            return f"{path}: expected text that ssh can read, found {found}; save the file as UTF-8 without BOM"
     return ""

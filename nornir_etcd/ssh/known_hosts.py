@@ -1,24 +1,25 @@
 """Checks SSH host keys against known_hosts, and adds keys to it (sshd(8), SSH_KNOWN_HOSTS FILE FORMAT).
 
-paramiko's own reader rejects a whole file if one line is invalid, and supports neither patterns nor markers.
+`ssh-keygen -F` finds a host's lines, so they are those that ssh uses. paramiko's own reader rejects a whole file if one
+line is invalid, and supports neither patterns nor markers.
 """
 
 import base64
 import codecs
 import hashlib
 import os
+import re
+import subprocess
 import threading
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from fnmatch import fnmatchcase
 from functools import lru_cache
 from pathlib import Path
 from typing import ClassVar, Literal
 
 import paramiko
 
-from nornir_etcd.exceptions import HostKeyChanged, HostKeyUnknown, InventoryError
+from nornir_etcd.exceptions import HostKeyChanged, HostKeyUnknown, InventoryError, one_line
 from nornir_etcd.pki import keys as private_keys
 from nornir_etcd.util import textfile
 
@@ -29,8 +30,8 @@ MAX_BYTES = 128 * textfile.MIB
 """Maximum size of a known_hosts file, which may list a whole company. A host with three keys takes about 1 kB."""
 REVOKED = "@revoked"
 AUTHORITY = "@cert-authority"
-_ANY_NAME = "*"
-"""The key under which `_entries_by_name` lists the entries that have patterns or hashed names."""
+_FOUND_LINE = rb"(?m)^# Host .*? found: line ([0-9]+)"
+_SEARCH_TIMEOUT_SECONDS = 60
 _ADD_LOCK = threading.Lock()
 
 
@@ -78,86 +79,69 @@ class KnownHost(HostKey):
     number: int
     marker: str = ""
 
-    def matches_host(self, name: str) -> bool:
-        """Return whether this entry applies to a host. As in ssh, `!PATTERN` excludes the hosts that match it."""
-        if self.name.startswith("|"):
-            return _is_hash_of(self.name, name)
-        matches = [pattern for pattern in self.name.lower().split(",") if _matches(name.lower(), pattern.lstrip("!"))]
-        return bool(matches) and not any(pattern.startswith("!") for pattern in matches)
 
+class KnownHosts:
+    """The content of a known_hosts file. Each host is searched once, however many sessions it has."""
 
-def _matches(name: str, pattern: str) -> bool:
-    """Return whether a name matches a pattern with `*` and `?`. Brackets belong to the name: `[192.0.2.1]:2222`."""
-    if set("*?").isdisjoint(pattern):
-        return name == pattern
-    return fnmatchcase(name, pattern.replace("[", "[[]"))
+    def __init__(self, content: bytes) -> None:
+        self._content = content
+        self._lines = content.split(b"\n")
+        self._entries: dict[str, tuple[KnownHost, ...]] = {}
 
+    def entries(self, name: str) -> tuple[KnownHost, ...]:
+        """Return a host's entries in their order. Like ssh, ignore damaged lines.
 
-def _is_hash_of(hashed: str, name: str) -> bool:
-    """Return whether a hashed name, |1|salt|HMAC-SHA1, belongs to a host."""
-    try:
-        return paramiko.HostKeys.hash_host(name, hashed) == hashed
-    except (ValueError, AssertionError):  # The salt is invalid.
-        return False
+        Raises:
+            InventoryError: ssh-keygen is missing, or fails.
+        """
+        if name not in self._entries:
+            # With -l, ssh-keygen parses each key for its fingerprint, and skips the invalid ones.
+            self._entries[name] = tuple(map(self._entry, self._search(name, "-l")))
+        return self._entries[name]
 
+    def damaged_lines(self, name: str) -> list[int]:
+        """Return the numbers of the lines that name a host but have no valid key, and of those that are no text."""
+        valid = {entry.number for entry in self.entries(name)}
+        binary = {number for number, line in enumerate(self._lines, 1) if b"\0" in line}  # as after `>>` in PowerShell
+        return sorted({*self._search(name), *binary} - valid)
 
-def parse_known_hosts(text: str) -> tuple[KnownHost, ...]:
-    """Return the entries of a known_hosts file. Like ssh, ignore damaged lines."""
-    return tuple(entry for _, entry in _parse_lines(text) if entry)
-
-
-def entries_for_host(text: str, name: str) -> list[KnownHost]:
-    """Return a host's entries in a known_hosts file, in their order."""
-    by_name = _entries_by_name(text)
-    candidates = {*by_name.get(name.lower(), ()), *by_name.get(_ANY_NAME, ())}
-    return sorted((entry for entry in candidates if entry.matches_host(name)), key=lambda entry: entry.number)
-
-
-@lru_cache(maxsize=4)  # All sessions of a run read the same file.
-def _entries_by_name(text: str) -> Mapping[str, Sequence[KnownHost]]:
-    """Index the entries of a known_hosts file by host name, so that a session need not search every line."""
-    by_name = defaultdict(list)
-    for entry in parse_known_hosts(text):
-        is_plain = set("*?|").isdisjoint(entry.name)
-        for name in entry.name.lower().split(",") if is_plain else [_ANY_NAME]:
-            by_name[name].append(entry)
-    return dict(by_name)
-
-
-def damaged_lines(text: str) -> list[int]:
-    """Return the numbers of the invalid lines in a known_hosts file. ssh cannot read them either."""
-    return [number for number, entry in _parse_lines(text) if entry is None]
-
-
-def _parse_lines(text: str) -> Iterator[tuple[int, KnownHost | None]]:
-    """Yield the number and the entry of each line that should have a key. The entry of a damaged line is None."""
-    for number, line in enumerate(text.split("\n"), 1):
-        fields = line.split()
-        if not fields or fields[0].startswith("#"):
-            continue
+    def _entry(self, number: int) -> KnownHost:
+        fields = [field.decode(errors="replace") for field in self._lines[number - 1].split()]
         marker = fields.pop(0) if fields[0] in {REVOKED, AUTHORITY} else ""
-        names, kind, blob, *_ = *fields, "", "", ""
-        if _is_key(kind, blob) and all(names.split(",")) and not names.startswith("@"):
-            yield number, KnownHost(names, kind, blob, number, marker)
-        elif not kind.isdigit():  # A number here means a key of SSH 1, which ssh ignores.
-            yield number, None
+        names, kind, blob = fields[:3]
+        return KnownHost(names, kind, blob, number, marker)
+
+    def _search(self, name: str, *options: str) -> list[int]:
+        """Return the numbers of a host's lines. ssh-keygen gets the content, because the file may have changed."""
+        if not self._content:
+            return []
+        problem = f"{name} cannot be looked up in known_hosts"
+        try:
+            search = subprocess.run(  # noqa: S603 - ssh-keygen, without a shell
+                ["ssh-keygen", *options, "-F", name, "-f", "/dev/stdin"],  # noqa: S607 - the user's own
+                input=self._content,
+                capture_output=True,
+                timeout=_SEARCH_TIMEOUT_SECONDS,
+                start_new_session=True,  # After Ctrl-C, a run still needs sessions to finish its step.
+                check=False,
+            )
+        except FileNotFoundError:
+            raise InventoryError(f"{problem}: the program ssh-keygen is missing; install OpenSSH's client") from None
+        except (OSError, subprocess.TimeoutExpired) as error:
+            raise InventoryError(f"{problem}: {one_line(error)}") from None
+        if search.returncode not in {0, 1}:  # 1 means that the host has no line.
+            reason = " ".join(search.stderr.decode(errors="replace").split())
+            raise InventoryError(f"{problem}: ssh-keygen failed with exit code {search.returncode}: {reason}")
+        return [int(number) for number in re.findall(_FOUND_LINE, search.stdout)]
 
 
-def _is_key(kind: str, blob: str) -> bool:
-    """Return whether a base64 key is complete: its type and values, each with a length prefix (RFC 4253, 6.6)."""
-    try:
-        content = base64.b64decode(blob, validate=True)
-    except ValueError:
-        return False
-    fields = list(iter(paramiko.Message(content).get_binary, b""))  # paramiko pads a truncated field with zeros.
-    return len(fields) > 1 and fields[0] == kind.encode() and sum(4 + len(field) for field in fields) == len(content)
-
+_known_hosts_of = lru_cache(maxsize=4)(KnownHosts)  # All sessions of a run read the same file.
 
 KeyStatus = Literal["new", "known"]
 
 
 def compare_host_keys(
-    host: str, offered: Sequence[HostKey], entries: Sequence[KnownHost], path: Path
+    host: str, offered: Sequence[HostKey], known_hosts: KnownHosts, path: Path
 ) -> dict[HostKey, KeyStatus]:
     """Return whether each key that a host offers is already known.
 
@@ -167,14 +151,14 @@ def compare_host_keys(
     Args:
         host: the host's name in the inventory.
         offered: all its keys, at least one.
-        entries: the entries in the known_hosts file.
+        known_hosts: the content of the known_hosts file.
         path: path of that file.
 
     Raises:
         HostKeyChanged: a key differs from the known one, or is revoked.
     """
     name = offered[0].name
-    host_entries = [entry for entry in entries if entry.matches_host(name)]
+    host_entries = known_hosts.entries(name)
     trusted = [entry for entry in host_entries if not entry.marker]
     revoked = {entry.blob: entry for entry in host_entries if entry.marker == REVOKED}
     trusted_blobs = {entry.blob for entry in trusted}
@@ -218,7 +202,7 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
 
     def known_key_types(self, name: str) -> set[str]:
         """Return the types of the keys that are known for a host. Like ssh, a session asks for them first."""
-        entries = entries_for_host(read_known_hosts(self.path), name) if self.path else ()
+        entries = read_known_hosts(self.path).entries(name) if self.path else ()
         return {entry.kind for entry in entries if not entry.marker}
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:  # noqa: ARG002 - paramiko's interface
@@ -230,22 +214,22 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
         """
         if self.path is None:
             return
-        text = read_known_hosts(self.path)
+        known_hosts = read_known_hosts(self.path)
         offered = HostKey(hostname, key.get_name(), key.get_base64())
-        entries = entries_for_host(text, hostname)
-        if compare_host_keys("", [offered], entries, self.path)[offered] == "known":
+        if compare_host_keys("", [offered], known_hosts, self.path)[offered] == "known":
             return
         host, *_ = hostname.removeprefix("[").split("]:")  # like ssh, also accept the host's key on port 22
-        if any(entry.blob == offered.blob and not entry.marker for entry in entries_for_host(text, host)):
+        if any(entry.blob == offered.blob and not entry.marker for entry in known_hosts.entries(host)):
             return
         if not self.is_strict:
             if self.adds_keys:
                 add_host_keys(self.path, [offered])
             return
         description = offered.label
+        entries = known_hosts.entries(hostname)
         if authority := next((entry for entry in entries if entry.marker == AUTHORITY), None):
             description += f"; line {authority.number} trusts a certificate authority for it, which only ssh can check"
-        elif damaged := damaged_lines(text):
+        elif damaged := known_hosts.damaged_lines(hostname):
             description += f"; line {damaged[0]} of the file is damaged and not used"
         raise HostKeyUnknown(
             "unknown host key",
@@ -254,19 +238,14 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
         )
 
 
-def read_known_hosts(path: Path) -> str:
-    """Return the text of a known_hosts file; empty if it does not exist. Comments may have any encoding.
+def read_known_hosts(path: Path) -> KnownHosts:
+    """Read a known_hosts file, which need not exist. As for ssh, its comments may have any encoding.
 
     Raises:
         InventoryError: it cannot be read.
     """
-    return _to_utf8(_read_with_stat(path)[0], path).removeprefix(codecs.BOM_UTF8).decode("latin-1")
-
-
-def _to_utf8(content: bytes, path: Path) -> bytes:
-    """Convert a file's content to UTF-8 if necessary. `ssh-keyscan > known_hosts` in PowerShell writes UTF-16."""
-    is_wide = textfile.byte_order_mark(content) not in {b"", codecs.BOM_UTF8}
-    return textfile.decode_text(content, path).encode() if is_wide else content
+    content, _ = _read_with_stat(path)
+    return _known_hosts_of(content.removeprefix(codecs.BOM_UTF8))
 
 
 def add_host_keys(path: Path, keys: Iterable[HostKey]) -> None:
@@ -278,7 +257,6 @@ def add_host_keys(path: Path, keys: Iterable[HostKey]) -> None:
     lines = "".join(dict.fromkeys(key.line for key in keys)).encode()
     with _ADD_LOCK:
         content, file_stat = _read_with_stat(path)
-        content = _to_utf8(content, path)
         if private_keys.contains_key(content):
             raise InventoryError(f"{path}: expected a known_hosts file, found a private key; correct alt_key_file")
         content += b"\n" if content and not content.endswith(b"\n") else b""
@@ -295,10 +273,14 @@ def _read_with_stat(path: Path) -> tuple[bytes, os.stat_result | None]:
     try:
         descriptor = textfile.open_safely(path, os.O_RDONLY | os.O_NONBLOCK)
         try:
-            return textfile.read_descriptor(descriptor, MAX_BYTES), os.fstat(descriptor)
+            content = textfile.read_descriptor(descriptor, MAX_BYTES)
+            file_stat = os.fstat(descriptor)
         finally:
             os.close(descriptor)
     except FileNotFoundError:
         return b"", None
     except OSError as cause:
         raise InventoryError(f"{path}: this known_hosts file cannot be read: {cause.strerror}") from cause
+    if b"\0" in content.partition(b"\n")[0]:  # `ssh-keyscan > known_hosts` in PowerShell writes UTF-16.
+        raise textfile.encoding_error(path, 1)
+    return content, file_stat

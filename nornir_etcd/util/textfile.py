@@ -112,6 +112,12 @@ def decode_output(content: bytes, source: object) -> str:
     return _normalize_text(text.replace("\ufeff", "").rstrip("\0"), source)
 
 
+def encoding_error(source: object, line: int, encoding: str = "utf-8") -> InventoryError:
+    """Return the error for a file that does not have the expected encoding, from this line on."""
+    name = encoding.upper().removesuffix("-SIG")
+    return InventoryError(f"{source}: line {line}: expected {name} text, found another encoding; save it as {name}")
+
+
 def read(path: Path, encoding: str = "utf-8") -> str:
     """Read and decode a user's text file (see `decode_text`).
 

@@ -23,7 +23,6 @@ from nornir_etcd.ssh.known_hosts import (
     KeyStatus,
     add_host_keys,
     compare_host_keys,
-    entries_for_host,
     read_known_hosts,
 )
 from nornir_etcd.ssh.options import merged_options
@@ -53,12 +52,12 @@ def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
     files = {
         name: Path(str(path or workspace_of(config) / KNOWN_HOSTS)).expanduser() for name, path in key_files.items()
     }
-    texts = {path: read_known_hosts(path) for path in set(files.values())}
+    known_hosts = {path: read_known_hosts(path) for path in set(files.values())}
 
     def fetch_and_compare(host: Host) -> dict[HostKey, KeyStatus]:
         path = files[host.name]
         offered = fetch_keys(host, nr.config)
-        return compare_host_keys(host.name, offered, entries_for_host(texts[path], offered[0].name), path)
+        return compare_host_keys(host.name, offered, known_hosts[path], path)
 
     new_keys: dict[Path, list[HostKey]] = {}
     code = 0

@@ -2,44 +2,57 @@
 
 from __future__ import annotations
 
-import base64
 import shutil
 import subprocess
+from functools import cache
 from typing import TYPE_CHECKING
 
 import paramiko
 import pytest
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError
 from nornir_etcd.ssh.known_hosts import (
     HostKey,
     HostKeyCheck,
-    KnownHost,
+    KnownHosts,
     add_host_keys,
     compare_host_keys,
-    damaged_lines,
-    entries_for_host,
-    parse_known_hosts,
     read_known_hosts,
 )
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-REAL = "AAAAC3NzaC1lZDI1NTE5AAAAIIaOTFap1lKTGH0fqpS/xgT9rwWgNqEHQwh5gLd64KTg"
 ED = "ssh-ed25519"
 ECDSA = "ecdsa-sha2-nistp256"
 RSA = "ssh-rsa"
 
 
+pytestmark = pytest.mark.skipif(shutil.which("ssh-keygen") is None, reason="needs ssh-keygen (Debian: openssh-client)")
+
+
+@cache
+def blob(kind: str, _content: str) -> str:
+    """Return a public key in base64, the same one for the same arguments."""
+    generators = {
+        ED: ed25519.Ed25519PrivateKey.generate,
+        ECDSA: lambda: ec.generate_private_key(ec.SECP256R1()),
+        RSA: lambda: rsa.generate_private_key(65537, 2048),
+    }
+    return generators[kind]().public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).split()[1].decode()
+
+
 def key(kind: str = ED, content: str = "a", name: str = "192.0.2.1") -> HostKey:
-    values = b"".join(len(one).to_bytes(4, "big") + one for one in (kind.encode(), content.encode()))
-    return HostKey(name, kind, base64.b64encode(values).decode())
+    return HostKey(name, kind, blob(kind, content))
+
+
+def parse_known_hosts(text: str) -> KnownHosts:
+    return KnownHosts(text.encode())
 
 
 def test_the_fingerprint_is_ssh_keygens(tmp_path: Path) -> None:
-    if shutil.which("ssh-keygen") is None:
-        pytest.skip("needs ssh-keygen (Debian: openssh-client)")
     argv = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "key")]
     subprocess.run(argv, check=True, timeout=20)  # noqa: S603 - ssh-keygen
     argv = ["ssh-keygen", "-lf", str(tmp_path / "key.pub")]
@@ -49,7 +62,7 @@ def test_the_fingerprint_is_ssh_keygens(tmp_path: Path) -> None:
 
 def test_a_host_without_entries_is_new_and_one_with_all_is_known(tmp_path: Path) -> None:
     offered = [key(), key(RSA)]
-    assert set(compare_host_keys("node-1", offered, (), tmp_path).values()) == {"new"}
+    assert set(compare_host_keys("node-1", offered, KnownHosts(b""), tmp_path).values()) == {"new"}
     entries = parse_known_hosts("".join(one.line for one in offered))
     assert set(compare_host_keys("node-1", offered, entries, tmp_path).values()) == {"known"}
 
@@ -66,7 +79,7 @@ def test_a_further_kind_of_key_is_new_beside_a_known_one(tmp_path: Path) -> None
     ("known", "offered"),
     [
         ([key(content="old")], [key(content="new")]),
-        ([key(), key(RSA, "old")], [key(), key(RSA, "new")]),
+        ([key(), key(ECDSA, "old")], [key(), key(ECDSA, "new")]),
         ([key(RSA)], [key(ED)]),  # what is known is not offered any more
         ([key(RSA), key(ECDSA)], [key(ED)]),
     ],
@@ -105,13 +118,11 @@ def test_other_ports_and_other_hosts_are_other_names(tmp_path: Path) -> None:
 
 
 def test_damaged_lines_are_named_and_the_others_are_used() -> None:
-    old = "host 1024 35 123456"
-    security_key = key("sk-ssh-ed25519@openssh.com", name="one,two").line
-    text = (
-        f"\n# comment\n{old}\nhost {ED}\nhost {ED} {key().blob[:-8]}\n  {key().line}\n@new {key().line}{security_key}"
-    )
-    assert [(entry.number, entry.name) for entry in parse_known_hosts(text)] == [(6, "192.0.2.1"), (9, "one,two")]
-    assert damaged_lines(text) == [4, 5, 8]
+    line = key(name="host").line
+    known_hosts = parse_known_hosts(f"\n# comment\nhost 1024 35 123456\n{line[:-9]}\n  {line}@new {line}|1|x|y a b\n")
+    assert [(entry.number, entry.name) for entry in known_hosts.entries("host")] == [(5, "host")]
+    assert known_hosts.damaged_lines("host") == [4]
+    assert KnownHosts(b"# ours\n" + line.encode("utf-16-le")).damaged_lines("host")[0] == 2
 
 
 def test_comments_in_any_encoding_line_ends_and_a_byte_order_mark_do_not_matter(tmp_path: Path) -> None:
@@ -119,50 +130,49 @@ def test_comments_in_any_encoding_line_ends_and_a_byte_order_mark_do_not_matter(
     line = key().line.rstrip()
     content = f"\ufeff{line} Åsa…\r\n".encode() + f"{line} Zoë\r\n".encode("latin-1")
     path.write_bytes(content)
-    assert [entry.blob for entry in parse_known_hosts(read_known_hosts(path))] == [key().blob] * 2
-    assert damaged_lines(read_known_hosts(path)) == []
+    assert [entry.blob for entry in read_known_hosts(path).entries(key().name)] == [key().blob] * 2
     add_host_keys(path, [key(RSA)])
     assert path.read_bytes() == content + key(RSA).line.encode()
 
 
-@pytest.mark.parametrize("marker", ["", "@cert-authority ", "@revoked "])
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le"])
+def test_a_file_in_utf_16_is_neither_taken_for_empty_nor_changed(tmp_path: Path, encoding: str) -> None:
+    path = tmp_path / "known_hosts"
+    path.write_text(key().line, encoding=encoding)
+    with pytest.raises(InventoryError, match=r"known_hosts: .*encoding.*UTF-8"):
+        read_known_hosts(path)
+    with pytest.raises(InventoryError, match=r"known_hosts: .*encoding.*UTF-8"):
+        add_host_keys(path, [key(ECDSA)])
+    assert path.read_text(encoding=encoding) == key().line
+
+
+@pytest.mark.parametrize("marker", ["", "@cert-authority", "@revoked"])
 @pytest.mark.parametrize(
-    "names",
+    ("names", "hosts"),
     [
-        "*.example.com",
-        "*.example.com,!db.example.com",
-        "!*,db.example.com",
-        "DB.example.com,web",
-        "d?.example.com",
-        "[db.example.com]:2222",
-        "[*]:2222",
-        "*",
+        ("*.example.com", ["db.example.com"]),
+        ("*,!db.example.com", ["[db.example.com]:2222", "web"]),
+        ("DB.example.com,w?b", ["db.example.com", "web"]),
+        ("[*]:2222", ["[db.example.com]:2222"]),
     ],
 )
-def test_a_line_is_for_the_hosts_for_which_ssh_uses_it(names: str, marker: str, tmp_path: Path) -> None:
-    if shutil.which("ssh-keygen") is None:
-        pytest.skip("needs ssh-keygen (Debian: openssh-client)")
-    (tmp_path / "known_hosts").write_text(f"{marker}{names} {ED} {REAL}\n")
-    text = read_known_hosts(tmp_path / "known_hosts")
-    (entry,) = parse_known_hosts(text)
-    for name in ("db.example.com", "[db.example.com]:2222", "web", "example.com"):
-        argv = ["ssh-keygen", "-F", name, "-f", str(tmp_path / "known_hosts")]
-        done = subprocess.run(argv, check=False, capture_output=True, timeout=20)  # noqa: S603 - ssh-keygen
-        assert entries_for_host(text, name) == ([entry] if done.returncode == 0 else []), name
+def test_a_line_has_patterns_and_markers_as_for_ssh(names: str, hosts: list[str], marker: str) -> None:
+    known_hosts = parse_known_hosts(f"{marker} {key(name=names).line}")
+    for name in ("db.example.com", "[db.example.com]:2222", "web"):
+        entries = [(entry.marker, entry.blob) for entry in known_hosts.entries(name)]
+        assert entries == ([(marker, key().blob)] if name in hosts else []), name
 
 
-def test_a_host_is_not_compared_with_the_plain_names_of_others(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Otherwise the time of a run would grow with the square of its hosts."""
-    hashed = paramiko.HostKeys.hash_host("node-7")
-    names = ["node-*", *(f"node-{number}" for number in range(1000)), hashed, "Node-7,node-7"]
-    text = "".join(f"{name} {ED} {REAL}\n" for name in names)
-    compared = []
-    matches_host = KnownHost.matches_host
-    monkeypatch.setattr(
-        KnownHost, "matches_host", lambda entry, name: compared.append(entry) or matches_host(entry, name)
-    )
-    assert [entry.name for entry in entries_for_host(text, "node-7")] == ["node-*", "node-7", hashed, "Node-7,node-7"]
-    assert len(compared) == 4
+def test_a_host_is_searched_once_and_a_missing_ssh_keygen_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = tmp_path / "known_hosts"
+    path.write_text(key(name="node-1,node-2").line)
+    assert HostKeyCheck(path).known_key_types("node-1") == {ED}
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert HostKeyCheck(path).known_key_types("node-1") == {ED}
+    with pytest.raises(InventoryError, match=r"node-2 .*ssh-keygen is missing; install"):
+        HostKeyCheck(path).known_key_types("node-2")
 
 
 def test_keys_are_added_after_what_is_there(tmp_path: Path) -> None:
