@@ -15,7 +15,6 @@ from nornir_etcd.backups.containers import _MAX_PADDING_BYTES, _MAX_ZIP_DIRECTOR
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
 from nornir_etcd.cli import saved_report
 from nornir_etcd.deployment.files import config_file, pod, unit
-from nornir_etcd.deployment.files.pod import _MAX_BRACKETS
 from nornir_etcd.engine import groups
 from nornir_etcd.etcd import database
 from nornir_etcd.etcd.durations import SLOWEST_BYTES_PER_SECOND, seconds_to_read
@@ -27,12 +26,12 @@ from nornir_etcd.observe.activity.member import MAX_WRITES
 from nornir_etcd.report import document
 from nornir_etcd.runbooks.commands import diagnose
 from nornir_etcd.settings import values
-from nornir_etcd.settings.layers import _MAX_REFERENCES
+from nornir_etcd.settings.layers import _MAX_DEPTH, _MAX_REFERENCES
 from nornir_etcd.settings.values import _MAX_PATH_LENGTH
 from nornir_etcd.signers.passphrase import _MAX_BYTES as MAX_PASSPHRASE
 from nornir_etcd.ssh import known_hosts
 from nornir_etcd.ssh.deadline import UNTIL_STALLED
-from nornir_etcd.util import quantities, textfile, yaml_limits, yaml_text
+from nornir_etcd.util import quantities, textfile, yaml_document
 from nornir_etcd.util.yaml_text import _MAX_NODES
 
 INTRODUCTION: Final = """
@@ -78,17 +77,16 @@ def _sizes() -> dict[str, str]:
         "the manifest of a backup": _size(files.MAX_SMALL_FILE_BYTES),
         "`known_hosts`": _size(known_hosts.MAX_BYTES),
         "a saved report": _size(saved_report.MAX_BYTES),
-        "a YAML file, with its aliases expanded": f"{yaml_limits.MAX_VALUES:,} values and "
-        f"{yaml_limits.MAX_CHARACTERS:,} characters",
+        "YAML in a file, a variable or `--set`, with its aliases expanded": f"{yaml_document.MAX_VALUES:,} values and "
+        f"{yaml_document.MAX_CHARACTERS:,} characters",
         "the manifest of a static Pod, rendered or on a host": f"{_size(pod.MAX_FILE_BYTES)}, {_MAX_NODES:,} values, "
-        f"{_MAX_BRACKETS:,} brackets, no aliases",
+        "no aliases",
         "an API server's encryption configuration": (
-            f"{_size(encryption_config.MAX_BYTES)}, {encryption_config.MAX_KEYS:,} keys of all resources together, "
-            f"{yaml_text.MAX_NESTING} open brackets"
+            f"{_size(encryption_config.MAX_BYTES)}, {encryption_config.MAX_KEYS:,} keys of all resources together"
         ),
-        "etcd's `--config-file` on a host": f"{config_file.MAX_VALUES:,} values, {yaml_text.MAX_NESTING} open brackets",
+        "etcd's `--config-file` on a host": f"{config_file.MAX_VALUES:,} values",
         "the variables in the command of a unit": f"{unit.MAX_EXPANDED_CHARS:,} characters",
-        "YAML in a variable or in `--set`": f"{values.MAX_INLINE_CHARACTERS:,} characters, no aliases",
+        "YAML in a variable or in `--set`": f"{values.MAX_INLINE_CHARACTERS:,} characters",
         "a number, size or duration": f"{quantities.MAX_CHARACTERS} characters",
         "a path in a variable": f"{_MAX_PATH_LENGTH:,} characters",
         "the passphrase of a CA": _size(MAX_PASSPHRASE),
@@ -97,9 +95,9 @@ def _sizes() -> dict[str, str]:
 
 def _nesting() -> dict[str, str]:
     return {
-        "lists and mappings in a YAML file": f"{yaml_limits.MAX_DEPTH} levels",
+        "lists and mappings in YAML": "as deep as Python's stack allows: more than 100 levels",
         "lists and mappings in a report": f"{document.MAX_DEPTH} levels",
-        "lists and mappings in a variable or in `--set`": f"{values.MAX_INLINE_DEPTH} levels",
+        "lists and mappings in a setting, or in a variable that is used": f"{_MAX_DEPTH} levels",
         "variables that refer to each other": f"a chain of {_MAX_REFERENCES}",
         "nested groups": f"a chain of {groups.MAX_GROUP_DEPTH}, no cycle",
         "groups from which a host inherits, counted once for each path to them": f"{groups.MAX_PATHS:,}",
@@ -181,7 +179,7 @@ def page() -> str:
         "## Nesting",
         table(HEADER, _nesting().items()),
         "Ansible reads its inventories itself. It fails at some hundred levels of groups or values, so keep to "
-        f"{ask.MAX_NESTING_DEPTH} there too.",
+        f"{ask.MAX_NESTING_DEPTH} there.",
         "## Snapshots and archives",
         table(HEADER, _archives().items()),
         "A database has its size in its first page, so one that is too large is refused before it is unpacked.",

@@ -33,7 +33,7 @@ from nornir_etcd.plan.unlisted import is_joining, unlisted_remedy
 from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS
 from nornir_etcd.ssh.options import OPTIONS_NAME, look_up_destination, merged_options
 from nornir_etcd.ssh.sudo import SUDO_ENV_SETTING
-from nornir_etcd.util import textfile, yaml_writer
+from nornir_etcd.util import textfile, yaml_document, yaml_writer
 
 PER_HOST_VARIABLES = {"etcd_address", "etcd_extra_sans", "etcd_member", "etcd_name"}
 """The variables that are specific to one host, and so are not copied from the existing hosts to a new one."""
@@ -144,7 +144,7 @@ def append_hosts(additions: Additions) -> None:
             present = textfile.read_bytes(path) if path.exists() else b""
         separator = b"" if present[-1:] in {b"", b"\n"} else b"\n"
         content = present + separator + text.encode()
-        if path.suffix == ".yaml" and not _adds_only(present, content, additions.hosts):
+        if path.suffix in {".yaml", ".yml"} and not _adds_only(present, content, additions.hosts):
             raise InventoryError(f"{path}: expected hosts as keys without indentation; add this by hand:", text)
         # Keep the file's owner and mode, because root may run this in another user's workspace.
         state = path.stat() if present else None
@@ -221,7 +221,8 @@ def _texts_to_append(
     members: Mapping[str, ClusterMember], cluster: Cluster, first: Host, host_file: Path
 ) -> dict[Path, str]:
     """Return the text to append, by path: to the inventory and, if there is a jump host, to the ssh config."""
-    present: dict[str, Any] = textfile.read_yaml(host_file)
+    # The new hosts are appended in UTF-8, so the file must not have another encoding of YAML.
+    present: dict[str, Any] = yaml_document.load(textfile.read(host_file), host_file)
     shared = common_items([present[member.name].get("data") or {} for member in cluster.members])
     shared = {name: value for name, value in shared.items() if name not in PER_HOST_VARIABLES}
     entries = {}

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.util import textfile
+from nornir_etcd.util import textfile, yaml_document
 from nornir_etcd.util.installation import install_command
 
 TIMEOUT_SECONDS = 120
@@ -171,14 +171,12 @@ class Ansible(NamedTuple):
 def _file_problem(path: Path) -> str:
     """Return why Ansible cannot read a file as text or YAML; empty if the file is fine."""
     try:
+        text = textfile.read(path)  # Ansible reads only UTF-8, even in YAML.
         if path.suffix in _YAML_SUFFIXES:
-            textfile.read_yaml(path, kind="rt")
-        else:
-            textfile.read(path)
+            yaml_document.load(text, path, "rt")
     except InventoryError as error:
         return str(error)
-    mark = textfile.byte_order_mark(textfile.read_bytes(path))
-    if mark and not (path.suffix in _YAML_SUFFIXES and mark == BOM_UTF8):
+    if path.suffix not in _YAML_SUFFIXES and textfile.read_bytes(path).startswith(BOM_UTF8):
         expected = "expected text that Ansible can read, found a byte-order mark"
         return f"{path}: {expected}; save the file as UTF-8 without BOM"
     return ""

@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.util import textfile, yaml_writer
+from nornir_etcd.util import yaml_document, yaml_writer
+from nornir_etcd.util.yaml_errors import TOO_DEEP
 
 ROLE = "etcd"
 _TASKS = ("pre_tasks", "tasks", "post_tasks")
@@ -50,6 +51,13 @@ def read_playbook(path: Path, folder: Path) -> Play:
     Raises:
         InventoryError: it cannot be read, has no etcd play, or its etcd plays disagree.
     """
+    try:
+        return _read_playbook(path, folder)
+    except RecursionError:  # With aliases, a value can be far deeper than its text.
+        raise InventoryError(f"{path}: in its variables, {TOO_DEEP}") from None
+
+
+def _read_playbook(path: Path, folder: Path) -> Play:
     plays = list(_read_plays(path, 0))
     etcd_plays = [(file, play) for file, play in plays if ROLE in dict(_roles(play))]
     etcd_plays = etcd_plays or [(file, play) for file, play in plays if _hosts(play) == ROLE]
@@ -106,7 +114,7 @@ def _comparable_variables(source: object) -> dict[str, str]:
     """Return the variables in a mapping or a file as strings, for comparison; empty if the file is encrypted."""
     if isinstance(source, Path):
         with suppress(InventoryError):  # Ansible reports an unreadable file later.
-            source = textfile.read_yaml(source, kind="rt")
+            source = yaml_document.read(source, kind="rt")
     return {str(name): str(value) for name, value in source.items()} if isinstance(source, dict) else {}
 
 
@@ -117,7 +125,7 @@ def _write_variables(variables: object, path: Path) -> Path:
 
 
 def _read_plays(path: Path, depth: int) -> Iterator[tuple[Path, Mapping[str, Any]]]:
-    content = textfile.read_yaml(path, kind="rt")
+    content = yaml_document.read(path, kind="rt")
     if not isinstance(content, list) or not all(isinstance(play, dict) for play in content):
         raise InventoryError(f"{path}: expected a playbook, a list of plays, found something else or nothing")
     for play in content:

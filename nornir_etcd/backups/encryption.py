@@ -89,13 +89,15 @@ def identities_in(path: Path | None, recipients: Sequence[str]) -> list[Any]:
         raise unusable(found="no file", remedy="put the key there")
     try:
         text = pem.to_pem(content, path)
-        keys = _ssh_key(text) if text else _age_keys(decode_text(content, path, "latin-1"))
+        keys = _ssh_key(text) if text else _age_keys(decode_text(content, path))
     except TypeError:  # cryptography's error for a missing passphrase
         copy = f"cp {shlex.quote(str(path))} NEWKEY && ssh-keygen -p -N '' -f NEWKEY"
         raise unusable(
             found="one with a passphrase", remedy=f"set {IDENTITY_SETTING} to a copy without it: {copy}"
         ) from None
-    except (pyrage.IdentityError, ValueError, UnsupportedAlgorithm, InventoryError, PkiError):
+    except InventoryError as error:
+        raise BackupError(f"{IDENTITY_SETTING} {error}") from None
+    except (pyrage.IdentityError, ValueError, UnsupportedAlgorithm, PkiError):
         remedy = "use the file of age-keygen, or an SSH key without a passphrase"
         raise unusable(found="no usable key", remedy=remedy) from None
     if recipients and not {_without_comment(recipient) for recipient in recipients} & keys.keys():

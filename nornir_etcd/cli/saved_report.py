@@ -1,5 +1,7 @@
 """Reads a saved report from a file or a pipe."""
 
+import codecs
+import json
 from collections.abc import Callable
 from pathlib import Path
 
@@ -36,4 +38,12 @@ def _read_text(path: Path) -> str:
     content = textfile.read_bytes(path, MAX_BYTES)
     if not content:
         raise ValueError("no JSON: the file is empty")
-    return textfile.decode_output(content, path)
+    # `json.loads` would take the bytes, but not several reports, nor other text around them.
+    encoding = json.detect_encoding(content)
+    try:
+        # An incremental decoder drops the incomplete last character of a run that was killed.
+        text = codecs.getincrementaldecoder(encoding)().decode(content)
+    except UnicodeDecodeError:
+        text = textfile.decode_text(content, path, encoding)  # It fails too, and names the line and the cause.
+    # Concatenated files each have their own mark. After a crash, a file may end with blocks of zeros.
+    return text.replace("\ufeff", "").rstrip("\0")

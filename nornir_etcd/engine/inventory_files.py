@@ -15,7 +15,7 @@ from pydantic_core import ErrorDetails
 from nornir_etcd.engine.groups import group_problem
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings.problems import shown_name
-from nornir_etcd.util import textfile
+from nornir_etcd.util import textfile, yaml_document
 
 
 class _LoginKeys(BaseModel):
@@ -122,12 +122,8 @@ def _read_content(path: Path, encoding: str) -> object:
     """Return the parsed content of a YAML file. Raise InventoryError if Nornir could not read the file."""
     if textfile.is_device(path) and not path.is_char_device():  # /dev/null can be read more than once.
         raise InventoryError(f"{path}: expected a file, found a pipe, which can only be read once; save it in a file")
-    content = textfile.read_yaml(path, encoding)
-    try:
-        textfile.read_bytes(path).decode(encoding)  # Nornir does not look for a byte-order mark
-    except UnicodeDecodeError:
-        raise InventoryError(f"{path}: expected {encoding} text, found UTF-16; save the file as UTF-8") from None
-    return content or {}
+    # Nornir decodes the file before YAML sees it, so a byte-order mark does not select the encoding.
+    return yaml_document.load(textfile.read(path, encoding), path) or {}
 
 
 def _fault(paths: Mapping[str, Path], error: ErrorDetails) -> str:

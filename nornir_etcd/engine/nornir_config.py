@@ -64,7 +64,7 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
         raise InventoryError(f"{path}: expected the file with Nornir's configuration, found {kind}")
     if not path.is_file():
         raise InventoryError(f"{path}: the configuration file does not exist{_missing_config_hint(path)}")
-    content = textfile.read_yaml(path)
+    content = yaml_document.read(path)
     if not isinstance(content, dict):
         raise InventoryError(f"{path}: the configuration file is empty, or is not a YAML mapping")
     sections = _sections(path, content)
@@ -126,8 +126,8 @@ def workspace_of(config: Path) -> Path:
     inventory, the run must not change the hosts of the current workspace.
     """
     try:
-        files = [Path(name).expanduser() for name in _inventory_files(textfile.read(config))]
-    except (InventoryError, KeyError, TypeError):  # The inventory plugin may use no files.
+        files = [Path(name).expanduser() for name in _inventory_files(textfile.read_bytes(config))]
+    except (InventoryError, OSError, KeyError, TypeError):  # The inventory plugin may use no files.
         return config.parent
     is_beside_config = any((config.parent / file).exists() for file in files)
     is_other_workspace = Path("config.yaml").exists() and not config.resolve().is_relative_to(Path.cwd())
@@ -137,8 +137,8 @@ def workspace_of(config: Path) -> Path:
 
 
 @lru_cache(maxsize=1)  # A command looks up its workspace several times.
-def _inventory_files(config_text: str) -> tuple[str, ...]:
-    options = yaml_document.load(config_text, "the configuration")["inventory"]["options"]
+def _inventory_files(content: bytes) -> tuple[str, ...]:
+    options = yaml_document.load(content, "the configuration")["inventory"]["options"]
     return tuple(str(options[name]) for name in (*FILES, "inventory") if name in options)
 
 

@@ -234,9 +234,9 @@ class BackupManifest(_StoredRecord):
 
 
 def normalise_text_file(content: bytes) -> bytes:
-    """Return a store's text file with its original encoding and line endings, even if a Windows editor saved it."""
+    """Return a store's JSON file with its original encoding and line endings, even if a Windows editor saved it."""
     try:
-        return decode_text(content, "").rstrip("\n").encode() + b"\n"
+        return decode_text(content, "", json.detect_encoding(content)).rstrip("\n").encode() + b"\n"
     except InventoryError:  # The caller will report the file as damaged.
         return content
 

@@ -12,7 +12,7 @@ import yaml
 
 from nornir_etcd.etcd.encryption import ENCRYPTED, IDENTITY, KMS, Encryption, encryption_of
 from nornir_etcd.etcd.keys import key_text
-from nornir_etcd.util.yaml_text import YAML_ERRORS, BracketLimitScanner, OverLimit
+from nornir_etcd.util.yaml_text import YAML_ERRORS
 
 MAX_BYTES = 256 * 1024
 MAX_KEYS = 20_000
@@ -22,7 +22,7 @@ _PROVIDERS_WITH_KEYS = ("aescbc", "aesgcm", "secretbox")
 _FIELDS = ("resources", "providers", "keys", "name", "secret", IDENTITY, KMS, *_PROVIDERS_WITH_KEYS)
 
 
-class _Loader(BracketLimitScanner, yaml.BaseLoader):
+class _Loader(yaml.BaseLoader):
     """A YAML loader that keeps every scalar as a string, so that a key named 2024-01-01 does not become a date."""
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
@@ -97,8 +97,6 @@ def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
         # JSON may have tabs.
         document = yaml.load(outline.expandtabs(1), Loader=_Loader)  # noqa: S506 - it only makes texts
         pairs = list(islice(_resources_and_keys(document, fingerprints), MAX_KEYS + 1))
-    except OverLimit as error:
-        raise ValueError(f"it has {error}") from None
     except YAML_ERRORS:
         raise ValueError("it is not an EncryptionConfiguration") from None
     if len(pairs) > MAX_KEYS:

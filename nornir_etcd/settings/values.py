@@ -11,6 +11,7 @@ from functools import lru_cache
 
 from nornir_etcd.etcd import flag_values, versions
 from nornir_etcd.etcd.flags import BOOLEAN, MANAGED_FLAGS, REFUSED_FLAGS, TEXT, UNKNOWN, WHOLE_NUMBER, value_syntax
+from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings.problems import InvalidValue, short_repr
 from nornir_etcd.util import quantities
 from nornir_etcd.util.foreign_paths import LOCAL_FOLDER_REMEDY, is_remote
@@ -32,7 +33,6 @@ _MAX_PATH_LENGTH = 1024
 _SYSTEM_FOLDER = r"/(bin|boot|dev|etc|home|lib|lib64|media|mnt|opt|proc|root|run|sbin|srv|sys|tmp|usr|var|var/lib)"
 MAX_INLINE_CHARACTERS = 65536
 """The maximum length of a YAML value. Parsing this many characters takes about a second."""
-MAX_INLINE_DEPTH = 8
 
 
 def not_text_error(value: object, expected: str) -> InvalidValue:
@@ -293,19 +293,11 @@ def parse_inline(value: object, expected: str) -> object:
 
 @lru_cache(maxsize=64)  # The same value of --set is parsed for every host.
 def _parse_yaml(text: str, expected: str) -> object:
-    from ruamel.yaml import YAML, events  # noqa: PLC0415 - ruamel.yaml is slow to import
+    from nornir_etcd.util import yaml_document  # noqa: PLC0415 - ruamel.yaml is slow to import
 
     if len(text) > MAX_INLINE_CHARACTERS:
         raise InvalidValue(f"{expected} of at most {MAX_INLINE_CHARACTERS} characters")
     try:
-        depth = 0
-        for event in YAML(typ="safe", pure=True).parse(text):
-            depth += isinstance(event, events.CollectionStartEvent) - isinstance(event, events.CollectionEndEvent)
-            if depth > MAX_INLINE_DEPTH or isinstance(event, events.AliasEvent):  # nested aliases can fill the memory
-                break
-        else:
-            return YAML(typ="safe", pure=True).load(text)
-    except Exception as error:  # noqa: BLE001 - a value that does not fit its tag raises anything
-        mark = getattr(error, "problem_mark", None)
-        raise InvalidValue(expected, f"correct it near character {mark.index + 1}" if mark else "") from None
-    raise InvalidValue(f"{expected} without aliases, nested at most {MAX_INLINE_DEPTH} deep")
+        return yaml_document.load(text, "this value")
+    except InventoryError as error:
+        raise InvalidValue(expected, f"correct {error}") from None

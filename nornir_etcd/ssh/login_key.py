@@ -27,7 +27,7 @@ class KeyCachingClient(paramiko.SSHClient):
     def _key_from_filepath(self, filename: str, klass: type[paramiko.PKey], password: str | None) -> paramiko.PKey:
         # paramiko accepts the path of a certificate in place of the path of its key.
         path = filename.removesuffix(_CERTIFICATE_SUFFIX)
-        key = _private_key(klass, Path(path).read_text(encoding="utf-8"), password)
+        key = _private_key(klass, Path(path).read_text(encoding="utf-8-sig"), password)
         if Path(certificate := f"{path}{_CERTIFICATE_SUFFIX}").is_file():
             key.load_certificate(certificate)
         return key
@@ -55,7 +55,7 @@ def _parse(kind: type[paramiko.PKey], text: str, passphrase: str | None) -> para
 
 
 def _read_key_text(path: str) -> str:
-    return textfile.decode_output(textfile.read_bytes(Path(path)), path)
+    return textfile.decode_text(textfile.read_bytes(Path(path)), path)
 
 
 def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
@@ -77,12 +77,18 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
         except paramiko.PasswordRequiredException:
             problem = "it is encrypted and no passphrase is set"
             break
-        except (paramiko.SSHException, ValueError, IndexError, InventoryError):
+        except InventoryError as cause:
+            problem = str(cause).removeprefix(f"{path}: ")
+            break
+        except (paramiko.SSHException, ValueError, IndexError):
             continue
         if Path(certificate := f"{path}{_CERTIFICATE_SUFFIX}").is_file():
             try:
                 key.load_certificate(_read_key_text(certificate))
-            except (OSError, ValueError, InventoryError):
+            except InventoryError as cause:
+                problem = f"its certificate {cause}"
+                break
+            except (OSError, ValueError):
                 problem = f"its certificate {certificate} cannot be read"
                 break
         return key

@@ -8,5 +8,5 @@ the same notation and limits everywhere. For example, a size or a duration may a
 (2048, 5400, None)
 
 Begin with `textfile`, through which users' files are read. For YAML, `yaml_document` loads a file, `yaml_writer` writes
-a new one, and `yaml_text` edits an existing one without reformatting it.
+a new one, `yaml_text` edits an existing one without reformatting it, and `yaml_errors` describes a mistake in one.
 """

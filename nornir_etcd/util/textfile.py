@@ -1,12 +1,12 @@
-"""Reads users' text files in the encodings that editors and shells produce, and writes files safely.
+"""Reads users' text files, and writes files safely.
 
+Text is UTF-8, with or without a byte-order mark. YAML and JSON may also have the other encodings of their standards.
 Writes are atomic, and never follow another user's symlink. All code reads users' files through this module, so that
 every file has the same limits (docs/reference/limits.md), encodings and errors.
 """
 
 from __future__ import annotations
 
-import codecs
 import errno
 import os
 import select
@@ -15,7 +15,6 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from difflib import get_close_matches
 from pathlib import Path
-from typing import Any
 
 from nornir_etcd.exceptions import InventoryError
 
@@ -26,14 +25,6 @@ STDIN = Path("/dev/stdin")
 
 _WRITER_SECONDS = 5
 """How long to wait for a writer to open a named pipe. A writer that has opened it may take any time."""
-_BYTE_ORDER_MARKS = {
-    codecs.BOM_UTF8: "utf-8",
-    codecs.BOM_UTF32_LE: "utf-32-le",  # This mark begins with the UTF-16 LE mark, so it must be tried before that.
-    codecs.BOM_UTF32_BE: "utf-32-be",
-    codecs.BOM_UTF16_LE: "utf-16-le",
-    codecs.BOM_UTF16_BE: "utf-16-be",
-}
-"""The encoding of each byte-order mark. Notepad marks UTF-8, and `>` in Windows PowerShell writes UTF-16."""
 _COMPRESSION_MAGIC = {b"\x1f\x8b": "gzip", b"PK\x03\x04": "zip", b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ\0": "xz"}
 """The name of each compression format, by the first bytes of its files."""
 _MAX_LINKS = 40
@@ -45,13 +36,13 @@ After `> report.json` in a shell, a stream is a regular file, but must still be 
 """
 
 
-def decode_text(content: bytes, source: object, encoding: str = "utf-8") -> str:
-    """Decode a user's file, remove its byte-order mark, and convert all line endings to newlines.
+def decode_text(content: bytes, source: object, encoding: str = "utf-8-sig") -> str:
+    """Decode a user's file, and convert all line endings to newlines.
 
     Args:
         content: the bytes of the file.
         source: the file's name in messages, such as its path.
-        encoding: the file's encoding if it has no byte-order mark.
+        encoding: the file's encoding, if its format or the configuration defines one.
 
     Raises:
         InventoryError: the file is compressed or has another encoding. The message never quotes the text, which may be
@@ -59,57 +50,13 @@ def decode_text(content: bytes, source: object, encoding: str = "utf-8") -> str:
     """
     if compression := next((name for magic, name in _COMPRESSION_MAGIC.items() if content.startswith(magic)), ""):
         raise InventoryError(f"{source}: expected text, found a file compressed with {compression}; unpack it")
-    mark = byte_order_mark(content)
-    encoding = _BYTE_ORDER_MARKS.get(mark, encoding)
-    remedy = "save the file as UTF-8"
     try:
-        text = str(memoryview(content)[len(mark) :], encoding)
+        text = content.decode(encoding)
     except UnicodeDecodeError as error:
-        line = error.object.count(b"\n", 0, error.start) + 1
-        byte = f"the byte 0x{error.object[error.start]:02x}"
-        raise InventoryError(f"{source}: line {line}: expected {encoding} text, found {byte}; {remedy}") from None
-    return _normalize_text(text, source)
-
-
-def _normalize_text(text: str, source: object) -> str:
-    if (position := text.find("\0")) >= 0:
-        line = text.count("\n", 0, position) + 1
-        problem = "expected text, found a NUL character, as in UTF-16; save the file as UTF-8"
-        raise InventoryError(f"{source}: line {line}: {problem}")
+        raise encoding_error(source, error.object.count(b"\n", 0, error.start) + 1, encoding) from None
+    if (position := text.find("\0")) >= 0:  # UTF-16 without a byte-order mark can be valid UTF-8.
+        raise encoding_error(source, text.count("\n", 0, position) + 1, encoding)
     return text.replace("\r\n", "\n").replace("\r", "\n")
-
-
-def byte_order_mark(content: bytes) -> bytes:
-    """Return the byte-order mark with which a file begins; empty if there is none."""
-    return next((mark for mark in _BYTE_ORDER_MARKS if content.startswith(mark)), b"")
-
-
-def decode_output(content: bytes, source: object) -> str:
-    """Decode a program's saved output, even if a shell re-encoded it or a crash cut it off.
-
-    Unlike `decode_text`, this guesses the encoding, so use it only if nothing depends on characters outside of ASCII.
-
-    Raises:
-        InventoryError: the content is not text.
-    """
-    mark = byte_order_mark(content)
-    # The first character is ASCII, so a zero byte beside it reveals UTF-16 even without a mark.
-    if content[1:2] == b"\0":
-        without_mark = "utf-16-le"
-    elif content[:1] == b"\0":
-        without_mark = "utf-16-be"
-    else:
-        without_mark = "utf-8"
-    encoding = _BYTE_ORDER_MARKS.get(mark, without_mark)
-    if content.startswith(tuple(_COMPRESSION_MAGIC)):
-        return decode_text(content, source)
-    try:
-        # An incremental decoder drops an incomplete last character.
-        text = codecs.getincrementaldecoder(encoding)().decode(content)
-    except UnicodeDecodeError:  # Set-Content in Windows PowerShell writes in the system's code page.
-        text = content[len(mark) :].decode("cp1252" if encoding == "utf-8" else encoding, "replace")
-    # Concatenated files each have their own mark. After a crash, a file may end with blocks of zeros.
-    return _normalize_text(text.replace("\ufeff", "").rstrip("\0"), source)
 
 
 def encoding_error(source: object, line: int, encoding: str = "utf-8") -> InventoryError:
@@ -118,7 +65,7 @@ def encoding_error(source: object, line: int, encoding: str = "utf-8") -> Invent
     return InventoryError(f"{source}: line {line}: expected {name} text, found another encoding; save it as {name}")
 
 
-def read(path: Path, encoding: str = "utf-8") -> str:
+def read(path: Path, encoding: str = "utf-8-sig") -> str:
     """Read and decode a user's text file (see `decode_text`).
 
     Raises:
@@ -192,22 +139,6 @@ def similar_file_hint(path: Path) -> str:
         names = [sibling.name for sibling in path.parent.iterdir() if sibling.is_file()]
     similar = get_close_matches(path.name, names, 1, 0.75)
     return f"; nearest is {similar[0]}" if similar else ""
-
-
-def read_yaml(path: Path, encoding: str = "utf-8", kind: str = "safe") -> Any:
-    """Return the content of a user's YAML file.
-
-    Args:
-        path: the path of the file.
-        encoding: the file's encoding if it has no byte-order mark.
-        kind: ruamel's `typ`: safe, or rt to keep tags.
-
-    Raises:
-        InventoryError: the file is unreadable or invalid. The message has the line and the cause, but no secret values.
-    """
-    from nornir_etcd.util.yaml_document import load  # noqa: PLC0415 - ruamel.yaml is slow to import
-
-    return load(read(path, encoding), path, kind)
 
 
 @contextmanager

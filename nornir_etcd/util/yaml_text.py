@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from nornir_etcd.exceptions import one_line
+from nornir_etcd.util.yaml_errors import describe_error
 from nornir_etcd.util.yaml_writer import quoted, scalar, single_quoted
 
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -34,28 +34,10 @@ _MAX_NODES = 5000
 
 Malicious keys can force a comparison of every key with every other key.
 """
-MAX_NESTING = 100
 
 _DASH = r"[ \t]*-[ \t]+"
 _NULL = "tag:yaml.org,2002:null"
 _MERGE = "tag:yaml.org,2002:merge"
-
-
-class OverLimit(ValueError):
-    """A document exceeds a limit. The message names the limit, and quotes nothing of the document."""
-
-
-class BracketLimitScanner(yaml.scanner.Scanner):
-    """A mixin that stops PyYAML's Python loader at `MAX_NESTING` open brackets.
-
-    PyYAML looks at all open brackets for each token, so deep nesting is very slow.
-    """
-
-    def fetch_flow_collection_start(self, TokenClass: type[yaml.Token]) -> None:  # noqa: N803 - PyYAML's name
-        """Read an opening bracket, or raise OverLimit if too many brackets are open."""
-        if self.flow_level >= MAX_NESTING:
-            raise OverLimit(f"more than the limit of {MAX_NESTING} open brackets")
-        super().fetch_flow_collection_start(TokenClass)
 
 
 def complexity_problem(text: str) -> str:
@@ -64,13 +46,11 @@ def complexity_problem(text: str) -> str:
     Raises:
         yaml.YAMLError: the text is not valid YAML.
     """
-    depth = 0
     for count, event in enumerate(yaml.parse(text, LOADER)):
         if isinstance(event, yaml.AliasEvent):  # nested aliases can expand beyond all memory
             return "it has a YAML alias, which is not supported"
-        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-        if count > _MAX_NODES or depth > MAX_NESTING:
-            return f"it has more than {_MAX_NODES} values or {MAX_NESTING} levels of nesting"
+        if count > _MAX_NODES:
+            return f"it has more than {_MAX_NODES} values"
     return ""
 
 
@@ -93,7 +73,7 @@ def compose(text: str) -> yaml.MappingNode:
         problem = complexity_problem(text)
         node = None if problem else yaml.compose(text, Loader=yaml.SafeLoader)
     except (yaml.YAMLError, RecursionError) as error:
-        raise ValueError(f"not valid YAML: {one_line(error)}") from error
+        raise ValueError(f"not valid YAML: {describe_error(error)}") from None
     if problem:
         raise ValueError(problem)
     if not isinstance(node, yaml.MappingNode):

@@ -11,7 +11,6 @@ import pytest
 
 from nornir_etcd.engine import groups
 from nornir_etcd.engine.nornir_config import load_workspace
-from nornir_etcd.util import yaml_limits
 from tests.mentions import Mentions
 from tests.unit.backups.snapshots import claiming, zeros, zstd
 from tests.unit.program import Done, run
@@ -70,6 +69,12 @@ def aliases(levels: int, value: str = "a") -> str:
     return f"l0: &l0 {value}\n{''.join(lines)}"
 
 
+def deep_aliases(levels: int) -> str:
+    """Return a flat mapping in which each value is a list with the value before it."""
+    entries = (f"l{level + 1}: &l{level + 1} [*l{level}]" for level in range(levels))
+    return f"{{l0: &l0 a, {', '.join(entries)}}}"
+
+
 def chain(length: int) -> str:
     names = ["etcd", *(f"g{number}" for number in range(1, length))]
     return "".join(f"{name}: {{groups: {names[at + 1 : at + 2]}}}\n" for at, name in enumerate(names))
@@ -117,26 +122,26 @@ CASES: dict[str, tuple[str, str, Content, Mentions]] = {
         endless,
         Mentions("hosts.yaml:", "more than", "16 MiB"),
     ),
-    "deep configuration": (LIST, "config.yaml", nested(2000), Mentions("config.yaml: line 101: more than 100 levels")),
-    "deep inventory": (LIST, "groups.yaml", nested(2000), Mentions("groups.yaml: line 101: more than 100 levels")),
+    "deep configuration": (LIST, "config.yaml", nested(2000), Mentions("config.yaml:", "nested too deeply")),
+    "deep inventory": (LIST, "groups.yaml", nested(2000), Mentions("groups.yaml:", "nested too deeply")),
     "deep brackets": (
         LIST,
         "defaults.yaml",
         "[" * 2000 + "]" * 2000,
-        Mentions("defaults.yaml: line 1: more than 100 levels"),
+        Mentions("defaults.yaml:", "nested too deeply"),
     ),
-    "many values": (LIST, "defaults.yaml", aliases(10), Mentions("defaults.yaml: line 8: more than 2,000,000 values")),
+    "many values": (LIST, "defaults.yaml", aliases(10), Mentions("defaults.yaml: more than 2,000,000 values")),
     "many characters": (
         LIST,
         "defaults.yaml",
         aliases(5, "a" * 10_000),
-        Mentions("defaults.yaml: line 6: more than 200,000,000 characters"),
+        Mentions("defaults.yaml: more than 200,000,000 characters"),
     ),
     "alias of itself": (
         LIST,
         "defaults.yaml",
         "data: &a {b: *a}",
-        Mentions("defaults.yaml: line 1:", "alias", "contains"),
+        Mentions("defaults.yaml:", "alias", "contains"),
     ),
     "chain of groups": (
         LIST,
@@ -156,8 +161,14 @@ CASES: dict[str, tuple[str, str, Content, Mentions]] = {
         references(60),
         Mentions("etcd_timeout:", "50 deep"),
     ),
-    "deep value": (f"{LIST} --set etcd_extra_args={'[' * 20}", "a", "", Mentions("nested at most 8 deep")),
-    "deep playbook": (PLAYBOOK, "site.yml", nested(2000), Mentions("site.yml: line 101: more than 100 levels")),
+    "deep value": (f"{LIST} --set etcd_extra_args={'[' * 600}", "a", "", Mentions("nested too deeply")),
+    "deep playbook": (PLAYBOOK, "site.yml", nested(2000), Mentions("site.yml:", "nested too deeply")),
+    "deep aliases in a playbook": (
+        PLAYBOOK,
+        "site.yml",
+        json.dumps([{"hosts": "etcd", "roles": ["etcd"], "vars": "VARS"}]).replace('"VARS"', deep_aliases(400)),
+        Mentions("site.yml:", "nested too deeply"),
+    ),
     "cycle of playbooks": (
         PLAYBOOK,
         "site.yml",
@@ -208,7 +219,7 @@ def test_each_excess_is_one_line_with_its_limit(results: dict[str, Done]) -> Non
 
 @pytest.mark.costly
 def test_what_is_just_within_the_limits_is_loaded(tmp_path: Path) -> None:
-    create(tmp_path, {"groups.yaml": chain(groups.MAX_GROUP_DEPTH), "defaults.yaml": nested(yaml_limits.MAX_DEPTH)})
+    create(tmp_path, {"groups.yaml": chain(groups.MAX_GROUP_DEPTH), "defaults.yaml": nested(100)})
     host = load_workspace(tmp_path).inventory.hosts["node-1"]
     assert len(host.extended_groups()) == groups.MAX_GROUP_DEPTH
-    assert json.dumps(host["data"]).count("{") == yaml_limits.MAX_DEPTH - 2
+    assert json.dumps(host["data"]).count("{") == 98

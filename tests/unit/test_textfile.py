@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -17,7 +18,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import Event, EventFile
 from nornir_etcd.report.outputs import check_outputs
 from nornir_etcd.ssh import known_hosts
-from nornir_etcd.util import textfile
+from nornir_etcd.util import textfile, yaml_document
 from tests.effort import examples
 
 STRANGER = 1234
@@ -40,28 +41,33 @@ def test_ones_own_links_are_followed_and_stay_links(tmp_path: Path) -> None:
     assert (tmp_path / "latest").is_symlink()
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
 def test_a_text_is_the_same_however_it_was_saved(encoding: str, end: str) -> None:
     assert textfile.decode_text(f"Zürich{end}two{end}".encode(encoding), "file") == "Zürich\ntwo\n"
 
 
-@pytest.mark.parametrize(
-    ("content", "found"),
-    [
-        (
-            "a\nZürich".encode("latin-1"),
-            "file: line 2: .*0xfc.*UTF-8",
-        ),
-        (
-            "a\nb".encode("utf-16-le"),
-            "file: line 1: .*NUL.*UTF-16",
-        ),
-    ],
-)
-def test_another_encoding_is_named_with_its_line(content: bytes, found: str) -> None:
-    with pytest.raises(InventoryError, match=found):
-        textfile.decode_text(content, "file")
+@pytest.mark.parametrize(("encoding", "line"), [("latin-1", 2), ("gbk", 2), ("utf-16-le", 2), ("utf-32", 1)])
+@pytest.mark.parametrize("read", [textfile.read, yaml_document.read])
+def test_another_encoding_is_named_with_its_line(
+    tmp_path: Path, read: Callable[[Path], object], encoding: str, line: int
+) -> None:
+    (tmp_path / "file").write_text("a: b\nc: Zürich", encoding=encoding)
+    with pytest.raises(InventoryError, match=f"file: line {line}: expected UTF-8 text, found another encoding"):
+        read(tmp_path / "file")
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
+def test_utf_16_is_no_text_even_if_its_bytes_are_valid_utf_8(encoding: str) -> None:
+    with pytest.raises(InventoryError, match=r"file: line 1: .*encoding.*UTF-8"):
+        textfile.decode_text("a\nb".encode(encoding), "file")
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+def test_yaml_is_the_same_however_it_was_saved(tmp_path: Path, encoding: str, end: str) -> None:
+    (tmp_path / "file").write_text("a: |\n  Zürich\n  two\n", encoding=encoding, newline=end)
+    assert yaml_document.read(tmp_path / "file") == {"a": "Zürich\ntwo\n"}
 
 
 @pytest.mark.parametrize("kind", ["safe", "rt"])
@@ -78,11 +84,10 @@ def test_any_text_is_yaml_or_refused_in_one_line_with_its_location(kind: str, te
         path.write_text(text, encoding="utf-8", newline="")
         fault = ""
         try:
-            textfile.read_yaml(path, kind=kind)
+            yaml_document.read(path, kind=kind)
         except InventoryError as error:
             fault = str(error)
-        problems = "expected|not valid YAML:|YAML does not allow|the control character|an alias refers|more than"
-        assert re.fullmatch(rf"({path}: line [0-9]+: ({problems}) .+)?", fault)
+        assert re.fullmatch(rf"({path}: (line [0-9]+(, column [0-9]+)?: .+|.+ an alias refers .+))?", fault)
 
 
 @needs_root

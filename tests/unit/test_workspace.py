@@ -105,7 +105,7 @@ def test_another_project_with_a_file_of_the_same_name_is_no_workspace(tmp_path: 
     assert files_of(tmp_path) == {"config.yaml": b"title: a blog"}
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_files_that_only_an_editor_or_git_changed_on_windows_count_as_unchanged(tmp_path: Path, encoding: str) -> None:
     create_workspace(tmp_path)
     own = workspace.templates(tmp_path)
@@ -118,7 +118,7 @@ def test_files_that_only_an_editor_or_git_changed_on_windows_count_as_unchanged(
 def test_a_template_in_another_encoding_is_named_with_its_line(tmp_path: Path) -> None:
     (tmp_path / "templates").mkdir()
     (tmp_path / "templates" / "etcd.yaml.j2").write_bytes("a\n# Zürich\n".encode("latin-1"))
-    with pytest.raises(InventoryError, match=r"etcd\.yaml\.j2: line 2: expected utf-8 text"):
+    with pytest.raises(InventoryError, match=r"etcd\.yaml\.j2: line 2: expected UTF-8 text"):
         workspace.templates(tmp_path)
 
 

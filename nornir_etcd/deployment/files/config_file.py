@@ -6,8 +6,8 @@ from typing import Any
 import yaml
 
 from nornir_etcd.deployment.files.config_keys import KEY_PATHS, flag_value, has_key
-from nornir_etcd.exceptions import one_line
 from nornir_etcd.util import yaml_text
+from nornir_etcd.util.yaml_errors import describe_error
 
 FLAG = "config-file"
 
@@ -18,16 +18,16 @@ file that is full of values, and each plan parses the file many times.
 _MAX_MERGES = 100
 
 
-class Loader(yaml_text.BracketLimitScanner, yaml.SafeLoader):
-    """A YAML loader that gives up after `MAX_VALUES` values, or if too many brackets are open."""
+class Loader(yaml.SafeLoader):
+    """A YAML loader that gives up after `MAX_VALUES` values."""
 
     _events = 0
 
     def get_event(self) -> Any:
-        """Return the parser's next event, and raise ValueError if there have been too many."""
+        """Return the parser's next event, and raise an error if there have been too many."""
         self._events += 1
         if self._events > MAX_VALUES:
-            raise ValueError(f"more than the limit of {MAX_VALUES:,} values")
+            raise yaml.MarkedYAMLError(problem=f"more than the limit of {MAX_VALUES:,} values")
         return super().get_event()  # type: ignore[no-untyped-call]
 
 
@@ -58,7 +58,7 @@ def compose_document(content: str, loader: type[Loader] = Loader) -> yaml.Mappin
         # Go accepts tabs between words and in JSON, and PyYAML does not.
         document = next(yaml.compose_all(content.replace("\t", " "), Loader=loader), None)
     except yaml_text.YAML_ERRORS as error:
-        raise ValueError(f"etcd's configuration is not valid YAML or JSON: {_describe_error(error)}") from None
+        raise ValueError(f"etcd's configuration is not valid YAML or JSON: {describe_error(error)}") from None
     if not isinstance(document, yaml.MappingNode):
         raise ValueError("etcd's configuration has no settings in YAML or JSON")  # noqa: TRY004 - the text is wrong
     return document
@@ -67,13 +67,6 @@ def compose_document(content: str, loader: type[Loader] = Loader) -> yaml.Mappin
 def key_name(key: yaml.Node) -> str:
     """Return a YAML key in lower case. etcd reads YAML through Go's JSON decoder, which ignores the case of keys."""
     return key.value.lower() if isinstance(key.value, str) else ""
-
-
-def _describe_error(error: Exception) -> str:
-    """Describe a YAML error without quoting the file. PyYAML's own message quotes a line, which may hold a password."""
-    if isinstance(error, yaml.MarkedYAMLError) and error.problem_mark:
-        return f"an error in line {error.problem_mark.line + 1}: {error.problem}"
-    return "too many levels" if isinstance(error, RecursionError) else one_line(error)
 
 
 def _entries(node: yaml.Node | None) -> dict[str, yaml.Node]:

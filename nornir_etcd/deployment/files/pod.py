@@ -6,14 +6,11 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-import yaml
-
-from nornir_etcd.exceptions import one_line
 from nornir_etcd.util import yaml_text
+from nornir_etcd.util.yaml_errors import describe_error
 
 MAX_FILE_BYTES = 256 * 1024
 """Maximum bytes to read of a manifest or certificate file. They have a few KB."""
-_MAX_BRACKETS = 1000
 _HUGE_NUMBER = r"(?<!\w)0[xob]?[0-9a-fA-F_]{1000}"
 """The pattern of a number with 1,000 digits or more. Python parses hexadecimal, octal and binary numbers of any length,
 but cannot print them as decimals.
@@ -52,23 +49,26 @@ def parse_pod(manifest: str) -> dict[str, Any]:
     Raises:
         ValueError: the text is not the manifest of a Pod; the message has one line.
     """
-    if (
-        len(manifest) > MAX_FILE_BYTES
-        or sum(map(manifest.count, "[{")) > _MAX_BRACKETS
-        or re.search(_HUGE_NUMBER, manifest)
-    ):
-        limits = f"{MAX_FILE_BYTES} bytes, {_MAX_BRACKETS} brackets or 1000 digits in a number"
+    if len(manifest) > MAX_FILE_BYTES or re.search(_HUGE_NUMBER, manifest):
+        limits = f"{MAX_FILE_BYTES} bytes, or 1000 digits in a number"
         raise ValueError(f"too large for the manifest of a Pod: more than {limits}")
     try:
         shape_problem = yaml_text.complexity_problem(manifest)
-        document = None if shape_problem else yaml.load(manifest, Loader=yaml_text.LOADER)  # noqa: S506 - a safe loader either way
+        document = None if shape_problem else _load(manifest)
     except yaml_text.YAML_ERRORS as error:
-        raise ValueError(f"not valid YAML: {one_line(error)}") from error
+        raise ValueError(f"not valid YAML: {describe_error(error)}") from None
     if shape_problem:
         raise ValueError(shape_problem)
     if not isinstance(document, dict) or document.get("kind") != "Pod" or not isinstance(document.get("spec"), dict):
         raise ValueError("not the manifest of a Pod")
     return document
+
+
+def _load(manifest: str) -> Any:
+    loader = yaml_text.LOADER(manifest)
+    # PyYAML then recurses, and raises RecursionError for a document that is too deep for the code that uses it.
+    loader.deep_construct = True
+    return loader.get_single_data()
 
 
 @lru_cache(maxsize=256)

@@ -7,6 +7,7 @@ from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
 from nornir_etcd.model.machine import KubeletStart, RuntimeStart
+from nornir_etcd.util.yaml_errors import describe_error
 
 MAX_ERROR_LENGTH = 400
 _FALSE_WORDS = ("false", "f", "0", "no", "n", "off")
@@ -48,8 +49,8 @@ def _fail_swap_on(content: str) -> str:
     try:
         # Unlike ruamel.yaml, Go's YAML parser accepts a tab between two tokens.
         document = next(YAML(typ="safe", pure=True).compose_all(content.replace("\t", " ")), None)
-    except (YAMLError, RecursionError, ValueError, AssertionError):
-        raise ValueError("it is not valid YAML") from None
+    except (YAMLError, RecursionError, ValueError, AssertionError) as error:
+        raise ValueError(f"it is not valid YAML: {describe_error(error)}") from None
     pairs = document.value if document is not None and document.id == "mapping" else ()
     settings = {key.value: value.value for key, value in pairs if key.id == value.id == "scalar"}
     if settings.get("kind") != "KubeletConfiguration":

@@ -146,12 +146,14 @@ def test_an_ssh_key_decrypts_in_every_form(store: FolderStore, tmp_path: Path, c
     assert verify_archive(store, saved, tmp_path / "key", silent)
 
 
-def test_an_age_key_decrypts_however_its_file_was_saved(store: FolderStore, tmp_path: Path) -> None:
+def test_an_age_key_that_windows_saved_decrypts_or_its_encoding_is_named(store: FolderStore, tmp_path: Path) -> None:
     saved = stored(store, [key_file(tmp_path / "key")])
     (tmp_path / "key").write_text((tmp_path / "key").read_text(encoding="ascii").splitlines()[-1], encoding="ascii")
-    for encoding in ("utf-8-sig", "utf-16"):
-        _save_as_windows(tmp_path / "key", encoding)
-        assert verify_archive(store, saved, tmp_path / "key", silent)
+    _save_as_windows(tmp_path / "key")
+    assert verify_archive(store, saved, tmp_path / "key", silent)
+    _save_as_windows(tmp_path / "key", "utf-16")
+    with pytest.raises(BackupError, match=r"etcd_backup_identity .*key: .*encoding.*UTF-8"):
+        verify_archive(store, saved, tmp_path / "key", silent)
 
 
 def _save_as_windows(path: Path, encoding: str = "utf-8-sig") -> None:

@@ -256,12 +256,11 @@ def test_newest_names_the_last_backup(tmp_path: Path) -> None:
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_manifests_and_keys_are_read_as_windows_saves_them(tmp_path: Path, encoding: str) -> None:
     store = FolderStore(tmp_path)
-    recipient = key_file(tmp_path / "age")
     manifest = stored(store)
     formats = (serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption())
     (tmp_path / "ssh").touch(mode=0o600)
     (tmp_path / "ssh").write_bytes(Ed25519PrivateKey.generate().private_bytes(*formats))
-    for name in ("age", "ssh", manifest.backup.manifest):
+    for name in ("ssh", manifest.backup.manifest):
         (tmp_path / name).write_text((tmp_path / name).read_text().rstrip(), encoding, newline="\r\n")
     assert read_backup_manifest(store, manifest.backup) == manifest
-    assert len(identities_in(tmp_path / "age", [recipient])) == len(identities_in(tmp_path / "ssh", ())) == 1
+    assert len(identities_in(tmp_path / "ssh", ())) == 1

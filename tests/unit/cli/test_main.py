@@ -110,11 +110,11 @@ def closed_port() -> Iterator[int]:
 
 BAD_FILES = {
     "empty hosts": ("hosts.yaml", b"", Mentions("inventory:", "group etcd", "no hosts")),
-    "broken hosts": ("hosts.yaml", b"node-1: [\n", Mentions("hosts.yaml: line 2: not valid YAML: ")),
+    "broken hosts": ("hosts.yaml", b"node-1: [\n", Mentions("hosts.yaml: line 2, column 1: not valid YAML: ")),
     "binary hosts": (
         "hosts.yaml",
         bytes(range(256)),
-        Mentions("hosts.yaml: line 2: expected utf-8 text, found the byte 0x80"),
+        Mentions("hosts.yaml: line 2: expected UTF-8 text, found another encoding"),
     ),
     "unknown group": ("hosts.yaml", b"a: {groups: [no]}\n", Mentions("host a: groups:", "(etcd)")),
     "empty configuration": (

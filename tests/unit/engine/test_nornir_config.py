@@ -47,11 +47,11 @@ def faults() -> tuple[str, ...]:
 BAD_FILES = {
     "list of hosts": ("hosts.yaml", b"- node-1\n", Mentions("hosts.yaml", "mapping", "found a list")),
     "text for hosts": ("hosts.yaml", b"node-1\n", Mentions("hosts.yaml", "mapping", "found text")),
-    "broken hosts": ("hosts.yaml", b"node-1: [\n", Mentions("hosts.yaml: line 2: not valid YAML: ")),
+    "broken hosts": ("hosts.yaml", b"node-1: [\n", Mentions("hosts.yaml: line 2, column 1: not valid YAML: ")),
     "binary hosts": (
         "hosts.yaml",
         bytes(range(256)),
-        Mentions("hosts.yaml: line 2", "0x80", "UTF-8"),
+        Mentions("hosts.yaml: line 2", "encoding", "UTF-8"),
     ),
     "control character": (
         "hosts.yaml",
@@ -61,12 +61,12 @@ BAD_FILES = {
     "UTF-16 hosts": (
         "hosts.yaml",
         HOSTS.encode("utf-16"),
-        Mentions("hosts.yaml", "found UTF-16", "UTF-8", without=["line"]),
+        Mentions("hosts.yaml", "encoding", "UTF-8"),
     ),
     "Latin-1 hosts": (
         "hosts.yaml",
         "# one\n# Zürich\n".encode("latin-1"),
-        Mentions("hosts.yaml: line 2", "0xfc", "UTF-8"),
+        Mentions("hosts.yaml: line 2", "encoding", "UTF-8"),
     ),
     "tab": (
         "hosts.yaml",
@@ -76,7 +76,7 @@ BAD_FILES = {
     "no-break space": (
         "hosts.yaml",
         "a:\n  username:\xa0root\n  port: 22\n".encode(),
-        Mentions("hosts.yaml: line 2", "no-break space"),
+        Mentions("hosts.yaml", "no-break space in line 2"),
     ),
     "password of digits": (
         "hosts.yaml",
@@ -86,18 +86,18 @@ BAD_FILES = {
     "impossible date": (
         "hosts.yaml",
         b"a:\n  data: {day: 2026-11-31}\n",
-        Mentions("hosts.yaml: line 2", "date", "'2026-11-31'", "in quotes"),
+        Mentions("hosts.yaml: line 2", "date", "in quotes"),
     ),
     "number without digits": (
         "hosts.yaml",
         b"a: {username: -_}\n",
-        Mentions("hosts.yaml: line 1", "number", "'-_'", "in quotes"),
+        Mentions("hosts.yaml: line 1", "number", "in quotes"),
     ),
     "twice the same": ("hosts.yaml", b"a: {}\na: {}\n", Mentions("hosts.yaml: line 2", 'duplicate key "a"')),
     "object": (
         "hosts.yaml",
         b"a: !!python/object/apply:os.system [x]\n",
-        Mentions("hosts.yaml: line 1: not valid YAML: "),
+        Mentions("hosts.yaml: line 1, column 4: not valid YAML: "),
     ),
     "host of text": ("hosts.yaml", b"node-1: x\n", Mentions("hosts.yaml: node-1", "mapping", "found text")),
     "host of nothing": ("hosts.yaml", b"node-1:\n", Mentions("hosts.yaml: node-1", "mapping", "found nothing")),
@@ -130,8 +130,8 @@ BAD_FILES = {
         Mentions("cycle", "etcd in b in etcd"),
     ),
     "list of defaults": ("defaults.yaml", b"data: [a]\n", Mentions("defaults.yaml: data", "mapping", "found a list")),
-    "broken configuration": ("config.yaml", b"a: [\n", Mentions("config.yaml: line 2: not valid YAML: ")),
-    "binary configuration": ("config.yaml", bytes(range(256)), Mentions("config.yaml: line 2: expected utf-8 text, ")),
+    "broken configuration": ("config.yaml", b"a: [\n", Mentions("config.yaml: line 2, column 1: not valid YAML: ")),
+    "binary configuration": ("config.yaml", bytes(range(256)), Mentions("config.yaml: line 2: expected UTF-8 text, ")),
     "empty configuration": (
         "config.yaml",
         b"",
@@ -238,6 +238,14 @@ def test_a_configuration_may_be_saved_by_windows(workspace: Path, encoding: str)
     (workspace / "config.yaml").write_text(CONFIG, encoding=encoding, newline="\r\n")
     (workspace / "hosts.yaml").write_text(HOSTS, encoding="utf-8-sig", newline="\r\n")
     assert list(init_nornir(Path("config.yaml")).inventory.hosts) == ["node-1"]
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "gbk"])
+def test_an_inventory_has_the_encoding_that_its_options_name(workspace: Path, encoding: str) -> None:
+    options = f"{{encoding: {encoding}, host_file: other.yaml, group_file: /dev/null, defaults_file: /dev/null}}"
+    (workspace / "config.yaml").write_text(f"inventory: {{options: {options}}}\nlogging: {{enabled: false}}")
+    (workspace / "other.yaml").write_text("node-1: {data: {site: 北京}}\n", encoding=encoding, newline="\r\n")
+    assert init_nornir(Path("config.yaml")).inventory.hosts["node-1"]["site"] == "北京"
 
 
 def test_good_files_are_nornirs(workspace: Path) -> None:

@@ -107,7 +107,7 @@ def test_it_is_asked_at_the_address_that_it_serves(old: str, new: str, address: 
         (ARGS.replace("--v=2", "--etcd-certfile"), "--etcd-certfile has no value"),
         ("kind: Pod\nspec: {containers: [{name: kube-apiserver}]}", "its command does not start kube-apiserver"),
         ("a: !!bool x", "not valid YAML:"),
-        ("[" * 5000, "Pod: more than 262144 bytes, 1000 brackets"),
+        ("#" * 300_000, "Pod: more than 262144 bytes"),
     ],
     ids=range(11),
 )

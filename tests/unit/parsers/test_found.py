@@ -134,18 +134,6 @@ def test_a_configuration_file_full_of_values_is_refused() -> None:
         config_flags("a: b\n" * 50_000)
 
 
-@pytest.mark.parametrize(("opening", "closing"), [("[", "]"), ("{a: ", "}")])
-def test_a_file_with_many_open_brackets_is_refused(opening: str, closing: str) -> None:
-    allowed, excess = (f"other: {opening * levels}{closing * levels}\n" for levels in (100, 101))
-    assert config_flags(f"{allowed}name: a") == {"name": "a"}
-    with pytest.raises(ValueError, match="limit of 100 open brackets"):
-        config_flags(f"{excess}name: a")
-    resources = "resources: [{resources: [secrets], providers: [identity: {}]}]"
-    assert list(parse_config(allowed + resources, [])) == ["secrets"]
-    with pytest.raises(ValueError, match="limit of 100 open brackets"):
-        parse_config(excess + resources, [])
-
-
 @pytest.mark.parametrize("provider", ["kms: {name: [a]}", "aescbc: {keys: [{name: [a], secret: 0}]}"])
 def test_the_name_of_a_key_is_a_text(provider: str) -> None:
     with pytest.raises(ValueError, match="not an EncryptionConfiguration"):

@@ -14,7 +14,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model import definition, kubeadm_config
 from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.observe.encryption import parse_output
-from nornir_etcd.util import textfile, yaml_document
+from nornir_etcd.util import yaml_document
 from tests.unit.builders import manifests
 from tests.unit.deployment.files import config_samples, pod_samples, services, unit_samples
 from tests.unit.parsers.mutations import as_file, of_text
@@ -203,7 +203,7 @@ def encryption_configurations() -> list[Reader]:
 
 def users_yaml() -> list[Reader]:
     def read(kind: str, content: bytes) -> object:
-        return yaml_document.load(textfile.decode_text(content, "file"), "file", kind)
+        return yaml_document.load(content, "file", kind)
 
     workspace = DATA / "releases/aa3f642/workspace"
     paths = (workspace / "config.yaml", workspace / "inventory/hosts.yaml", DATA / "ansible/playbook/etcd.yml")

@@ -44,6 +44,19 @@ def test_a_report_is_the_same_however_windows_saves_it(text: str, encoding: str)
     assert read(text.replace("\n", "\r\n").encode(encoding)) == (REPORT, [])
 
 
+@pytest.mark.parametrize(("encoding", "name"), [("gbk", "北京"), ("cp1252", "Zürich"), ("shift_jis", "東京")])
+def test_a_report_in_a_code_page_is_refused_for_its_encoding(encoding: str, name: str) -> None:
+    text = json.dumps(json.loads(WHOLE) | {"runbook": "NAME"}).replace("NAME", name)
+    with pytest.raises(InventoryError) as caught:
+        read(text.encode(encoding))
+    assert str(caught.value) == Mentions("saved: line 1", "encoding", "UTF-8", lines=1)
+
+
+def test_a_last_line_may_be_cut_off_inside_a_character() -> None:
+    report, warnings = read(f'{FIRST}{{"summary": "北'.encode()[:-1])
+    assert (report.clusters, warnings) == (REPORT.clusters[:1], [Mentions("line 2", "cut off")])
+
+
 def test_files_may_be_joined_each_with_its_mark_or_put_into_a_list() -> None:
     lines = LINES.splitlines(keepends=True)
     assert read(b"".join(line.encode("utf-8-sig") for line in lines)) == (REPORT, [])

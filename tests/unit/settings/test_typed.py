@@ -75,7 +75,7 @@ def test_a_threshold_with_a_unit_counts_as_the_default_if_it_is_the_same() -> No
         ("etcd_extra_args", "{grpc-keepalive-interval: 90 min}", Mentions("; write 90m")),
         ("etcd_extra_args", "{log-level:debug}", Mentions("colon", "space")),
         ("etcd_extra_args", "log-level=debug", Mentions("write it as {log-level: debug, max-txn-ops: 256}")),
-        ("etcd_extra_args", "{a: b, a: c}", Mentions("correct it near character 8")),
+        ("etcd_extra_args", "{a: b, a: c}", Mentions("line 1, column 8", 'duplicate key "a"')),
         ("registry", "harbor.example.com/team", Mentions("a path belongs in registry_project")),
         ("etcd_backup_store", "s3:/bucket", Mentions("write s3:// with two slashes")),
     ],
@@ -88,8 +88,8 @@ def test_a_refusal_says_how_to_write_it(name: str, text: str, expected: Mentions
 @pytest.mark.parametrize(
     ("text", "limit"),
     [
-        ("{a: " * 2000, "nested at most 8 deep"),
-        ("{a: &a [b], c: *a}", "without aliases"),
+        ("{a: " * 2000, "nested too deeply"),
+        ("{a: &a [*a]}", "an alias refers to a value that contains it"),
         ("{a: " + "b" * MAX_INLINE_CHARACTERS + "}", "at most 65536 characters"),
     ],
     ids=short_repr,

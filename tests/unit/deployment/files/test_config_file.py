@@ -163,10 +163,9 @@ def test_what_etcd_would_not_read_as_asked_is_refused(changes: dict[str, str | N
         ("", "no settings"),
         ("ETCD_NAME=a", "no settings"),
         ("a: 1\npassword: 'secret", "line 2"),
-        ("- " * 2000, "levels"),
-        ("[" * 2000, "100 open brackets"),
+        ("- " * 2000, "too deeply"),
     ],
-    ids=["empty", "variables", "open quote", "deep", "brackets"],
+    ids=["empty", "variables", "open quote", "deep"],
 )
 def test_a_broken_file_is_reported_without_its_content(content: str, cause: str) -> None:
     with pytest.raises(ValueError, match=cause) as raised:
