@@ -103,12 +103,8 @@ def _complete_hosts(config: Path, start: str) -> list[str]:
     """
     import yaml
 
-    from nornir_etcd.util.yaml_limits import check_limits
-
     def content(path: Path) -> Any:
-        text = textfile.read(path)
-        check_limits(text, path)
-        return yaml.load(text, yaml.CSafeLoader)
+        return yaml.load(textfile.read_bytes(path), yaml.CBaseLoader)  # noqa: S506 - it only makes texts
 
     chosen, comma, last = start.rpartition(",")
     try:
