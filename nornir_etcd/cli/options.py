@@ -72,11 +72,7 @@ class CommonOptions(NamedTuple):
 
     def workspace(self) -> Path:
         """Return the folder to which the paths in the inventory are relative."""
-        if self.endpoints:
-            return Path()
-        from nornir_etcd.engine.nornir_config import workspace_of  # noqa: PLC0415 - loads Nornir
-
-        return workspace_of(self.config)
+        return Path() if self.endpoints else self.config.parent
 
 
 def source_file(values: Mapping[str, Any]) -> Path | None:

@@ -111,7 +111,7 @@ def clusters_in(
 
 
 def _ignore_secrets(cluster: Cluster, workspace: Path) -> None:
-    """Add the .gitignore rules for the CA's key and for snapshots, which workspaces of release 927b9dc lack."""
+    """Add the .gitignore rules for the CA's key and for snapshots, which the earliest workspaces lack."""
     settings = cluster.members[0].settings
     write_gitignore(Path(settings.generate_certs_dir))
     for folder in (Path(settings.etcd_backup_store), workspace / "snapshots" / cluster.name):

@@ -3,7 +3,6 @@
 import os
 import warnings
 from collections.abc import Callable, Mapping
-from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +14,7 @@ from nornir.core.inventory import Defaults, Host
 from nornir_etcd.engine import log
 from nornir_etcd.engine.groups import check_groups
 from nornir_etcd.engine.inventory import WholeInventory
-from nornir_etcd.engine.inventory_files import FILES, KINDS, check_files
+from nornir_etcd.engine.inventory_files import KINDS, check_files
 from nornir_etcd.exceptions import InventoryError, one_line
 from nornir_etcd.settings.load import WORKSPACE
 from nornir_etcd.settings.problems import short_repr
@@ -45,7 +44,7 @@ def load_workspace(path: str | os.PathLike[str] = ".") -> Nornir:
     config = Path(path).expanduser()
     config = config / "config.yaml" if config.is_dir() else config
     nr = init_nornir(config)
-    _anchor_paths(nr, workspace_of(config).resolve())
+    _anchor_paths(nr, config.parent.resolve())
     return nr
 
 
@@ -68,7 +67,7 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
     if not isinstance(content, dict):
         raise InventoryError(f"{path}: the configuration file is empty, or is not a YAML mapping")
     sections = _sections(path, content)
-    folder = workspace_of(path)
+    folder = path.parent
     try:
         config = InventoryConfig(**sections.get("inventory", {}))
         if config.plugin == "SimpleInventory":
@@ -116,30 +115,6 @@ def _sections(path: Path, content: Mapping[str, Any]) -> dict[str, Any]:
             raise InventoryError(f"{path}: runner: options: {_WORKERS}: {problem}")
         options[_WORKERS] = workers
     return sections
-
-
-def workspace_of(config: Path) -> Path:
-    """Return the folder to which the paths in a configuration file are relative: normally the file's own folder.
-
-    Release 927b9dc used the working directory. That still applies to `--config conf/config.yaml` if only the working
-    directory has the inventory. It never applies to the configuration of another workspace: if that workspace lacks its
-    inventory, the run must not change the hosts of the current workspace.
-    """
-    try:
-        files = [Path(name).expanduser() for name in _inventory_files(textfile.read_bytes(config))]
-    except (InventoryError, OSError, KeyError, TypeError):  # The inventory plugin may use no files.
-        return config.parent
-    is_beside_config = any((config.parent / file).exists() for file in files)
-    is_other_workspace = Path("config.yaml").exists() and not config.resolve().is_relative_to(Path.cwd())
-    return (
-        config.parent if is_beside_config or is_other_workspace or not any(file.exists() for file in files) else Path()
-    )
-
-
-@lru_cache(maxsize=1)  # A command looks up its workspace several times.
-def _inventory_files(content: bytes) -> tuple[str, ...]:
-    options = yaml_document.load(content, "the configuration")["inventory"]["options"]
-    return tuple(str(options[name]) for name in (*FILES, "inventory") if name in options)
 
 
 def _anchor_paths(nr: Nornir, folder: Path) -> None:

@@ -248,10 +248,7 @@ def look_up_destination(host: str, port: int | None, user: str | None, config: s
     try:
         return _read_destination(host, _run_ssh(command, host), options)
     except FileNotFoundError:
-        problem = (
-            "the program ssh is needed to read this file, but is not installed; install OpenSSH's client, "
-            "or set ssh_config_file to null to connect without it"
-        )
+        problem = "the program ssh is needed to read this file, but is not installed; install OpenSSH's client"
     except subprocess.TimeoutExpired:
         problem = f"`ssh -G` did not finish within {_SSH_TIMEOUT_SECONDS} s; check the `Match exec` lines in this file"
     except ValueError as cause:

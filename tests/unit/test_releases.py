@@ -170,21 +170,6 @@ def test_git_ignores_its_secrets_from_the_first_command_on(workspace: Path) -> N
 
 
 @pytest.mark.costly
-def test_paths_are_relative_to_the_working_directory_if_only_that_has_the_inventory(workspace: Path) -> None:
-    """As with 927b9dc. Otherwise they are relative to the configuration file."""
-    elsewhere = workspace / "conf"
-    elsewhere.mkdir()
-    (workspace / "config.yaml").rename(elsewhere / "config.yaml")
-    done = run(PROGRAM, "verify", "--config", "conf/config.yaml", "--hosts", "nobody", cwd=workspace)
-    assert (done.code, done.err) == (2, NOBODY)
-    assert (workspace / "nornir.log").exists()
-    shutil.copytree(workspace / "inventory", elsewhere / "inventory")
-    (elsewhere / "inventory" / "hosts.yaml").write_text("other: {groups: [etcd]}\n", encoding="utf-8")
-    done = run(PROGRAM, "verify", "--config", "conf/config.yaml", "--hosts", "nobody", cwd=workspace)
-    assert done.err.endswith("it contains other\n")
-
-
-@pytest.mark.costly
 def test_a_missing_inventory_of_another_workspace_is_not_replaced_by_the_one_here(
     release: Path, tmp_path: Path
 ) -> None:

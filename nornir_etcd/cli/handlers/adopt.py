@@ -22,7 +22,7 @@ from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import ADOPT_DIRECTORY
 from nornir_etcd.deployment.modes import DEPLOY_MODES
 from nornir_etcd.engine.inventory_files import FILES
-from nornir_etcd.engine.nornir_config import init_nornir, workspace_of
+from nornir_etcd.engine.nornir_config import init_nornir
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.console import print_view
@@ -112,7 +112,7 @@ def _add_new_members(
     if inventory.plugin != "SimpleInventory":
         expected = "expected the inventory in files of SimpleInventory, to add hosts to it"
         raise InventoryError(f"{config}: {expected}, found {inventory.plugin}; add new members where it reads them")
-    host_file = workspace_of(config) / Path(inventory.options.get("host_file", FILES["host_file"])).expanduser()
+    host_file = config.parent / Path(inventory.options.get("host_file", FILES["host_file"])).expanduser()
     trust = partial(_confirm_host_keys, confirmed=confirmed)
     additions = find_additions(nr, host_file, connections, ansible_hosts, trust, host_timeout=host_timeout)
     for note in additions.notes:

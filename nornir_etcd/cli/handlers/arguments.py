@@ -37,10 +37,12 @@ def arguments_for(
     """
     options = declared_options(runbook)
     unset = {name: option.default for name, option in options.items() if name in values and values[name] is None}
+    # The run changes its working directory to the workspace.
+    paths = {name: value.absolute() for name, value in values.items() if isinstance(value, Path)}
     can_ask = prompts.is_interactive()
     get = values.get
     parameters = signature(runbook).parameters
-    arguments = {**values, **unset} | {
+    arguments = {**values, **unset, **paths} | {
         "hosts": _selected_hosts(nr, get("hosts") or [], session.filters),
         "overrides": dict(split_pairs("--set", get("overrides"))),
         "events": EventFile(path) if (path := get("events")) else None,
@@ -55,9 +57,7 @@ def arguments_for(
     elif session.only_changes and "last" in parameters:
         arguments["last"] = last_run.read_last_report(session.only_changes)
     if file := source_file(values):
-        arguments["source"] = file.absolute()  # The run changes its working directory to the workspace.
-    if folder := get("to_folder"):
-        arguments["to_folder"] = Path(folder).absolute()
+        arguments["source"] = file.absolute()
     # A user's plain function has no wrapper that would parse the text.
     annotations = {name: option.annotation for name, option in options.items()}
     return read_arguments({name: arguments[name] for name in parameters if name in arguments}, annotations)

@@ -14,7 +14,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.cli.interrupt import ignore_interrupts, keep_prompt_interruptible
 from nornir_etcd.cli.prompts import exit_on_error, print_errors, print_line, warn
 from nornir_etcd.engine.inventory import clusters_in
-from nornir_etcd.engine.nornir_config import init_nornir, workspace_of
+from nornir_etcd.engine.nornir_config import init_nornir
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError, NornirEtcdError
 from nornir_etcd.report.exit_codes import REFUSED, UNREACHED, USAGE
 from nornir_etcd.ssh.host_keys import fetch_keys
@@ -49,9 +49,7 @@ def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
         clusters_in(nr.inventory)  # Loading the clusters makes Git ignore the secrets of an older workspace.
     hosts = _selected_hosts(nr, names)
     key_files = {name: (merged_options(host).extras or {}).get("alt_key_file") for name, host in hosts.items()}
-    files = {
-        name: Path(str(path or workspace_of(config) / KNOWN_HOSTS)).expanduser() for name, path in key_files.items()
-    }
+    files = {name: Path(str(path or config.parent / KNOWN_HOSTS)).expanduser() for name, path in key_files.items()}
     known_hosts = {path: read_known_hosts(path) for path in set(files.values())}
 
     def fetch_and_compare(host: Host) -> dict[HostKey, KeyStatus]:

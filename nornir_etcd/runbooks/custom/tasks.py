@@ -15,7 +15,7 @@ from nornir.core.task import AggregatedResult, MultiResult, Result, Task
 
 from nornir_etcd.apply.hosts.shell import shell
 from nornir_etcd.engine.files.put import put_file
-from nornir_etcd.engine.files.variables import RunbookScope, in_runbook
+from nornir_etcd.engine.files.scope import RunbookScope, in_runbook
 from nornir_etcd.exceptions import CommandFailed, InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.model import TASK, StepReport, StepStatus
 from nornir_etcd.report.task_output import failure_line

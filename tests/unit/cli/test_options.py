@@ -195,6 +195,14 @@ def test_a_runbook_offers_every_option_that_applies_to_it_and_no_other(nr: Norni
     assert set(given(nr, runbook=runbook, session=CommonOptions(only_changes=Path("none.json")), **values)) == keywords
 
 
+@pytest.mark.parametrize(("command", "name"), [("restore", "file"), ("undelete", "to_folder"), ("usage", "source")])
+def test_a_relative_path_refers_to_the_working_directory_and_not_to_the_workspace(nr, command, name):
+    session = CommonOptions(config=Path("/elsewhere/config.yaml"))
+    assert (
+        given(nr, runbook=commands()[command], session=session, **{name: Path("saved")})[name] == Path.cwd() / "saved"
+    )
+
+
 def test_a_function_of_a_user_has_the_options_of_its_arguments() -> None:
     def mine(nr, hosts=None, dry_run=None, mood="good"):  # type: ignore[no-untyped-def]
         """Do it."""

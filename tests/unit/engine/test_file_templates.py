@@ -12,7 +12,7 @@ from nornir import InitNornir
 from nornir.core.exceptions import NornirExecutionError
 
 from nornir_etcd import Run, load_workspace, runbook
-from nornir_etcd.engine.files import variables
+from nornir_etcd.engine.files import scope
 from nornir_etcd.engine.files.template import render_template
 from nornir_etcd.tasks import put_file, shell
 from tests.mentions import Mentions
@@ -86,8 +86,8 @@ def test_a_plain_run_reads_the_inventory_once_for_all_hosts(
     calls: list[str] = []
 
     def count(name: str) -> None:
-        function = getattr(variables, name)
-        monkeypatch.setattr(variables, name, lambda *arguments: calls.append(name) or function(*arguments))
+        function = getattr(scope, name)
+        monkeypatch.setattr(scope, name, lambda *arguments: calls.append(name) or function(*arguments))
 
     count("whole_inventory")
     count("clusters_in")

@@ -1,7 +1,7 @@
-"""Whatever the reference of a release lists still exists, or has its upgrade step in the changelog.
+"""Whatever the reference of 0.3.0 lists still exists, or has its upgrade step in the changelog.
 
 test_pages.py shows that the reference lists what the code has. `python -m tests.unit.reference.test_promise` prints the
-list to store for a new release.
+list in the form in which it is stored.
 """
 
 import json
