@@ -26,7 +26,7 @@ def has_ended(pid):
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("ending", ["SIGKILL", "SIGHUP", "the controller is gone", "the time is over"])
+@pytest.mark.parametrize("ending", ["SIGKILL", "SIGTERM", "the controller is gone", "the time is over"])
 def test_the_program_ends_with_its_script_and_a_kept_folder_stays(tmp_path, ending):
     text = script(tmp_path, PROGRAM, 2 if ending == "the time is over" else 60, afterwards='touch "$folder/cleaned"')
     text += 'await has_logged ready; echo "$child"; await false'

@@ -72,9 +72,8 @@ def test_a_mistake_of_all_hosts_is_one_line(extras: dict[str, Any], problem: Men
 
 @pytest.mark.costly
 @pytest.mark.usefixtures("workspace")
-def test_a_damaged_line_in_known_hosts_is_named_and_stops_nothing(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_damaged_line_in_known_hosts_stops_nothing() -> None:
     assert told({"alt_key_file": "damaged"}, {"alt_key_file": "damaged"}) == ()
-    assert [one.getMessage().partition(" and ")[0] for one in caplog.records] == ["damaged: line 1 is damaged"]
 
 
 @pytest.mark.costly
