@@ -21,7 +21,9 @@ def test_only_the_keys_that_a_host_has_are_fetched(sshd: Server, config: Config)
     assert "Unable to negotiate" not in sshd.final_log()
 
 
-def test_fetching_keys_again_and_again_locks_nobody_out(sshd: Server, config: Config) -> None:
+def test_fetching_keys_again_and_again_locks_nobody_out(start_sshd, config: Config) -> None:
+    # sshd also drops connections while ten others have not ended. That is no penalty, and depends on timing.
+    sshd = start_sshd("MaxStartups 100")
     for _ in range(25):
         fetch_keys(sshd.host(), config)
     assert "drop connection" not in sshd.final_log()
