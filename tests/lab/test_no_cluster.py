@@ -67,3 +67,12 @@ def test_a_new_cluster_leads_to_deploy_and_a_lost_one_to_restore(fresh_lab: Lab,
     for node in fresh_lab.nodes:
         fresh_lab.wipe(node.name)
     assert advised(workspace) == {command: ["restore"] for command in (*COMMANDS, "runbook")}
+
+
+def test_the_name_of_a_backup_in_place_of_a_file_gets_its_remedy(fresh_lab, tmp_path):
+    workspace = Workspace(fresh_lab, tmp_path)
+    workspace.inventory()
+    for name in ("newest", "20270104T202645Z"):
+        run = workspace.run("restore", "--file", name, "--dry-run")
+        assert run.code == 3
+        assert "pass a backup with --backup" in " ".join(run.out.split())

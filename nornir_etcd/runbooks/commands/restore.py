@@ -158,7 +158,7 @@ def _read_snapshot(situation: Situation) -> Restoration:
     settings = situation.cluster.members[0].settings
     path = Path(str(source.file))
     name = f"snapshot {path}"
-    is_backup_name = str(path) == NEWEST or (Backup.of("", str(path)) is not None and not path.suffix)
+    is_backup_name = path.name == NEWEST or (Backup.of("", path.name) is not None and not path.suffix)
     if is_backup_name and not path.exists():
         raise BackupError(f"{name}: no such file", remedy=f"pass a backup with {argument('backup')}")
     begin = partial(
