@@ -10,7 +10,7 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK
+from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK
 from nornir_etcd.plan.step import Plan, Step
 
 _Result = TypeVar("_Result")

@@ -43,8 +43,9 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, restart_waves, return_waves
+from nornir_etcd.plan.data.progress import unfinished_replacement
 from nornir_etcd.plan.data.recovery import Recovery
-from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK, undo_restore
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import image_digests
 from nornir_etcd.plan.members.planner import Removal, undo_join
@@ -54,6 +55,8 @@ from nornir_etcd.report.model import StepStatus
 from nornir_etcd.report.refusal import refusal_report
 from nornir_etcd.util.threads import ThreadPool
 
+ROLLBACK_STAGES = 3
+"""The stages in which a restore is undone: the new members stop, the old data returns, and the old members start."""
 JOIN_ACTIONS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """The actions of a join after whose failure the learner is removed again."""
 
@@ -212,13 +215,31 @@ def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterO
         applied.add_details(f"the old state was not put back: {reason}; {RERUN_REMEDY}", failed_index)
         return
     was_live = cluster_state(context.cluster, before).phase == "live"
-    outcome = "the old state was put back on all hosts"
-    for wave in undo_restore(state, lived=was_live):
-        run_host_steps(context, wave, observation, applied)
-        if any(step.status is StepStatus.FAILED for step in applied.steps[-len(wave) :]):
-            outcome = f"the old state could not be put back; {RERUN_REMEDY}"
-            break
-    applied.add_details(outcome, failed_index)
+    applied.add_details(_return_to_old_state(context, applied, observation, was_live=was_live), failed_index)
+
+
+def _return_to_old_state(
+    context: ApplyContext, applied: Applied, observation: ClusterObservation, *, was_live: bool
+) -> str:
+    """Undo a restore or recovery stage by stage, each on a new observation. Return the outcome for the operator.
+
+    The new members may have had a quorum although a step has failed. Only once they have stopped is it certain that no
+    client has written to them.
+    """
+    for _ in range(ROLLBACK_STAGES):
+        state = cluster_state(context.cluster, observation)
+        if (replacement := unfinished_replacement(state)) and replacement.has_writes:
+            return f"the old state was not put back, because clients may have written to the new data; {RERUN_REMEDY}"
+        returning = return_waves(state, "the restore failed")[:1]
+        awaited = [member for member in state.members if was_live and member.has_data]
+        for wave in returning or restart_waves(state, awaited):
+            run_host_steps(context, wave, observation, applied)
+            if any(step.status is StepStatus.FAILED for step in applied.steps[-len(wave) :]):
+                return f"the old state could not be put back; {RERUN_REMEDY}"
+        if not returning:
+            return "the old state was put back on all hosts"
+        observation, _ = observe_again(context)
+    return f"the old state could not be put back; {RERUN_REMEDY}"
 
 
 def _can_roll_back(failed: Step) -> bool:

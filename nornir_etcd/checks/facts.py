@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.unfinished import Unfinished, unfinished_work
 from nornir_etcd.report.model import AuthorityReport
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -49,6 +50,11 @@ class ClusterFacts:
     def statuses(self) -> dict[str, MemberStatus]:
         """The status of each member that answered, by name, in inventory order."""
         return {member.name: member.status for member in self.state.members if member.status is not None}
+
+    @cached_property
+    def unfinished(self) -> tuple[Unfinished, ...]:
+        """The work that commands have begun on the cluster, and have not finished."""
+        return unfinished_work(self.state, self.authority.phase if self.authority else "settled")
 
     @cached_property
     def last_start(self) -> float:

@@ -5,6 +5,8 @@ from datetime import datetime, timedelta
 from typing import NamedTuple
 
 from nornir_etcd.checks.security import without_security
+from nornir_etcd.checks.unfinished import WORK
+from nornir_etcd.plan.unfinished import SHORT_STOPS
 from nornir_etcd.report.model import ClusterReport, Severity
 from nornir_etcd.report.problems import problems
 from nornir_etcd.settings import Settings
@@ -73,5 +75,5 @@ def _expires_within(state: ClusterReport, days: int, now: datetime) -> bool:
 
 
 def _has_stopped_member(state: ClusterReport) -> bool:
-    """Return whether a verification has found a member that an interrupted defragmentation has stopped."""
-    return any(finding.evidence.get("interrupted") == "defragmentation" for finding in state.findings)
+    """Return whether a verification has found a member that an unfinished defragmentation or restart has stopped."""
+    return any(finding.evidence.get(WORK) in SHORT_STOPS for finding in state.findings)

@@ -54,6 +54,7 @@ class Command(NamedTuple):
         surveys: a function that reads across all clusters before any of them starts. It returns an additional input for
             some clusters, by their names.
         hosts: the hosts to read. "with former" adds hosts that leave the cluster, and unlisted members.
+        keeps_modes: whether each member is expected in the deploy mode that it has, even if the inventory differs.
         deep: when to make a deep observation, which includes hashes and TLS handshakes.
         reads: functions that read more after each observation. Each returns the situation with its results added.
         plans: the planner; None if the command changes nothing.
@@ -75,6 +76,7 @@ class Command(NamedTuple):
     inputs: tuple[object, ...] = ()
     surveys: Callable[[Nornir, Inventory, Sequence[Cluster], frozenset[str]], Mapping[str, object]] | None = None
     hosts: Literal["members", "with former", "none"] = "members"
+    keeps_modes: bool = False
     deep: Literal["never", "for checks", "always"] = "for checks"
     reads: tuple[Callable[[Situation], Situation], ...] = ()
     plans: Planner | None = None

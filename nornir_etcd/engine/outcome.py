@@ -12,6 +12,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset
 from nornir_etcd.checks.security import without_security
+from nornir_etcd.checks.unfinished import with_unfinished
 from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.backup_ages import backup_lines, backup_report, start_reading_backups
 from nornir_etcd.engine.command import Command
@@ -19,6 +20,7 @@ from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.plan.data.exchange import UnmovedHosts
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.releases import running_releases
 from nornir_etcd.plan.desired import Renewal
@@ -138,6 +140,7 @@ def _selected_findings(
         findings = backups.with_restore_advice(findings, situation.evidence)
     if absence:
         findings = with_absence(findings, absence, situation.state)
+    findings = with_unfinished(findings, situation.evidence)
     expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
     findings = [*waivers.waive(findings, cluster, now.date()), *expired]
     # A finding that was not selected is still shown if it is the cause of another finding.
@@ -168,6 +171,8 @@ def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
     differs = in_inventory != version if in_inventory else situation.cluster.managed
     if version and differs and set(running_releases(situation.state).values()) == {parse_version(version)}:
         yield f"set etcd_version to {version} in the inventory as well: all commands use it"
+    if unmoved := situation.desired.find(UnmovedHosts):
+        yield f"the move to etcd_deploy_mode is left to `nornir-etcd deploy` on {', '.join(unmoved.names)}"
     yield from situation.notes
     yield from progress.notes
     yield from progress.plan.notes

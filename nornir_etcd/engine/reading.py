@@ -18,6 +18,7 @@ from nornir_etcd.observe.encryption import observe_encryption
 from nornir_etcd.observe.exposure import observe_exposures
 from nornir_etcd.observe.logs import observe_milestones
 from nornir_etcd.observe.peers import observe_unlisted
+from nornir_etcd.plan.data.exchange import in_present_modes
 from nornir_etcd.signers.store import store_of
 
 
@@ -47,6 +48,12 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     observation = _observe_for_command(command, nr, cluster, run, deep=deep)
     surveyed = [run.surveyed[cluster.name]] if cluster.name in run.surveyed else []
     inputs = before.desired.inputs if before else (*command.inputs, *surveyed)
+    if command.keeps_modes and before is None:
+        as_found, unmoved = in_present_modes(cluster_state(cluster, observation))
+        if unmoved.names:  # What runs on a host is only visible in its own deploy mode.
+            cluster = as_found
+            observation = _observe_for_command(command, nr, cluster, run, deep=deep)
+            inputs = (*inputs, unmoved)
     desired = desired_state(nr, cluster, run, store, observation).with_inputs(*inputs)
     situation = Situation(nr, run, store, observation, desired, cluster, deep, notes=before.notes if before else ())
     situation.announce("observed")

@@ -97,16 +97,36 @@ class MemberState(Member):
     @property
     def is_moving(self) -> bool:
         """Whether the member has yet to be moved from the other deploy mode, or such a move was interrupted."""
+        has_other = self.active_definition is not None and not self.has_other_data(self.active_definition)
+        return self.move_has_begun or (self.has_data and self.lacks_definition and has_other)
+
+    @property
+    def move_has_begun(self) -> bool:
+        """Whether a change of deploy mode has begun on the host, and the member has not answered since."""
+        return self.host.has(self.paths.moving) or self.host.has(self.paths.other.moving)
+
+    @property
+    def has_other_definition(self) -> bool:
+        """Whether the manifest or unit of the other deploy mode starts etcd on this member's data.
+
+        If that file names other data, or hides its flags, it may belong to another cluster on the same host.
+        """
+        other = self.host.texts.get(self.paths.other_mode_definition)
+        if other is None or self.has_other_data(other):
+            return False
+        return self.move_has_begun or _data_directory(other) == self.paths.data
+
+    @property
+    def possible_definitions(self) -> tuple[str, ...]:
+        """The paths at which a manifest or unit could start etcd on the member's data, in either deploy mode."""
         paths = self.paths
-        host = self.host
-        has_begun = host.has(paths.moving) or host.has(paths.other.moving)
-        return has_begun or (self.has_data and self.lacks_definition and self.active_definition is not None)
+        is_of_other_cluster = self.host.has(paths.other_mode_definition) and not self.has_other_definition
+        return (paths.definition,) if is_of_other_cluster else (paths.definition, paths.other_mode_definition)
 
     @property
     def starts_twice(self) -> bool:
         """Whether both a manifest and a unit start etcd on the member's data, although no move is in progress."""
-        other = self.host.texts.get(self.paths.other_mode_definition, "")
-        return self.has_definition and not self.is_moving and _data_directory(other) == self.paths.data
+        return self.has_definition and not self.is_moving and self.has_other_definition
 
     def has_other_data(self, former: str) -> bool:
         """Whether the previous definition `former` names another data directory, because the data has since moved."""
@@ -206,13 +226,19 @@ class MemberState(Member):
         return self.host.lacks(self.paths.definition)
 
     @property
+    def is_stopped(self) -> bool:
+        """Whether a restore or recovery has moved the member's definition aside, in either deploy mode."""
+        is_in_other_mode = self.lacks_definition and self.host.has(self.paths.other.stopped)
+        return self.host.has(self.paths.stopped) or is_in_other_mode
+
+    @property
     def is_taken_out(self) -> bool:
         """Whether a restart has moved the manifest out of the kubelet's folder, and has not put it back.
 
         This is false if a restore or a move explains the missing manifest.
         """
-        is_stopped = self.host.has(self.paths.stopped) or self.is_moving or not self.deploy_mode.is_run_by_kubelet
-        return self.lacks_definition and self.has_data and self.host.has(self.paths.taken_out) and not is_stopped
+        is_explained = self.is_stopped or self.is_moving or not self.deploy_mode.is_run_by_kubelet
+        return self.lacks_definition and self.has_data and self.host.has(self.paths.taken_out) and not is_explained
 
     @property
     def definition_mtime(self) -> float:
@@ -228,6 +254,11 @@ class MemberState(Member):
     def has_data(self) -> bool:
         """Whether the data directory has a member's data, from any cluster."""
         return not isinstance(self.host.data, Unknown) and self.host.data.state == "member"
+
+    @property
+    def has_replacing_data(self) -> bool:
+        """Whether the member's data is that of an unfinished restore or recovery, which still keeps the old data."""
+        return not isinstance(self.host.data, Unknown) and self.host.data.is_replacing
 
     @property
     def is_prepared(self) -> bool:

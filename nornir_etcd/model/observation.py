@@ -104,6 +104,11 @@ class DataDirectory(NamedTuple):
     replaced: tuple[str, ...] = ()  # the tokens of restores that have replaced the data and are not complete
     former: tuple[tuple[int, int], ...] = ()  # member and cluster ID of all data that was set aside on the host
 
+    @property
+    def is_replacing(self) -> bool:
+        """Whether the data in place is that of an unfinished restore or recovery."""
+        return self.state == "member" and bool(self.replaced)
+
 
 class Disk(NamedTuple):
     """The raft log and the member list in a member's data, read from its disk when the cluster has no quorum."""
@@ -308,6 +313,8 @@ class ClusterObservation:
     v2_clean: dict[str, Maybe[bool]] = field(default_factory=dict)
     # The end of the raft log on each disk that is left, by host name; only read to recover from a lost quorum.
     disks: dict[str, Maybe[Disk]] = field(default_factory=dict)
+    # Whether a client has written to the data of an unfinished restore or recovery, by host name.
+    new_writes: dict[str, Maybe[bool]] = field(default_factory=dict)
     # The hosts whose API server is ready; only asked before an API server is stopped.
     ready_apiservers: frozenset[str] = frozenset()
     # Why it is not known whether a running API server is ready, by host name.

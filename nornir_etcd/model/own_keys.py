@@ -1,13 +1,17 @@
 """The keys that nornir-etcd writes for itself. Their writes do not count as writes of clients."""
 
-from nornir_etcd.etcd.raft_log import KeyRange, RaftEntry, RaftLog
+from nornir_etcd.etcd.raft_log import KeyRange, RaftEntry, RaftLog, Write
 
 LOCK_KEY = b"nornir-etcd/lock"
 DIAGNOSE_KEY = b"nornir-etcd/diagnose"
 OWN_KEYS = frozenset({LOCK_KEY, DIAGNOSE_KEY})
 
 
+def is_by_client(write: Write) -> bool:
+    """Whether a write is not one of this program's."""
+    return write.keys not in [(KeyRange(key),) for key in OWN_KEYS]
+
+
 def uncommitted_writes(log: RaftLog) -> list[RaftEntry]:
     """Return the entries with writes that are not known to be committed, except those of this program."""
-    own = [(KeyRange(key),) for key in OWN_KEYS]
-    return [entry for entry in log.uncommitted if entry.write and entry.write.keys not in own]
+    return [entry for entry in log.uncommitted if entry.write and is_by_client(entry.write)]

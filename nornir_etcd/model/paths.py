@@ -180,11 +180,6 @@ class Layout(NamedTuple):
         return f"{self.kube_base_dir}/kube-apiserver.yaml.stopped"
 
     @property
-    def kept(self) -> tuple[str, ...]:
-        """The paths that hold the definitions of etcd and of the API server while a restore has stopped them."""
-        return (self.stopped, self.apiserver_stopped)
-
-    @property
     def roles_manifest(self) -> str:
         """The path that keeps the Ansible role's manifest after nornir-etcd has replaced it."""
         return f"{self.staging}/etcd.yaml.role"
@@ -222,7 +217,8 @@ class Layout(NamedTuple):
     def observed(self) -> tuple[str, ...]:
         """All paths whose state an observation reads."""
         apiserver = (self.apiserver_manifest, self.apiserver_certificate, self.apiserver_key)
-        replaced = (self.former, self.other.former, self.moving, self.other.moving, *self.kept, self.defragmenting)
+        kept = (self.former, self.other.former, self.moving, self.other.moving, self.stopped, self.other.stopped)
+        replaced = (*kept, self.apiserver_stopped, self.defragmenting)
         etcd = (*self.links, *self.modes, f"{self.etcd}/..data")
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())

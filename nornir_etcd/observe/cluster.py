@@ -41,6 +41,7 @@ from nornir_etcd.observe.examination import observe_deeper, observe_hash, revisi
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_endpoint, silent_endpoint, wants_tunnel
 from nornir_etcd.observe.metrics import observe_metrics
+from nornir_etcd.observe.new_writes import read_new_writes
 from nornir_etcd.observe.overload import overloaded_hosts
 from nornir_etcd.unknown import NOT_ASKED, Unknown
 from nornir_etcd.util.threads import ThreadPool
@@ -145,7 +146,9 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
         elif deep:
             endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept)
     endpoints |= _make_hashes_comparable(nr, cluster, endpoints)
-    return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints)
+    replacing = [name for name, host in hosts.items() if not isinstance(host.data, Unknown) and host.data.is_replacing]
+    new_writes = run_on_hosts(nr, read_new_writes, hosts=replacing, cluster=cluster)
+    return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints, new_writes=new_writes)
 
 
 def _is_clearly_healthy(endpoint: EndpointObservation) -> bool:

@@ -21,8 +21,9 @@ from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import REPLACED_INFIX, layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX
 from nornir_etcd.plan.deployment.releases import running_releases
-from nornir_etcd.ssh.download import DOWNLOAD_CHUNK_BYTES, read_part
+from nornir_etcd.ssh.download import read_file, read_part
 from nornir_etcd.ssh.result import CompletedScript, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.timeout import add_timeout_remedy
@@ -65,7 +66,7 @@ def _read_disk(task: Task, cluster: Cluster, observation: ClusterObservation) ->
     settings = cluster.member(task.host.name).settings
     folder = layout(settings).guard
     data = observation.hosts[task.host.name].data
-    if not isinstance(data, Unknown) and data.replaced:
+    if not isinstance(data, Unknown) and data.replaced and data.replaced[0].startswith(RECOVERY_TOKEN_PREFIX):
         folder += f"{REPLACED_INFIX}{data.replaced[0]}"
     try:
         return read_or_unknown(
@@ -101,7 +102,7 @@ def read_wal_folder(host: Host, config: Config, folder: str, timeout: float) -> 
     damage = ValueError("no WAL file")
     # The name of a WAL file begins with a sequence number, so the newest file comes first.
     for size, _, path in sorted(rows, key=lambda row: row[2], reverse=True):
-        files = {path: _download_file(host, config, path, int(size)), **files}
+        files = {path: read_file(host, config, path, int(size), purpose=PURPOSE), **files}
         try:
             log = read_raft_log(list(files.values()), committed)
         except ValueError as error:  # An earlier file may show whose log this is, and where the damage begins.
@@ -142,7 +143,7 @@ def read_members_on_disk(
 
     def content(path: str) -> bytes:
         try:
-            return cached.get(path) or _download_file(host, config, path, sizes[path])
+            return cached.get(path) or read_file(host, config, path, sizes[path], purpose=PURPOSE)
         except CommandFailed:  # The data may be usable without this file.
             return b""
 
@@ -153,21 +154,6 @@ def read_members_on_disk(
 
     newest = max((path for path in sizes if path.endswith(".snap")), default="")
     return current_members(listed, applied, content(newest) if newest else b"", files_after)
-
-
-def _download_file(host: Host, config: Config, path: str, size: int) -> bytes:
-    """Download a file, and accept that it may be shorter than `size`.
-
-    While etcd starts, it briefly truncates the empty end of its WAL (ZeroToEnd in wal.go).
-    """
-    content = bytearray()
-    while len(content) < size:
-        expected = min(DOWNLOAD_CHUNK_BYTES, size - len(content))
-        part = read_part(host, config, path, len(content), expected, purpose=PURPOSE, packed=True)
-        content += part
-        if len(part) < expected:
-            break
-    return bytes(content)
 
 
 def observe_v2store(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> dict[str, Maybe[bool]]:

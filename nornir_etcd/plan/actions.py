@@ -131,6 +131,8 @@ class Action(str, Enum):
     KEEP_FORMER_DATA = "keep-former-data", "data", "none"
     REBUILD_DATA = "rebuild-data", "image", "none"
     WRITE_AGAIN = "write-again", "etcd", "none"
+    SETTLE_DATA = "settle-data", "data", "none"
+    RETURN_DATA = "return-data", "data", "replace-cluster"
     PUT_BACK = "put-back", "data", "replace-cluster"
     DISARM_ALARM = "disarm-alarm", "membership", "none"
     COMPACT = "compact", "running", "none"

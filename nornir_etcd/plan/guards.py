@@ -3,24 +3,18 @@
 A guard refuses a cluster for a basic problem, so that the operator sees the cause and not its many consequences.
 """
 
+from dataclasses import replace
+
 from nornir_etcd.model.in_place import flag_change_reasons
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, list_disagreement
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data import progress
+from nornir_etcd.plan.data.exchange import former_members
 from nornir_etcd.plan.deployment import other_tools, releases
 from nornir_etcd.plan.deployment.edits import edit_refusals
 from nornir_etcd.plan.deployment.origin import origin_refusals
-from nornir_etcd.plan.deployment.restart_method import put_back_steps
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan, rewritten_hosts
-
-
-def interrupted_restart(desired: DesiredState, state: ClusterState) -> Plan | None:
-    """Plan to put back the manifests that an interrupted restart has taken out; None if there are none."""
-    if steps := put_back_steps(state, desired.scope):
-        return Plan((steps,), notes=("the next steps are planned after that",), again=True)
-    return None
 
 
 def only_endpoints(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
@@ -41,17 +35,6 @@ def differing_lists(_desired: DesiredState, state: ClusterState) -> list[Refusal
     """Refuse a cluster whose members report different member lists."""
     unclear = list_disagreement(state)
     return [unclear.refusal("cluster.differing_lists", state.name)] if unclear else []
-
-
-def unfinished_replacement(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
-    """Refuse a cluster whose restore or recovery was interrupted."""
-    interruption = progress.interruption(state)
-    return [interruption.refusal("restore.interrupted", state.name)] if interruption else []
-
-
-def unfinished_restore(desired: DesiredState, state: ClusterState) -> list[Refusal]:
-    """Refuse a cluster whose restore was interrupted. An interrupted recovery may continue."""
-    return unfinished_replacement(desired, state) if progress.interrupted_command(state) == "restore" else []
 
 
 def newer_data(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
@@ -80,6 +63,11 @@ def unknown_start(desired: DesiredState, state: ClusterState) -> list[Refusal]:
     return origin_refusals(state) or list(edit_refusals(desired, state, "new hosts"))
 
 
+def unknown_start_of_cluster(desired: DesiredState, state: ClusterState) -> list[Refusal]:
+    """Refuse what `unknown_start` refuses, except on removed hosts that have nothing of the cluster any more."""
+    return unknown_start(desired, replace(state, leaving=former_members(state)))
+
+
 def uneditable_settings(desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse what `unknown_start` refuses, and members whose settings differ in a file that cannot be edited."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "settings"))
@@ -90,11 +78,8 @@ def uneditable_release(desired: DesiredState, state: ClusterState) -> list[Refus
     return origin_refusals(state) or list(edit_refusals(desired, state, "release"))
 
 
-UNCLEAR_CLUSTER = (only_endpoints, differing_lists, unfinished_replacement)
-"""The guards against a missing inventory, differing member lists, and an interrupted restore or recovery.
-
-Every command that changes a cluster and keeps its data has them.
-"""
+UNCLEAR_CLUSTER = (only_endpoints, differing_lists)
+"""The guards against a missing inventory and differing member lists. Every command that changes a cluster has them."""
 
 
 def with_other_tool_notes(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:

@@ -1,19 +1,23 @@
 """Turns the expected and the observed state into a plan, with the functions that a command names."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import NamedTuple
 
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.rotation import rotation_phase
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.store_content import StoreContent
+from nornir_etcd.plan.data.offline import plan_interrupted_defragmentation
 from nornir_etcd.plan.deployment.edits import join_refusals
+from nornir_etcd.plan.deployment.restart_method import put_back_steps
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.steps import gate_plan
 from nornir_etcd.plan.guards import UNCLEAR_CLUSTER, other_data
 from nornir_etcd.plan.members.data_directory import ownership_refusals
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Plan, rewritten_hosts
+from nornir_etcd.plan.unfinished import SHORT_STOPS, Unfinished, Work, unfinished_work
 
 MANY_ROUNDS = 100
 """A limit on rounds that even seven members do not reach: a join takes four rounds, and clearing a host takes two."""
@@ -24,8 +28,10 @@ class Planner(NamedTuple):
 
     Attributes:
         decides: the function that plans the steps.
-        resumes: a function that returns the plan for finishing an interrupted run, or None. Such a plan takes
-            precedence over everything else.
+        continues: the unfinished work that the command finishes. Whatever must be finished later does not matter then.
+        independent_of: the unfinished work beside which the command is safe. Any other work refuses it.
+        repairs: the unfinished work that does not refuse the command while a member is unhealthy, because that work may
+            need the repair first.
         refuses: the guards, from `plan.guards`. If any guard returns a refusal, nothing is planned.
         completes: functions that add steps and notes to a plan that is not refused. They may also refuse it.
         needs_hosts: whether a selected host that cannot be read is a reason to refuse.
@@ -37,7 +43,9 @@ class Planner(NamedTuple):
     """
 
     decides: Callable[[DesiredState, ClusterState, StoreContent], Plan]
-    resumes: Callable[[DesiredState, ClusterState], Plan | None] | None = None
+    continues: Collection[Work] = ()
+    independent_of: Collection[Work] = ()
+    repairs: Collection[Work] = ()
     refuses: tuple[Callable[[DesiredState, ClusterState], Iterable[Refusal]], ...] = (other_data, *UNCLEAR_CLUSTER)
     completes: tuple[Callable[[Plan, DesiredState, ClusterState], Plan], ...] = ()
     needs_hosts: bool = True
@@ -47,14 +55,18 @@ class Planner(NamedTuple):
 
 
 def plan(planner: Planner, desired: DesiredState, observation: ClusterObservation, store: StoreContent) -> Plan:
-    """Run a command's guards, its planner and the gate, and return the plan. A refused plan has no steps."""
+    """Ask what is unfinished, then run a command's guards, its planner and the gate. A refused plan has no steps."""
     state = cluster_state(desired.cluster, observation)
     if planner.covers_cluster:
         desired = desired._replace(scope=frozenset(member.name for member in state.members))
-    if planner.resumes and (resumed := planner.resumes(desired, state)):
+    unfinished = unfinished_work(state, rotation_phase(desired.cluster, store, observation))
+    resumes = any(found.work in SHORT_STOPS and found.work in planner.continues for found in unfinished)
+    if resumes and (resumed := _plan_missing_starts(state, desired.scope)):
         return resumed
     if refusals := tuple(refusal for guard in planner.refuses for refusal in guard(desired, state)):
         return Plan(refusals=refusals, final=True)
+    if waiting := _work_in_the_way(planner, unfinished, state):
+        return Plan(refusals=(waiting.refusal(state.name),), final=True)
     if planner.needs_hosts and (unreadable := _unreadable_refusals(desired, state)):
         return Plan(refusals=(*unreadable, *_suggest_readable_hosts(planner, desired, state, store)))
     planned = planner.decides(desired, state, store)
@@ -64,6 +76,25 @@ def plan(planner: Planner, desired: DesiredState, observation: ClusterObservatio
         if not planned.refusals:
             planned = complete(planned, desired, state)
     return planned
+
+
+def _plan_missing_starts(state: ClusterState, scope: Collection[str]) -> Plan | None:
+    """Plan to start the members that a defragmentation or a restart has left stopped; None if none is selected."""
+    if defragmentation := plan_interrupted_defragmentation(state, scope):
+        return defragmentation
+    steps = put_back_steps(state, scope)
+    return Plan((steps,), notes=("the next steps are planned after that",), again=True) if steps else None
+
+
+def _work_in_the_way(planner: Planner, unfinished: Iterable[Unfinished], state: ClusterState) -> Unfinished | None:
+    """Return the work that must be finished before a command may run; None if there is none."""
+    is_degraded = len(state.healthy) < len(state.members)
+    for found in unfinished:
+        if found.work in planner.continues:
+            return None
+        if found.work not in planner.independent_of and not (is_degraded and found.work in planner.repairs):
+            return found
+    return None
 
 
 def _unreadable_refusals(desired: DesiredState, state: ClusterState) -> list[Refusal]:

@@ -35,6 +35,7 @@ def restore(
         ),
     ] = None,
     from_cluster: Annotated[str | None, Option("Restore a backup of another cluster.", "CLUSTER", "--from")] = None,
+    abort: Annotated[bool, Option("Call off an unfinished restore: start the old members on their old data.")] = False,
     confirm: Confirm = None,
     events: EventListener = None,
 ) -> "Report":
@@ -42,8 +43,10 @@ def restore(
 
     Verifies the backup and restores it beside the current data on every host. Then stops the API servers and all
     members, exchanges the data, starts the members and compares them with the backup before the API servers start
-    again. The current data is kept. If the restore fails, it is put back. Also works on new hosts. To continue an
-    interrupted restore, run the same command again. A restore always covers all members of a cluster, even with
-    --hosts.
+    again. The current data is kept. If the restore fails before a client has written, it is put back. Also works on new
+    hosts. A restore always covers all members of a cluster, even with --hosts.
+
+    An unfinished restore is continued, unless you name other data. --abort calls it off, until the restored members
+    have started.
     """
     return run(restore, locals())

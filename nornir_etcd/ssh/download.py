@@ -46,3 +46,18 @@ def read_part(  # noqa: PLR0913 - host, part of a file, and how
     else:
         content = run(script).stdout
     return gzip.decompress(content) if packed else content
+
+
+def read_file(host: Host, config: Config, path: str, size: int, *, purpose: str) -> bytes:
+    """Download a file into memory, and accept that it may be shorter than `size`.
+
+    While etcd starts, it briefly truncates the empty end of its WAL (ZeroToEnd in wal.go).
+    """
+    content = bytearray()
+    while len(content) < size:
+        expected = min(DOWNLOAD_CHUNK_BYTES, size - len(content))
+        part = read_part(host, config, path, len(content), expected, purpose=purpose, packed=True)
+        content += part
+        if len(part) < expected:
+            break
+    return bytes(content)

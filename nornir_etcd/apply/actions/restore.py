@@ -102,34 +102,34 @@ def _stop_apiserver(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.STOP_MEMBER,
     needs="the API servers on all hosts are stopped",
-    proof="no container of etcd runs",
+    proof="no container of etcd runs, and no process has the data open",
     undo="move its manifest or unit back, which is kept in the folder above",
 )
 def _stop_member(task: Task, work: StepWork) -> Result:
-    """Stop the host's member."""
-    keep_urls(task, MemberState.of(work.cluster.member(task.host.name), work.observation.hosts[task.host.name]))
+    """Stop the host's member. If the other deploy mode can start it too, that manifest or unit is archived."""
+    keep_urls(task, work.member)
     state = cluster_state(work.cluster, work.observation)
     if state.leader == task.host.name and len(state.members) > 1:
         time.sleep(LEADER_STOP_DELAY_SECONDS)
-    return restore.stop_member(task, work.cluster)
+    return restore.stop_member(task, work.member)
 
 
 @carries_out(
     Action.REPLACE_DATA,
-    needs="no member of the cluster runs",
+    needs="no member of the cluster runs or can start, and no process has the data open",
     proof="the restored data is in its place, and the old data beside it",
     undo="move the old data back; nothing is deleted",
 )
 def _replace_data(task: Task, work: StepWork) -> Result:
     """Put the restored data in place of the present data, which is kept beside it."""
-    return restore.replace_data(task, work.cluster, work.restoration.token)
+    return restore.replace_data(task, work.member, work.restoration.token)
 
 
 @carries_out(
     Action.START_RESTORED_MEMBER,
     needs="the restored data is in its place on every host",
     proof="a new container runs, and the member answers a linearizable read",
-    undo="stop all members and move the old data back",
+    undo="stop all members and move the old data back, unless a client has written",
 )
 def _start_restored_member(task: Task, work: StepWork) -> Result:
     """Start a member on its restored data, and wait until it answers a linearizable read.
@@ -154,7 +154,7 @@ def _start_restored_member(task: Task, work: StepWork) -> Result:
     Action.COMPARE_DATA,
     needs="the member answers",
     proof="revision and number of keys are those of the backup",
-    undo="stop all members and move the old data back",
+    undo="stop all members and move the old data back, unless a client has written",
 )
 def _compare_data(task: Task, work: StepWork) -> Result:
     """Check that the restored member has the backup's revision and number of keys."""
@@ -208,11 +208,33 @@ def _write_again(task: Task, work: StepWork) -> Result:
 
 
 @carries_out(
+    Action.SETTLE_DATA,
+    needs="an unfinished restore or recovery has started its members",
+    proof="the data that it has replaced has a name that etcd ignores",
+    undo="none needed: nothing is deleted",
+)
+def _settle_data(task: Task, work: StepWork) -> Result:
+    """Keep the data of an unfinished restore or recovery as the data to which the next one would be rolled back."""
+    return restore.settle_data(task, work.member)
+
+
+@carries_out(
+    Action.RETURN_DATA,
+    needs="no client has written to the restored data, and nothing uses it or can start on it",
+    proof="the old data is in its place",
+    undo="restore again",
+)
+def _return_data(task: Task, work: StepWork) -> Result:
+    """Put the data from before a restore or recovery back in its place."""
+    return restore.return_data(task, work.member)
+
+
+@carries_out(
     Action.PUT_BACK,
-    needs="no member of the cluster runs",
-    proof="data, manifests and units are those from before the restore",
+    needs="every host has its old data",
+    proof="manifests and units are those from before the restore",
     undo="run the same command again",
 )
 def _put_back(task: Task, work: StepWork) -> Result:
-    """Roll back a failed restore: put the previous data, the definitions and the API server back."""
+    """Start the member and the API server that a restore or recovery has stopped, as they were."""
     return restore.put_back(task, work.cluster)

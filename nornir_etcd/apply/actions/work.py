@@ -8,6 +8,7 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.own_urls import peer_urls_in
 from nornir_etcd.plan.actions import Action
@@ -48,6 +49,11 @@ class StepWork(NamedTuple):
     def cluster(self) -> Cluster:
         """The expected cluster."""
         return self.desired.cluster
+
+    @property
+    def member(self) -> MemberState:
+        """The step's member, with its host as the latest observation shows it."""
+        return MemberState.of(self.cluster.member(self.step.host), self.observation.hosts[self.step.host])
 
     @property
     def definition(self) -> str:

@@ -71,12 +71,17 @@ def finish_defragmentation(task: Task, state: ClusterState) -> Result:
     return Result(task.host, changed=True)
 
 
+def cleanup_script(member: MemberState) -> str:
+    """Return the script that kills the tool of a defragmentation, and removes its files. The database stays."""
+    paths = {"database": member.paths.database, "staging": member.paths.defragmenting}
+    return load_scripts("plan/stop_start/database.sh", "apply/data/offline_finish.sh", **paths)
+
+
 def _run_offline_script(task: Task, member: MemberState, call: str) -> None:
     """Call a function of offline.sh on the host."""
     settings = member.settings
     paths = {"database": member.paths.database, "staging": member.paths.defragmenting}
-    clean = load_scripts("plan/stop_start/database.sh", "apply/data/offline_finish.sh", **paths)
-    finish = f"{clean}\n{stop_start_for(member).start(member)}"
+    finish = f"{cleanup_script(member)}\n{stop_start_for(member).start(member)}"
     parts = ("ssh/failing.sh", "ssh/finally.sh", "plan/stop_start/database.sh", "apply/data/offline.sh")
     seconds = member.maintenance_seconds
     script = f"{load_scripts(*parts, work=WORK, finish=finish, seconds=seconds, **paths)}\n{call}"
@@ -85,11 +90,18 @@ def _run_offline_script(task: Task, member: MemberState, call: str) -> None:
 
 
 def _await_answer(task: Task, state: ClusterState, *, restarted: bool) -> None:
-    """Wait until the member answers, then remove the staging folder, which marks the defragmentation as unfinished."""
+    """Wait until the member answers, then remove the staging folder, which marks the defragmentation as unfinished.
+
+    The folder also goes if the member was started and fails, so that the next command can repair the member.
+    """
     disconnect(task.host)  # On the old connection, gRPC would back off before it reconnects.
-    task.run(task=await_member, cluster=state.cluster, observation=state.observation, restarted=restarted)
     remove = shell_call("rm", "-rf", state.member(task.host.name).paths.defragmenting)
-    run_script(task.host, task.nornir.config, remove, deadline=PUSH_DEADLINE_SECONDS, purpose="defragment the database")
+    try:
+        task.run(task=await_member, cluster=state.cluster, observation=state.observation, restarted=restarted)
+    finally:
+        run_script(
+            task.host, task.nornir.config, remove, deadline=PUSH_DEADLINE_SECONDS, purpose="defragment the database"
+        )
 
 
 def _read_database_size(task: Task, member: MemberState) -> int:

@@ -4,7 +4,7 @@
 #
 # The tool works on a hard link to the database in the folder `staging`, and replaces that link with its new file. So
 # the database itself is replaced in one rename, by a complete file that already has its owner and mode. The folder also
-# shows that a run has stopped the member, and stays until the member answers again.
+# shows that a run has stopped the member, and stays until a run has waited for its answer.
 : "${database?}" "${staging?}" "${finish?}" "${seconds?}"
 
 # lock SECONDS: waits at most SECONDS for a lock, which lasts until this script and its guard process have exited.

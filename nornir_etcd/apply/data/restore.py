@@ -8,8 +8,11 @@ import time
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.pod import await_ready, read_pod
+from nornir_etcd.apply.data.offline import cleanup_script
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
+from nornir_etcd.apply.deployment.move import stop_other_mode
 from nornir_etcd.apply.members.change import RETRY_PAUSE_SECONDS, RPC_TIMEOUT_SECONDS
+from nornir_etcd.apply.members.clear import UNUSED_SCRIPTS
 from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
@@ -20,6 +23,7 @@ from nornir_etcd.etcd_client.rpc import count_keys
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout, layout
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.ssh.deadline import UNTIL_STALLED
@@ -39,31 +43,53 @@ def stop_apiserver(task: Task, cluster: Cluster) -> Result:
     return result
 
 
-def stop_member(task: Task, cluster: Cluster) -> Result:
-    """Stop the host's member, and move its manifest or unit aside so that it cannot start."""
-    member, paths = _member_and_paths(task, cluster)
-    stop = _subshell(require_changeable(member.deploy_mode).stop())
-    result = _run_functions(task, member, stop, shell_call("take_out_etcd", paths.definition, paths.stopped))
+def stop_member(task: Task, member: MemberState) -> Result:
+    """Stop the host's member in both deploy modes, and move its manifest or unit aside so that it cannot start."""
+    paths = member.paths
+    stop_other_mode(task, member)
+    # A restart or a defragmentation may have taken the manifest out, and would put it back.
+    taken_out = [paths.taken_out] if member.is_taken_out else []
+    result = _run_functions(
+        task,
+        member,
+        shell_call("end_defragmentation", paths.defragmenting, cleanup_script(member)),
+        _subshell(require_changeable(member.deploy_mode).stop()),
+        *(shell_call("take_out_etcd", path, paths.stopped) for path in (*taken_out, paths.definition)),
+    )
     _require_stop(task, member, "etcd")
+    # If this failed only in `replace_data`, the other hosts would have swapped their data by then.
+    _run_functions(task, member, shell_call("require_unused", paths.guard))
     return result
 
 
-def replace_data(task: Task, cluster: Cluster, token: str) -> Result:
-    """Swap in the restored data, and keep the current data under another name. Fail if etcd runs on the host."""
-    member, paths = _member_and_paths(task, cluster)
+def replace_data(task: Task, member: MemberState, token: str) -> Result:
+    """Swap in the restored data, and keep the current data under another name. Fail if anything uses the data."""
     stopped = member.deploy_mode.runtime.await_stop(0)
-    refuse = shell_call("fail", paths.guard, "an etcd may be using it: nothing was changed")
-    return _run_functions(task, member, f"(\n{stopped}\n) >/dev/null 2>&1 || {refuse}", shell_call("exchange", token))
+    refuse = shell_call("fail", member.paths.guard, "an etcd may be using it: nothing was changed")
+    exchange = shell_call("exchange", token, *member.possible_definitions)
+    return _run_functions(task, member, f"(\n{stopped}\n) >/dev/null 2>&1 || {refuse}", exchange)
+
+
+def return_data(task: Task, member: MemberState) -> Result:
+    """Put the previous data back in its place, and remove restored data that was never used. Nothing is started."""
+    return _run_functions(task, member, shell_call("return_data", *member.possible_definitions))
+
+
+def settle_data(task: Task, member: Member) -> Result:
+    """Rename the replaced data to its final name, `member.removed-TIME`, although its restore is not complete."""
+    return _run_functions(task, member, "settle")
 
 
 def put_back(task: Task, cluster: Cluster) -> Result:
-    """Roll back a restore on the host: bring back the previous data and manifests, and so start what ran before."""
+    """Bring back the manifests or the unit from before a restore, and so start what ran before."""
     member, paths = _member_and_paths(task, cluster)
+    start = _subshell(require_changeable(member.deploy_mode).restart(""))
     return _run_functions(
         task,
         member,
+        f"was_stopped=; ! is_there {paths.stopped} || was_stopped=yes",  # A service that runs is not restarted.
         shell_call("put_back", paths.definition, paths.stopped),
-        f"[ ! -e {paths.definition} ] || {_subshell(require_changeable(member.deploy_mode).restart(''))}",
+        f'[ -z "$was_stopped" ] || [ ! -e {paths.definition} ] || {start}',
         shell_call("put_in", paths.apiserver_stopped, paths.apiserver_manifest),
     )
 
@@ -180,7 +206,7 @@ def _run_functions(task: Task, member: Member, *lines: str) -> Result:
         "removed": REMOVED_INFIX,
     }
     stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-    parts = ("ssh/failing.sh", "ssh/progress.sh", "ssh/rename.sh", "apply/data/restore.sh")
+    parts = ("ssh/failing.sh", "ssh/progress.sh", "ssh/rename.sh", *UNUSED_SCRIPTS, "apply/data/restore.sh")
     functions = load_scripts(*parts, work="restore", stamp=stamp, **values)
     script = "\n".join((functions, *lines))
     completed = run_script(

@@ -14,7 +14,7 @@ from dataclasses import replace
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.deployment.await_member import await_member
+from nornir_etcd.apply.deployment.await_member import await_member, await_stop, stop_remedy
 from nornir_etcd.apply.deployment.write import archived_definition_path, complete_definition, rewritten_files
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state
 from nornir_etcd.deployment.modes import require_changeable
@@ -29,6 +29,7 @@ from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, UNIT_MODE, La
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.deployment.diffs import move_diff
 from nornir_etcd.ssh.push import MakeDirectory, PushItem, RunScript, WriteFile, push_items
+from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
@@ -110,6 +111,33 @@ def move_back(task: Task, cluster: Cluster) -> Result:
         task.run(task=await_member, cluster=cluster, observation=before, restarted=True)
         _finish_move(task, member)
     return Result(task.host, changed=True, diff=f"+ {paths.definition}\n")
+
+
+def stop_other_mode(task: Task, member: MemberState) -> None:
+    """Leave the host with only the member's own deploy mode, before its data is renamed.
+
+    If the other mode starts etcd on the same data, that etcd is stopped, and its manifest or unit is archived. The
+    marks of an unfinished move go with it.
+
+    Raises:
+        StepFailed: that etcd did not stop in time.
+        RemoteError: the host could not be changed.
+    """
+    other = in_other_deploy_mode(member)
+    paths = other.paths
+    scripts = []
+    if member.has_other_definition:
+        scripts.append(f"(\n{require_changeable(other.deploy_mode).stop()}\n:\n) || exit")
+        scripts.append(_move_function("archive", paths.definition, archived_definition_path(paths)).script)
+    if not scripts and not member.move_has_begun:
+        return
+    scripts.append(_move_function("finish", paths.condition, paths.moving, paths.other.moving).script)
+    run_script(task.host, task.nornir.config, "\n".join(scripts), deadline=PUSH_DEADLINE_SECONDS, purpose="stop etcd")
+    waited = await_stop(task, other)
+    # A runtime that does not answer starts nothing. The script that renames the data finds any etcd that still runs.
+    if waited.exit_status == 1:
+        problem = f"etcd did not stop within {member.settings.etcd_start_timeout} s, so its data was not touched"
+        raise StepFailed(problem, host=member.name, found=last_lines(waited.stderr), remedy=stop_remedy(other))
 
 
 def _condition_drop_in(paths: Layout) -> tuple[PushItem, ...]:

@@ -14,6 +14,8 @@ await_ports() {
 keep() { [ ! -e "$1" ] || ln -f "$1" "$2" 2>/dev/null || duplicate "$1" "$2"; }
 # put_back KEPT FILE: creates FILE from KEPT in the same way, unless FILE exists.
 put_back() { [ -e "$2" ] || ln "$1" "$2" 2>/dev/null || duplicate "$1" "$2"; }
+# archive FILE ARCHIVED: moves a manifest or unit to where it starts nothing.
+archive() { [ ! -e "$1" ] || rename "$1" "$2"; }
 
 # leave_pod MANIFEST UNIT AWAITING: removes the manifest, so that the kubelet stops the Pod. From then on, a reboot
 # starts the service. AWAITING is a script that waits until the Pod has stopped.

@@ -6,12 +6,14 @@ one.
 
 import posixpath
 import time
+from collections.abc import Sequence
 from shlex import quote
 from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
+from nornir_etcd.apply.deployment.move import stop_other_mode
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state, write_to_host
 from nornir_etcd.deployment.modes import ChangeableMode
 from nornir_etcd.etcd.durations import seconds_to_read
@@ -30,6 +32,8 @@ from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PURGE_DEADLINE_SECONDS = 120.0
 """Time limit for deleting a member's data, in addition to the time for the size of its database."""
+UNUSED_SCRIPTS = ("plan/stop_start/database.sh", "apply/data/unused.sh")
+"""The scripts that define `require_unused`, which comes before every rename of a member's data."""
 _EXIT_TIMEOUT = 1
 CERTIFICATE_FILE_NAMES = (CERTIFICATE, KEY, CA)
 """The names of the certificate, key and CA files in etcd's certificate folder."""
@@ -110,6 +114,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
             write_to_host(
                 task, [WriteFile(paths.former, member.definition.encode(), MANIFEST_MODE), _copy_manifest_script(paths)]
             )
+        stop_other_mode(task, member)
         if isinstance(deploy_mode, ChangeableMode) and (stop := deploy_mode.stop()):
             _run_removal(task, stop, PUSH_DEADLINE_SECONDS)
     diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE_SECONDS)
@@ -119,7 +124,8 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     deadline = PURGE_DEADLINE_SECONDS
     if purge and not is_dry_run:
         deadline += seconds_to_read(sum(read_database_sizes(task, member)))
-    diff += _run_removal(task, clear_script(paths, clearance, stopped=stopped, dry_run=is_dry_run), deadline)
+    script = clear_script(paths, clearance, member.possible_definitions, stopped=stopped, dry_run=is_dry_run)
+    diff += _run_removal(task, script, deadline)
     return Result(task.host, changed=bool(diff), diff=diff)
 
 
@@ -194,15 +200,18 @@ def stop_script(paths: Layout, *, dry_run: bool) -> str:
     return "\n".join([_script_functions(dry_run=dry_run), *(shell_call("remove", path) for path in removed)])
 
 
-def clear_script(paths: Layout, clearance: ClearOptions, *, stopped: str, dry_run: bool) -> str:
+def clear_script(
+    paths: Layout, clearance: ClearOptions, definitions: Sequence[str], *, stopped: str, dry_run: bool
+) -> str:
     """Return the script that removes certificate files and renames or deletes the data of a stopped member.
 
-    It does nothing if there is a manifest or if `stopped` fails. It prints each removed path after `- `, and the new
-    path of its content after `+ `.
+    It does nothing if one of `definitions` exists, a process has the data open, or `stopped` fails. It prints each
+    removed path after `- `, and the new path of its content after `+ `.
 
     Args:
         paths: file paths on the host.
         clearance: what to remove.
+        definitions: the paths of the manifests and units that could start etcd on the data.
         stopped: a script that exits with 0 if no etcd runs.
         dry_run: only report, whether etcd runs or not.
     """
@@ -211,7 +220,7 @@ def clear_script(paths: Layout, clearance: ClearOptions, *, stopped: str, dry_ru
     deletes = clearance.purge and clearance.identified
     lines = [_script_functions(dry_run=dry_run, purge=deletes)]
     if not dry_run:
-        lines.append(shell_call("refuse_running", paths.definition, paths.data, stopped))
+        lines.append(shell_call("refuse_running", paths.data, stopped, *definitions))
     links = {path: target for path, target in paths.links.items() if posixpath.basename(target) in certificates}
     lines += [shell_call("remove_link", path, target) for path, target in links.items()]
     lines += [shell_call("remove_file", paths.etcd, name) for name in certificates]
@@ -228,4 +237,4 @@ def clear_script(paths: Layout, clearance: ClearOptions, *, stopped: str, dry_ru
 
 def _script_functions(*, dry_run: bool, purge: bool = False) -> str:
     switches = {"dry": "yes" if dry_run else "", "purge": "yes" if purge else ""}
-    return load_scripts("ssh/failing.sh", "apply/members/clear.sh", work="clear", **switches)
+    return load_scripts("ssh/failing.sh", *UNUSED_SCRIPTS, "apply/members/clear.sh", work="clear", **switches)

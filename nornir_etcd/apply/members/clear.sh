@@ -60,9 +60,10 @@ clear_data() {
     else set_aside "$what" "$2"; return; fi
     [ "$what" != "$1" ] || remove_empty "$1" "$gone"
 }
-# refuse_running MANIFEST DATA SCRIPT: fails if there is a manifest, or if the script does not confirm that no etcd
-# runs.
+# refuse_running DATA SCRIPT DEFINITION...: fails unless the script confirms that no etcd runs, and nothing uses the
+# data or can start on it. It needs unused.sh.
 refuse_running() {
-    ! is_there "$1" || fail "$1" 'is there again: nothing was removed'
-    (eval "$3") >/dev/null 2>&1 || fail "$2" 'an etcd may be using it again: nothing was removed'
+    (eval "$2") >/dev/null 2>&1 || fail "$1" 'an etcd may be using it again: nothing was removed'
+    folder=$1/member; shift 2
+    require_unused "$folder" "$@"
 }

@@ -10,7 +10,6 @@ from nornir_etcd.etcd.transport import Port
 from nornir_etcd.pki.certificate import CertificateInfo, describe, fingerprints, split_certificates, trust_anchors
 from nornir_etcd.plan.certificates.ca_rotation import MANUAL_ROTATION_URL
 from nornir_etcd.plan.deployment.ansible_role import present_layout
-from nornir_etcd.report.authority import PHASES
 from nornir_etcd.unknown import Maybe, Unknown
 
 CONTROLLER = "the controller's CA"
@@ -196,9 +195,9 @@ def _check_rotation(check: Check) -> Finding:
     if authority is None:
         return pem.not_on_controller(check, "CA, so it is not known whether a rotation is running")
     check = check.showing(phase=authority.phase, signer=authority.signer, trusted=", ".join(authority.trusted))
-    if authority.phase != "settled":
-        remedy = "run `nornir-etcd certs rotate-ca`: it continues, or reports what it waits for"
-        return check.warning(f"the CA is in a {PHASES[authority.phase]}", remedy)
+    for unfinished in check.facts.unfinished:
+        if unfinished.work == "rotation":
+            return check.warning(unfinished.problem, unfinished.forward)
     for member in check.state.members:
         check.maybe(_trusted_fingerprints(member, check.state))
     return check.ok("no rotation of the CA is running")

@@ -13,8 +13,6 @@ from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.model.definition import image_of, trusted_ca
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
-from nornir_etcd.plan.data.progress import interruption
-from nornir_etcd.plan.data.space import stopped_for_defragmentation
 from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.deployment.releases import remedy_for
@@ -76,7 +74,7 @@ def has_comparable_definition(facts: ClusterFacts, member: str) -> bool:
 
 
 @check.member("manifest.drift", HOST, "critical", only=has_comparable_definition)
-def _check_manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - one for each cause
+def _check_manifest(check: Check, member: MemberState) -> Finding:
     """Is the manifest on the host the one that deploy would write?
 
     For a service, this is its unit or configuration file. A difference that deploy would not change does not count.
@@ -84,11 +82,10 @@ def _check_manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0
     Severity: critical if the manifest or unit is missing; warning if it differs, or if the service was not restarted
     since it changed.
 
-    Cause: The inventory has changed since the last deployment, the file was edited on the host, or a command was
-    interrupted.
+    Cause: The inventory has changed since the last deployment, or the file was edited on the host.
 
     Remedy: Run `nornir-etcd deploy --dry-run` to see the difference. Run `nornir-etcd deploy` to apply the inventory,
-    or copy the change into the inventory to keep it. After an interruption, run the command in the finding.
+    or copy the change into the inventory to keep it.
     """
     if check.require(_definition_on_host(member)) is None:
         return check.critical(*_explain_missing_definition(member, check.state))
@@ -103,8 +100,6 @@ def _check_manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0
         if member.is_overdue and member.awaits_start:
             return check.warning("the service was not restarted since its unit was changed", DEPLOY)
         return check.ok("deploy would not change the manifest")
-    if member.is_moving and member.has_definition:
-        return check.warning(f"its move to {member.deploy_mode.title} is not finished", DEPLOY, diff=diff)
     origin = "is"
     remedy = remedy_for(member, check.state)
     if remedy == DEPLOY:  # Otherwise the release differs, and the remedy already says what to put into the inventory.
@@ -117,14 +112,6 @@ def _check_manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0
 
 def _explain_missing_definition(member: MemberState, state: ClusterState) -> tuple[str, str]:
     """Return the message and the remedy for a host that lacks its member's definition."""
-    if stopped := stopped_for_defragmentation(member):
-        return stopped.reason, stopped.remedy
-    if member.is_taken_out:
-        move = f"mv {member.paths.taken_out} {member.paths.definition}"
-        remedy = f"run the interrupted command again, or on {member.name}: `{move}`"
-        return "a restart has taken etcd's manifest out, and has not put it back yet", remedy
-    if interrupted := interruption(state):
-        return interrupted.reason, interrupted.remedy
     remedy = DEPLOY
     if state.member_list is not None and member.entry is None:
         remedy = MEMBERS

@@ -14,7 +14,6 @@ from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.corruption import corruption_evidence
-from nornir_etcd.plan.data.space import stopped_for_defragmentation
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy, short_digest
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY, masked_unit_fault, missing_definition_remedy
@@ -53,9 +52,9 @@ def _check_running(check: Check, member: MemberState) -> Finding:
 
     Severity: critical; warning if etcd runs, but is started in another way than `etcd_deploy_mode` expects.
 
-    Cause: The manifest or unit is missing, a defragmentation was interrupted, or etcd exits at its start: because of a
-    wrong flag or certificate, a full disk or damaged data. The message quotes the reason from etcd's log, if it has
-    one. If the kubelet does not start the Pod, it quotes the kubelet's error.
+    Cause: The manifest or unit is missing, or etcd exits at its start: because of a wrong flag or certificate, a full
+    disk or damaged data. The message quotes the reason from etcd's log, if it has one. If the kubelet does not start
+    the Pod, it quotes the kubelet's error.
 
     Remedy: Run the command in the finding. Mostly it is `nornir-etcd deploy`, which corrects the files and waits for
     the member. A member with damaged data is replaced with `nornir-etcd members apply`.
@@ -71,9 +70,6 @@ def _evaluate_container(check: Check, member: MemberState, container: Container 
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
         return check.warning(f"etcd is started by {member.starting_file}, not by {member.paths.definition}", remedy)
     runs = container is not None and container.running
-    stopped = None if runs or masked_unit_fault(member) else stopped_for_defragmentation(member)
-    if stopped and not explain_crash(member, check.state)[0]:
-        return check.critical(stopped.reason, stopped.remedy, interrupted="defragmentation")
     if not runs and (fault := _why_nothing_starts(member, check.state)):
         return check.critical(fault.reason, fault.remedy)
     if container is None:

@@ -5,7 +5,6 @@ from nornir_etcd.checks.kinds import BOTH, ENDPOINT, Check, Checks, Finding, Mem
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.state import answers_as_listed
-from nornir_etcd.plan.data.progress import interruption
 from nornir_etcd.plan.hashes import Disagreement, comparable_hashes, hash_disagreement
 from nornir_etcd.plan.members.data_directory import data_refusals, rejoin_remedy
 from nornir_etcd.unknown import Unknown
@@ -17,16 +16,15 @@ check = Checks()
 def _check_data(check: Check, member: MemberState) -> Finding:
     """Does the member have its own data?
 
-    Cause: The member was never deployed, its disk is not mounted, its data was lost or is from another cluster,
-    `etcd_data_dir` is wrong, or a restore was interrupted.
+    Cause: The member was never deployed, its disk is not mounted, its data was lost or is from another cluster, or
+    `etcd_data_dir` is wrong.
 
     Remedy: Run the command in the finding: `nornir-etcd deploy` for a new cluster, `nornir-etcd members apply` to
     replace a member whose data is lost, or `nornir-etcd restore` if no host has data and there are backups.
     """
     data = check.require(member.host.error or member.host.data)
     check = check.showing(directory=member.settings.etcd_data_dir, state=data.state)
-    # An interrupted restore is reported first, because it has moved the member's data on purpose.
-    if fault := interruption(check.state) or next(data_refusals(member, check.state), None):
+    if fault := next(data_refusals(member, check.state), None):
         return check.critical(fault.reason, fault.remedy)
     if data.state != "member":
         message = "the member is prepared for its first start" if member.has_definition else "nothing is deployed"

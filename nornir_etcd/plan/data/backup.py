@@ -10,7 +10,6 @@ from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.data.backup_reason import OwnBackups, why_no_backup_counts
-from nornir_etcd.plan.deployment.moves import move_has_begun
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan, Step
 
@@ -52,7 +51,7 @@ def with_backup_first(planned: Plan, desired: DesiredState, state: ClusterState)
     host = snapshot_sender(state, {member.name for member in state.members}) if state.phase == "live" else ""
     backup_times = desired.get(OwnBackups, default=OwnBackups()).times
     has_backup = any(timedelta() <= desired.now - taken < MAX_BACKUP_AGE for taken in backup_times)
-    has_backup = has_backup or any(map(move_has_begun, state.members))
+    has_backup = has_backup or any(member.move_has_begun for member in state.members)
     if (state.cluster.managed and not moves) or not actions or Action.SAVE_BACKUP in actions or not host or has_backup:
         return planned
     reason = "etcd_deploy_mode changes" if moves else f"another tool built {state.name}"

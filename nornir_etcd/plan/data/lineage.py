@@ -36,10 +36,8 @@ def confirm_empty_start(planned: Plan, state: ClusterState, history: Maybe[Backu
 
 def starts_cluster(planned: Plan, desired: DesiredState, state: ClusterState) -> bool:
     """Whether a plan starts a new cluster: an empty, a restored or a recovered one."""
-    actions = {step.action for step in planned.steps}
-    if desired.find(Recovery) is not None:  # After REPLACE_DATA, the disks no longer show which cluster was lost.
-        return Action.REPLACE_DATA in actions
-    return bool(actions) if desired.find(Restoration) else starts_empty(planned, desired, state)
+    # After REPLACE_DATA, the disks no longer show which cluster was replaced.
+    return any(step.action is Action.REPLACE_DATA for step in planned.steps) or starts_empty(planned, desired, state)
 
 
 def cluster_start_record(desired: DesiredState, state: ClusterState, history: BackupHistory) -> ClusterStartRecord:

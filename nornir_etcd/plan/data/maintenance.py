@@ -21,7 +21,7 @@ from nornir_etcd.plan.corruption import corrupt_alarms
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import snapshot_sender, with_backup_first
 from nornir_etcd.plan.data.compaction import compacted_revision, decide_compaction
-from nornir_etcd.plan.data.offline import gets_tool, plan_interrupted_defragmentation, tool_obstacle
+from nornir_etcd.plan.data.offline import gets_tool, tool_obstacle
 from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.plan.deployment.origin import data_elsewhere
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
@@ -68,8 +68,6 @@ def plan_maintenance(desired: DesiredState, state: ClusterState, _store: StoreCo
 
 
 def _plan(desired: DesiredState, state: ClusterState) -> Plan:
-    if interrupted := plan_interrupted_defragmentation(state, desired.scope):
-        return interrupted
     if state.member_list is None:
         return Plan(refusals=(no_quorum_refusal(state, HEALTHY_FIRST),), final=True)
     statuses = {member.name: member.status for member in state.members if member.status}

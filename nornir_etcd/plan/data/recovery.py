@@ -20,7 +20,6 @@ from collections.abc import Iterator, Sequence
 from datetime import timedelta
 from typing import NamedTuple
 
-from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
@@ -31,8 +30,8 @@ from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
+from nornir_etcd.plan.data import exchange, progress
 from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX, replaced_tokens, restored_tokens
-from nornir_etcd.plan.data.restore import previous_data_note, stop_cluster_waves
 from nornir_etcd.plan.data.restore_notes import format_age
 from nornir_etcd.plan.deployment.images import pull_steps
 from nornir_etcd.plan.desired import DesiredState
@@ -42,6 +41,7 @@ from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
+from nornir_etcd.plan.unfinished import replacement_work
 from nornir_etcd.unknown import Unknown
 
 RESTORE_REMEDY = "restore a backup with `nornir-etcd restore`"
@@ -128,6 +128,8 @@ def rebuilt_member(state: ClusterState) -> MemberState | None:
 
 def plan_recovery(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to rebuild the cluster from the newest disk. After that, the other hosts join it."""
+    if leftover := _plan_after_restore(state):
+        return leftover
     if state.member_list is not None:
         return _plan_completion(desired, state, store)
     source = newest_disk(state, desired.get(Recovery))
@@ -139,6 +141,24 @@ def plan_recovery(desired: DesiredState, state: ClusterState, store: StoreConten
             return Plan(refusals=certificates.refusals)
         before = ordered_waves(certificates.issue, [pull_steps(state, scope), certificates.place])
     return _plan_new_cluster(desired, state, source, before)
+
+
+def _plan_after_restore(state: ClusterState) -> Plan | None:
+    """Plan to call off an unfinished restore, so that the disks have the acknowledged writes; None if there is none.
+
+    If the restored cluster may have acknowledged a write, its data stays, and is the data to recover.
+    """
+    replacement = progress.unfinished_replacement(state)
+    if replacement is None or not replacement.is_restore:
+        return None
+    if replacement.is_irreversible and state.member_list is None:
+        return None
+    directories = [member.data for member in state.members if not isinstance(member.data, Unknown)]
+    has_old_data = any(data.former or (data.state == "member" and not data.replaced) for data in directories)
+    if replacement.is_irreversible or not has_old_data:  # There is nothing to recover, and the restore is the remedy.
+        return Plan(refusals=(replacement_work(state, replacement).refusal(state.name),), final=True)
+    waves = exchange.return_waves(state, "to call off the restore")
+    return Plan(waves, again=True).noting(waves[-1], ["the unfinished restore is called off"])
 
 
 def _plan_new_cluster(desired: DesiredState, state: ClusterState, source: SourceDisk | None, before: Waves) -> Plan:
@@ -164,8 +184,8 @@ def _plan_rebuild(desired: DesiredState, state: ClusterState, source: SourceDisk
     """Plan to stop all members and API servers, and to rebuild the cluster from the newest disk."""
     member = source.member
     readable = [host for host in state.members if host.host.error is None]
-    first = [*before, *stop_cluster_waves(readable, "the recovery", "to keep the old members from forming a quorum")]
-    first = [wave for wave in first if wave]
+    stopping = exchange.stop_cluster_waves(state, "the recovery", "to keep the old members from forming a quorum")
+    first = [wave for wave in (*before, *_clear_restore_waves(state), *stopping) if wave]
     method = "to replay the log of"
     if source.disk.log.damage:
         method = "to restore only the database of"
@@ -190,22 +210,23 @@ def _plan_rebuild(desired: DesiredState, state: ClusterState, source: SourceDisk
     )
 
 
+def _clear_restore_waves(state: ClusterState) -> Waves:
+    """Return the steps that clear what a restore has left, which would make this recovery look like that restore."""
+    if all(token.startswith(RECOVERY_TOKEN_PREFIX) for token in progress.all_tokens(state)):
+        return ()
+    settling = exchange.settle_steps(state)
+    return (settling,) if settling else exchange.return_waves(state, "to call off the restore")
+
+
 def _restart_old_cluster(desired: DesiredState, state: ClusterState) -> Waves:
     """Return the steps that restart the old cluster, if an interrupted recovery turns out to be unnecessary.
 
     That is the case if no data was replaced yet and a quorum has its data, for example because a lost host is back.
     """
     startable = _startable_members(state, desired.get(Recovery))
-    stopped = [member for member in state.members if any(map(member.host.has, member.paths.kept))]
-    if not stopped or len(startable) <= len(state.members) // 2 or any(map(replaced_tokens, state.members)):
+    if len(startable) <= len(state.members) // 2 or any(map(replaced_tokens, state.members)):
         return ()
-    etcds = [member for member in stopped if member in startable and member.host.has(member.paths.stopped)]
-    reason = "a quorum still has its data: the members start again as they were, and nothing is lost"
-    waves = (
-        steps(stopped, Action.PUT_BACK, reason),
-        steps(etcds, Action.AWAIT_MEMBER, "the member runs with its data again"),
-    )
-    return tuple(filter(None, waves))
+    return exchange.restart_waves(state, startable)
 
 
 def _plan_completion(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
@@ -214,20 +235,18 @@ def _plan_completion(desired: DesiredState, state: ClusterState, store: StoreCon
     scope = frozenset(member.name for member in readable)
     joining_hosts = hosts_to_join(state, scope)
     rebuilt = rebuilt_member(state)
-    if rebuilt is not None:
-        lost = [member for member in readable if member.entry is None and _has_leftover_data(member)]
-        kept = [member for member in readable if member is not rebuilt and member.host.has(member.paths.stopped)]
-        repeat = desired.get(Recovery).write_again and _has_uncommitted_writes(state, rebuilt)
+    kept = [host for host in exchange.readable_hosts(state) if host is not rebuilt and host.is_stopped]
+    if rebuilt is None and any(map(state.owner_of_data, kept)):  # These are members of the cluster that serves.
+        return Plan(exchange.restart_waves(state, [host for host in kept if host in state.members]), again=True)
+    if rebuilt is not None or kept:
+        lost = [member for member in readable if rebuilt and member.entry is None and _has_leftover_data(member)]
+        repeated = [rebuilt] if rebuilt and _must_write_again(desired, state, rebuilt) else []
         waves = (
-            steps(
-                [rebuilt] if repeat else [],
-                Action.WRITE_AGAIN,
-                "to repeat the writes that are not known to be committed",
-            ),
+            steps(repeated, Action.WRITE_AGAIN, "to repeat the writes that are not known to be committed"),
             steps(lost, Action.SET_DATA_ASIDE, "its data belongs to the lost cluster"),
             steps(kept, Action.KEEP_FORMER_DATA, "the file that started the old member is no longer needed"),
             # This step comes last, because the folder that it renames marks the recovery as unfinished.
-            steps([rebuilt], Action.KEEP_FORMER_DATA, previous_data_note(rebuilt)),
+            steps([rebuilt], Action.KEEP_FORMER_DATA, exchange.previous_data_note(rebuilt)) if rebuilt else (),
         )
         return Plan(waves=tuple(filter(None, waves)), again=True)
     stopped = [member for member in readable if member.host.has(member.paths.apiserver_stopped)]
@@ -257,9 +276,9 @@ def _is_rebuilt(member: MemberState) -> bool:
     return any(restored_cluster_id([member], token) == data.cluster_id for token in data.replaced)
 
 
-def _has_uncommitted_writes(state: ClusterState, member: MemberState) -> bool:
+def _must_write_again(desired: DesiredState, state: ClusterState, member: MemberState) -> bool:
     disk = state.observation.disks.get(member.name)
-    return isinstance(disk, Disk) and bool(uncommitted_writes(disk.log))
+    return desired.get(Recovery).write_again and isinstance(disk, Disk) and bool(uncommitted_writes(disk.log))
 
 
 def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
@@ -269,13 +288,16 @@ def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Re
     source = newest_disk(state, desired.get(Recovery))
     # A voter may look like a learner that never started: the database of a killed member is older than its log.
     voters = source.disk.members if source else ()
-    yield from _voter_refusals(state, lost, voters)
+    yield from _voter_refusals(state, lost, source)
     quorum = (len(voters) or len(state.members)) // 2 + 1
     with_data = _members_with_data(state, desired.get(Recovery))
     if len(startable := _startable_members(state, desired.get(Recovery))) >= quorum:
         names = ", ".join(member.name for member in startable)
         fault = f"a quorum still has its data ({names})"
-        yield Refusal("recover.needless", name, fault, remedy="start it with `nornir-etcd deploy`, and nothing is lost")
+        start = "restore" if progress.interrupted_hosts(state) else "deploy"
+        yield Refusal(
+            "recover.needless", name, fault, remedy=f"start it with `nornir-etcd {start}`, and nothing is lost"
+        )
     elif not with_data and all(member.name in lost or not isinstance(member.data, Unknown) for member in state.members):
         yield Refusal("recover.no_data", name, "no host has data of this cluster", remedy=RESTORE_REMEDY)
     for member in state.members:
@@ -298,11 +320,23 @@ def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Re
         )
 
 
-def _voter_refusals(state: ClusterState, lost: frozenset[str], voters: Sequence[MemberInfo]) -> Iterator[Refusal]:
-    """Yield refusals for voters that are not in the inventory, and for names in `lost` that match no member."""
-    if unknown := sorted(lost - {member.name for member in state.members} - {voter.label for voter in voters}):
+def _voter_refusals(state: ClusterState, lost: frozenset[str], source: SourceDisk | None) -> Iterator[Refusal]:
+    """Yield refusals for voters that are not in the inventory, and for names in `lost` that match no member.
+
+    A host that is being removed is stopped like the members, and only matters if it has newer data than they have.
+    """
+    voters = source.disk.members if source else ()
+    if unknown := sorted(lost - {host.name for host in state.hosts} - {voter.label for voter in voters}):
         yield Refusal("recover.no_member", "", f"{argument('lost')}: {state.name} has no member {', '.join(unknown)}")
-    expected = {member.peer_url for member in state.members}
+    former = exchange.former_members(state)
+    for host in former:
+        disk = state.observation.disks.get(host.name)
+        if source and isinstance(disk, Disk) and disk.log.rank > source.disk.log.rank and host.name not in lost:
+            remedy = f"remove its `etcd_member: absent` for now, or pass {argument('lost')} {host.name} to do without"
+            yield Refusal("member.unlisted", host.name, "it is being removed, but has the newest data", remedy=remedy)
+    expected = {
+        host.peer_url for host in (*state.members, *former, *(gone for gone in state.leaving if gone.name in lost))
+    }
     for voter in voters:
         if not expected & set(voter.peer_urls) and voter.label not in lost:
             fault = f"member {voter.label} ({', '.join(voter.peer_urls)}) is not in the inventory"

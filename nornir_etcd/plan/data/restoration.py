@@ -45,7 +45,7 @@ class Restoration(NamedTuple):
         token: the token of the restored cluster. It is unique for each restore, so that no previous member joins. It
             also records the multiple of `REVISION_BUMP` to add, because all members must get the same revision.
         size: the size of the database in bytes.
-        sha256: the digest of the snapshot.
+        sha256: the digest of the snapshot; empty if the data is only on the hosts.
         manifest: the backup's manifest; None for a plain snapshot.
         compressed_size: about how many bytes the database has with zstd.
         newest: the highest revision in the cluster's backups. The cluster may have continued from an earlier restore.

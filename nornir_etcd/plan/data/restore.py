@@ -12,16 +12,16 @@ from contextlib import suppress
 from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.etcd.numbers import quota_in
 from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.exceptions import argument
 from nornir_etcd.model.backup_manifest import CONTROLLER
 from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.paths import REMOVED_INFIX
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
-from nornir_etcd.plan.data import progress
+from nornir_etcd.plan.data import exchange, progress
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from nornir_etcd.plan.data.restore_notes import consequence, notes_beforehand
 from nornir_etcd.plan.data.restore_transfer import space_refusals, transfer_notes
@@ -33,15 +33,6 @@ from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, ste
 from nornir_etcd.plan.unlisted import unlisted_remedy
 from nornir_etcd.unknown import Unknown
 
-ACTIONS_WITH_ROLLBACK = (
-    Action.REBUILD_DATA,
-    Action.STOP_APISERVER,
-    Action.STOP_MEMBER,
-    Action.REPLACE_DATA,
-    Action.START_RESTORED_MEMBER,
-    Action.COMPARE_DATA,
-)
-"""The actions whose failure rolls a restore or recovery back to the previous state."""
 _FETCH_STEP = Step("", Action.FETCH_BACKUP, "to verify the backup before stopping anything")
 
 
@@ -53,14 +44,32 @@ def restore_token(state: ClusterState, restoration: Restoration, chosen: str) ->
         restoration: the data to restore; its own token does not matter.
         chosen: a random text for a new token.
     """
-    source = restoration.manifest.backup.id if restoration.manifest else "file"
-    members = ",".join(sorted(f"{member.name}={member.peer_url}" for member in state.members))
-    digest = hashlib.sha256(f"{restoration.sha256} {members}".encode()).hexdigest()[:12]
-    start = f"{source}{progress.TOKEN_SEPARATOR}{digest}{progress.TOKEN_SEPARATOR}"
+    start = _token_start(state, restoration)
     new = f"{start}{_bump_count(state, restoration)}{progress.TOKEN_SEPARATOR}{chosen}"
     return next(
         (token for token in progress.all_tokens(state) if token.startswith(start) and _may_continue(state, token)), new
     )
+
+
+def _token_start(state: ClusterState, restoration: Restoration) -> str:
+    """Return the part of a token that identifies the data, and the members that get it."""
+    source = restoration.manifest.backup.id if restoration.manifest else "file"
+    members = ",".join(sorted(f"{member.name}={member.peer_url}" for member in state.members))
+    digest = hashlib.sha256(f"{restoration.sha256} {members}".encode()).hexdigest()[:12]
+    return f"{source}{progress.TOKEN_SEPARATOR}{digest}{progress.TOKEN_SEPARATOR}"
+
+
+def is_source_of(restoration: Restoration, token: str, state: ClusterState) -> bool:
+    """Whether the restore with this token has restored that data, for the present members."""
+    return token.startswith(_token_start(state, restoration))
+
+
+def unpacked_restoration(state: ClusterState) -> Restoration | None:
+    """Return the data of an unfinished restore as the hosts have it, without its source; None if there is none."""
+    replacement = progress.unfinished_replacement(state)
+    if replacement is None or not replacement.is_restore:
+        return None
+    return Restoration("the data of the unfinished restore", replacement.token, 0, "")
 
 
 def _bump_count(state: ClusterState, restoration: Restoration) -> int:
@@ -107,31 +116,52 @@ def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restorat
     """Return the steps that replace the data and restart the cluster. The steps in `before` prepare the hosts."""
     members = state.members
     notes = tuple(notes_beforehand(state, restoration))
+    replacement = progress.unfinished_replacement(state)
+    if replacement is not None and replacement.token == restoration.token and replacement.is_irreversible:
+        # Nothing more is discarded, so there is nothing to confirm. A host that has lost its data is repaired later.
+        finishing = _finishing_waves(state, restoration, state.on(replacement.switched), stops_clients=False)
+        return Plan(tuple(filter(None, (*before, *finishing))), notes=notes)
     in_place = _hosts_with_restored_data(state, restoration.token)
     replaced = [member for member in members if member.name not in in_place]
     lacking = [member for member in replaced if restoration.token not in progress.restored_tokens(member)]
-    if refusals := (*_refusals(desired, state, restoration), *space_refusals(lacking, restoration)):
+    if refusals := (*_refusals(desired, state, restoration, lacking), *space_refusals(lacking, restoration)):
         return Plan(refusals=refusals, notes=notes)
     notes += tuple(transfer_notes(lacking, restoration))
-    exchange = _swap_data_waves(state, restoration, before, replaced, lacking) if replaced else ()
-    stopped = [member for member in members if member.host.has(member.paths.apiserver_stopped)]
-    clients = [member for member in members if member in stopped or (exchange and member.host.apiserver is not None)]
+    swapping = _swap_data_waves(state, restoration, before, replaced, lacking) if replaced else before
+    waves = (*swapping, *_finishing_waves(state, restoration, members, stops_clients=bool(replaced)))
+    consent = Consent("restore", state.name, consequence(desired, state, restoration), notes)
+    return Plan(tuple(filter(None, waves)), notes=notes, consents=(consent,))
+
+
+def _finishing_waves(
+    state: ClusterState, restoration: Restoration, restored: Sequence[MemberState], *, stops_clients: bool
+) -> Waves:
+    """Return the steps that follow once the `restored` members have the restored data in place.
+
+    Args:
+        state: the cluster's state.
+        restoration: the restored data.
+        restored: the members of the restored cluster.
+        stops_clients: whether earlier steps of the plan stop the API servers that run now.
+    """
+    clients = [
+        member
+        for member in state.members
+        if member.host.has(member.paths.apiserver_stopped) or (stops_clients and member.host.apiserver is not None)
+    ]
     comparison = "to check revision and number of keys against the backup"
     if restoration.manifest is None:
         comparison = "to check that there are keys"
     start = (
-        steps(members, Action.START_RESTORED_MEMBER, "to form a new cluster"),
-        steps(members, Action.COMPARE_DATA, comparison),
+        steps(restored, Action.START_RESTORED_MEMBER, "to form a new cluster"),
+        steps(restored, Action.COMPARE_DATA, comparison),
     )
-    waves = (
-        *exchange,
-        # Skip these steps once clients use the data: a failure would roll back, and lose their new writes.
-        *(() if not exchange and _is_open_to_clients(state) else start),
+    hosts = exchange.readable_hosts(state)
+    return (
+        *(start if stops_clients or not _is_verified(restored) else ()),
         steps(clients, Action.START_APISERVER, "to serve the restored data"),
-        tuple(Step(member.name, Action.KEEP_FORMER_DATA, previous_data_note(member)) for member in members),
+        tuple(Step(host.name, Action.KEEP_FORMER_DATA, exchange.previous_data_note(host)) for host in hosts),
     )
-    consent = Consent("restore", state.name, consequence(desired, state, restoration), notes)
-    return Plan(tuple(filter(None, waves)), notes=notes, consents=(consent,))
 
 
 def _with_cas(planned: Plan) -> Plan:
@@ -153,45 +183,10 @@ def _swap_data_waves(
         (_FETCH_STEP,) if lacking and restoration.manifest else (),
         *before,
         steps(lacking, Action.RESTORE_DATA, f"to unpack {restoration.name} beside the old data"),
-        *stop_cluster_waves(state.members, "the restore", "to take the old cluster down"),
+        exchange.settle_steps(state),
+        *exchange.stop_cluster_waves(state, "the restore", "to take the old cluster down"),
         steps(replaced, Action.REPLACE_DATA, "to switch to the restored data"),
     )
-
-
-def stop_cluster_waves(members: Sequence[MemberState], change: str, reason: str) -> Waves:
-    """Return the waves that stop the API servers on the members' hosts, and then every etcd."""
-    clients = [member for member in members if member.host.apiserver is not None]
-    return (
-        steps(clients, Action.STOP_APISERVER, f"to prevent writes during {change}"),
-        steps(_possibly_running_members(members), Action.STOP_MEMBER, reason),
-    )
-
-
-def _possibly_running_members(members: Sequence[MemberState]) -> list[MemberState]:
-    return [member for member in members if member.has_definition or not member.host.is_idle]
-
-
-def undo_restore(state: ClusterState, *, lived: bool) -> Waves:
-    """Return the steps that roll back a failed restore.
-
-    Args:
-        state: the cluster's state.
-        lived: whether the previous cluster had a quorum.
-    """
-    changed = [member for member in state.members if progress.is_interrupted(member)]
-    etcds = [member for member in changed if lived and member.host.has(member.paths.stopped)]
-    # If no data was replaced yet, a running member still has its original data and need not stop.
-    running = _possibly_running_members(state.members) if progress.tokens_in_progress(state) else []
-    waves = (
-        steps(running, Action.STOP_MEMBER, "the restore failed"),
-        steps(
-            changed,
-            Action.PUT_BACK,
-            "to return to the old data, and start what was stopped",
-        ),
-        steps(etcds, Action.AWAIT_MEMBER, "to check that the member runs with its old data"),
-    )
-    return tuple(filter(None, waves))
 
 
 def _hosts_with_restored_data(state: ClusterState, token: str) -> set[str]:
@@ -205,15 +200,19 @@ def _may_continue(state: ClusterState, token: str) -> bool:
     """Whether an interrupted restore can continue with its token.
 
     Members start once all hosts have their data. If a member may have started and has lost its data since, it must not
-    rejoin the same cluster, because it would have forgotten its vote.
+    get the same data again, because it would have forgotten its vote.
     """
+    replacement = progress.unfinished_replacement(state)
+    if replacement is not None and replacement.token == token and replacement.is_irreversible:
+        return True
     is_complete = len(_hosts_with_restored_data(state, token)) == len(state.members)
     return is_complete or any(token in progress.restored_tokens(member) for member in state.members)
 
 
-def _is_open_to_clients(state: ClusterState) -> bool:
-    """Whether an interrupted restore has let clients use the restored data. If so, all hosts have verified it."""
-    return any(member.host.apiserver is not None or not progress.replaced_tokens(member) for member in state.members)
+def _is_verified(restored: Sequence[MemberState]) -> bool:
+    """Whether an interrupted restore has taken a step that follows the comparison of all members with the backup."""
+    has_gone_on = any(member.host.apiserver is not None or not progress.replaced_tokens(member) for member in restored)
+    return has_gone_on and all(member.has_definition for member in restored)
 
 
 def _quotas(desired: DesiredState, state: ClusterState) -> Iterator[int]:
@@ -227,8 +226,15 @@ def _quotas(desired: DesiredState, state: ClusterState) -> Iterator[int]:
             yield quota
 
 
-def _refusals(desired: DesiredState, state: ClusterState, restoration: Restoration) -> Iterator[Refusal]:
-    """Yield why the cluster cannot be restored, one line each."""
+def _refusals(
+    desired: DesiredState, state: ClusterState, restoration: Restoration, lacking: Sequence[MemberState]
+) -> Iterator[Refusal]:
+    """Yield why the cluster cannot be restored, one line each. The `lacking` members have yet to get the data."""
+    if lacking and not restoration.sha256:
+        names = ", ".join(member.name for member in lacking)
+        problem = f"the data of the unfinished restore is not on {names}, nor among this cluster's backups"
+        remedy = f"name it again with {argument('file')}, {argument('from_cluster')} or {argument('backup')}"
+        yield Refusal("restore.source", state.name, problem, remedy=remedy)
     settings = state.members[0].settings
     manifest = restoration.manifest
     version = parse_version(settings.etcd_version)
@@ -249,7 +255,9 @@ def _refusals(desired: DesiredState, state: ClusterState, restoration: Restorati
             f"{restoration.name}: {fault}, and etcd would refuse all writes",
             remedy="raise etcd_quota_backend_bytes, and defragment after the restore",
         )
-    expected = {member.peer_url for member in state.members}
+    # A host that is being removed is stopped too. If it is dead, the others have a quorum without it.
+    dead = [host for host in state.leaving if host.host.error is not None and host.status is None]
+    expected = {host.peer_url for host in (*state.members, *exchange.former_members(state), *dead)}
     for info in state.listed:
         if not expected & set(info.peer_urls):
             fault = f"member {info.label} ({', '.join(info.peer_urls)}) is live and not in the inventory"
@@ -267,12 +275,7 @@ def _host_refusals(member: MemberState) -> Iterator[Refusal]:
     data = member.data
     apiserver = member.host.apiserver
     if isinstance(data, Unknown):
-        yield Refusal(
-            "data.unreadable",
-            member.name,
-            f"{member.settings.etcd_data_dir} could not be read: {data.reason}",
-            remedy="nothing is changed while its state is unclear",
-        )
+        yield exchange.unreadable_data(member, data)
     elif data.state == "other" and not {"member"} >= {name.partition("/")[0] for name in data.content}:
         names = ", ".join(data.content[:5])
         yield Refusal(
@@ -292,9 +295,3 @@ def _host_refusals(member: MemberState) -> Iterator[Refusal]:
             f"an API server runs, and its manifest cannot be read: {why}",
             remedy="set etcd_apiserver_manifest",
         )
-
-
-def previous_data_note(member: MemberState) -> str:
-    """Return a note on where a restore or recovery leaves the previous data, and when it may be deleted."""
-    until = "delete it only when nobody needs it and no lost host can come back"
-    return f"any old data stays in {member.paths.guard}{REMOVED_INFIX}*: {until}"

@@ -32,7 +32,7 @@ def _writes_so_far(state: ClusterState, restoration: Restoration) -> str:
     """Return an upper bound for the later writes of a running cluster, or why there is none."""
     present = current_data_of(state)
     old: Maybe[OldData]
-    if progress.tokens_in_progress(state):
+    if any(map(progress.replaced_tokens, state.members)):
         old = Unknown("an interrupted run has already replaced data")
     elif present is None or present.revision is None:
         old = Unknown("no quorum answers")

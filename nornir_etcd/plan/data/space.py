@@ -100,14 +100,6 @@ def is_unfinished(member: MemberState) -> bool:
     return member.host.has(member.paths.defragmenting) and (member.has_definition or member.is_taken_out)
 
 
-def stopped_for_defragmentation(member: MemberState) -> Fault | None:
-    """Return a fault if a stopped member is explained by an unfinished offline defragmentation; otherwise None."""
-    if not is_unfinished(member):
-        return None
-    reason = "etcd was stopped for a defragmentation, and has not started again yet"
-    return Fault(reason, "unless that run is still in progress, run `nornir-etcd maintain`: it starts the member")
-
-
 def disk_space_fault(member: MemberState, status: MemberStatus) -> Fault | None:
     """Return a fault if the member's disk is known to lack space for the defragmented copy; otherwise None."""
     volumes = member.host_details.volumes

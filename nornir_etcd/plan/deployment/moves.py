@@ -45,7 +45,7 @@ def _move_fault(member: MemberState) -> Fault | None:
 
 
 def pending_move_refusals(state: ClusterState, scope: Collection[str]) -> Iterator[Refusal]:
-    """Yield a refusal for each member in `scope` that must move to its expected deploy mode before an upgrade."""
+    """Yield a refusal for each member in `scope` that must move to its expected deploy mode before another change."""
     for member in _members_to_move(state, scope):
         fault = _mode_mismatch(
             member,
@@ -63,11 +63,6 @@ def _mode_mismatch(member: MemberState, mode: str, remedy: str) -> Fault:
     return Fault(f"etcd_deploy_mode is {mode}, but {member.starting_file} starts etcd", remedy)
 
 
-def move_has_begun(member: MemberState) -> bool:
-    """Whether a change of deploy mode has begun on a host, and the member has not answered since."""
-    return member.host.has(member.paths.moving) or member.host.has(member.paths.other.moving)
-
-
 def move_reason(member: MemberState) -> str:
     """Return the reason that the plan shows for a change of deploy mode."""
     return f"moves from {member.paths.other.deploy_mode.title} to {member.deploy_mode.title}, and keeps its data"
@@ -79,7 +74,7 @@ def undo_move(state: ClusterState, host: str) -> Step | str:
     again = "run the same command again"
     if member.host.error is not None:
         return f"not moved back, since the host does not answer: {member.host.error.reason}; {again}"
-    if not move_has_begun(member):
+    if not member.move_has_begun:
         return "nothing to move back: the move had not begun"
     if host in state.healthy:
         return f"not moved back, since it now answers; {again}"

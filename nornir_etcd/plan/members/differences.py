@@ -248,7 +248,7 @@ def _evaluate_with_data(host: MemberState, entry: LiveMember, differences: Diffe
         differences.changes.append(change._replace(kind="update", takes=takes, frees=frees, runs=runs))
     elif advertises_other_urls(host):
         differences.changes.append(_settle_change(host, entry, "re-address"))
-    elif entry.healthy is False and host.lacks_definition:
+    elif entry.healthy is False and host.lacks_definition and not host.is_moving:
         # If a repair was interrupted after it removed the manifest and before it renamed the data, the damage may
         # become visible only when the member runs again.
         differences.changes.append(_settle_change(host, entry, "start"))

@@ -17,7 +17,7 @@ from nornir_etcd.plan import corruption, hashes, live
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, hosts_to_update, plan_endpoint_updates
 from nornir_etcd.plan.certificates.issue import plan_certificates
-from nornir_etcd.plan.deployment import images, origin, releases, rolling_restart
+from nornir_etcd.plan.deployment import images, moves, origin, releases, rolling_restart
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.differences import Differences, MembershipChange, member_differences
@@ -59,7 +59,8 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
     selected = in_scope(state, _find_differences(state, entries, desired.get(Removal).remove_joining), desired.scope)
     order, stuck = in_safe_order(selected.changes)
     # After an interrupted run, a kubelet may still have to act on a member's new manifest.
-    voters = {member.name for member in state.members if member.has_data and member.entry in state.voters}
+    settled = [member for member in state.members if member.move_has_begun or not member.is_moving]
+    voters = {member.name for member in settled if member.has_data and member.entry in state.voters}
     awaiting = tuple(rolling_restart.await_steps(state, desired.scope & voters - {change.name for change in order}))
     awaited = {step.host for step in awaiting}
     margin = live.margin(entries, [member_id for member_id, host in state.by_id.items() if host.name in awaited])
@@ -79,6 +80,8 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
     changed = {change.name for change in order if change.kind != "remove" or change.clears}
     refusals += [*unprepared, *filter(None, (login_refusal(host) for host in state.hosts if host.name in changed))]
     refusals += origin.unclaimed_data_refusals(state, {change.name for change in order if change.purpose == "start"})
+    # A member that starts with a new definition would run beside itself in its other deploy mode.
+    refusals += moves.pending_move_refusals(state, {change.name for change in order if change.purpose == "re-address"})
     notes = [f"{state.name}: {note}" for note in (*selected.notes, *live.unknown_health_notes(entries, state))]
     if refusals:
         return Plan(refusals=tuple(dict.fromkeys(refusals)), notes=tuple(notes))
@@ -236,13 +239,13 @@ def _preparation_waves(
     desired: DesiredState, state: ClusterState, store: StoreContent, changes: Sequence[MembershipChange]
 ) -> tuple[Waves, list[Refusal]]:
     """Return the waves that prepare hosts before the first membership change, and any refusals that prevent them."""
-    moves = frozenset(change.name for change in changes if change.kind in {"update", "settle"})
+    moving = frozenset(change.name for change in changes if change.kind in {"update", "settle"})
     joining = frozenset(change.name for change in changes if change.kind in {"add", "resume"} and not change.runs)
-    if not joining | moves:
+    if not joining | moving:
         return (), []
-    certificates = plan_certificates(desired._replace(scope=joining | moves), state, store, moving=moves)
+    certificates = plan_certificates(desired._replace(scope=joining | moving), state, store, moving=moving)
     # A member that moves gets its new files when its peers connect to its new address.
-    placing = tuple(step for step in certificates.place if step.host not in moves)
+    placing = tuple(step for step in certificates.place if step.host not in moving)
     issuing = tuple(step for step in certificates.issue if step.action != Action.ISSUE_APISERVER)
     refusals = [*certificates.refusals, *releases.version_refusals(state, joining=True)]
     return ordered_waves(issuing, [images.pull_steps(state, joining), placing]), refusals

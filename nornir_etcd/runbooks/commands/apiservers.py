@@ -16,6 +16,7 @@ from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.instructions.deployment import apiserver_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
+from nornir_etcd.plan.unfinished import ROLLOUTS
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_servers
 
 
@@ -25,7 +26,12 @@ def apiservers_command(*, update_kubeadm_config: bool) -> Command:
         inputs=(EndpointOptions(all_members=True), KubeadmConfig(gets_servers=update_kubeadm_config)),
         deep="never",
         reads=(read_backups_if_unmanaged, read_kubeadm_servers),
-        plans=Planner(plan_apiservers, completes=(with_kubeadm_servers, with_backup_first)),
+        plans=Planner(
+            plan_apiservers,
+            continues={"apiservers"},
+            independent_of=ROLLOUTS,
+            completes=(with_kubeadm_servers, with_backup_first),
+        ),
         checks=(apiserver.check,),
         instead=apiserver_instructions,
     )

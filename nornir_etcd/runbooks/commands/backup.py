@@ -4,6 +4,7 @@ from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
 from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.unfinished import ALL_WORK
 
 
 def backup_command(options: BackupOptions) -> Command:
@@ -11,7 +12,7 @@ def backup_command(options: BackupOptions) -> Command:
     return Command(
         inputs=(options,),
         deep="never",
-        plans=Planner(plan_backup, refuses=(), needs_hosts=False),
+        plans=Planner(plan_backup, independent_of=ALL_WORK, refuses=(), needs_hosts=False),
         preflight=Preflight(without_tls=None, checks=()),
         locks=None,  # Concurrent backups are harmless, because the store never overwrites a backup.
     )

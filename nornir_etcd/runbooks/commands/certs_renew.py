@@ -9,6 +9,7 @@ from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.plan.instructions.deployment import certificate_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_renewal
+from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 
 
@@ -22,6 +23,7 @@ def certs_renew_command(renewal: Renewal) -> Command:
         deep="never",
         reads=(read_backups_if_unmanaged,),
         plans=Planner(
+            independent_of=SHORT_STOPS | ROLLOUTS,  # It restarts nothing, and other work may need its certificates.
             refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
             decides=plan_renewal,
             completes=(with_backup_first,),

@@ -11,6 +11,7 @@ from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_rotation
+from nornir_etcd.plan.unfinished import SHORT_STOPS
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 
 
@@ -21,7 +22,8 @@ def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
         deep="never",
         reads=(read_backups_if_unmanaged,),
         plans=Planner(
-            resumes=guards.interrupted_restart,
+            continues={*SHORT_STOPS, "rotation"},
+            independent_of={"apiservers"},
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
             decides=plan_rotation,
             completes=(guards.with_other_tool_notes, with_backup_first),

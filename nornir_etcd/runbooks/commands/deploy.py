@@ -12,6 +12,7 @@ from nornir_etcd.plan.deployment.metrics import with_kubeadm_metrics
 from nornir_etcd.plan.instructions.deployment import flag_instructions
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
+from nornir_etcd.plan.unfinished import SHORT_STOPS
 from nornir_etcd.runbooks.commands.apiservers import offer_all_members
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_metrics
 
@@ -22,7 +23,9 @@ def deploy_command(*, update_kubeadm_config: bool) -> Command:
         inputs=(KubeadmConfig(gets_metrics=update_kubeadm_config), EndpointOptions(), Removal()),
         reads=(read_backups_if_unmanaged, read_kubeadm_metrics),
         plans=Planner(
-            resumes=guards.interrupted_restart,
+            continues={*SHORT_STOPS, "membership", "move"},
+            independent_of={"rotation", "apiservers"},
+            repairs={"upgrade"},
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
             decides=plan_deploy,
             completes=(guards.with_other_tool_notes, with_kubeadm_servers, with_kubeadm_metrics, with_backup_first),

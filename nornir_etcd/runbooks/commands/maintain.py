@@ -28,6 +28,7 @@ from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, plan_m
 from nornir_etcd.plan.data.space import nospace_alarms
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.start.verdict import needed_trial
+from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.report.model import ClusterReport, Finding
 from nornir_etcd.report.usage.text import usage_sentence
 from nornir_etcd.runbooks.commands.live_usage import live_usage_command
@@ -43,7 +44,13 @@ def maintain_command(maintenance: Maintenance) -> Command:
         surveys=choose_leaders,
         deep="always",
         reads=(read_client_compaction, read_backups_if_unmanaged, read_offline_readiness),
-        plans=Planner(plan_maintenance, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
+        plans=Planner(
+            plan_maintenance,
+            continues=SHORT_STOPS,
+            independent_of=ROLLOUTS,
+            refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER),
+            needs_hosts=False,
+        ),
         preflight=Preflight(without_tls=None),
         locks=Locks(etcd=accepts_writes),
         checks=(reachability.check, data.check, database.check, consensus.check),

@@ -10,6 +10,7 @@ from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.instructions.members import membership_instructions
 from nornir_etcd.plan.members.planner import Removal, plan_members
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
+from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_servers
 
 
@@ -21,7 +22,8 @@ def members_apply_command(removal: Removal, endpoints: EndpointOptions) -> Comma
         deep="always",
         reads=(read_backups_if_unmanaged, read_kubeadm_servers),
         plans=Planner(
-            resumes=guards.interrupted_restart,
+            continues={*SHORT_STOPS, "membership"},
+            independent_of=ROLLOUTS,  # A member may have to be replaced before any other work can go on.
             refuses=(guards.unknown_start, *guards.UNCLEAR_CLUSTER),
             decides=plan_members,
             completes=(guards.with_other_tool_notes, with_kubeadm_servers, with_backup_first),

@@ -17,6 +17,7 @@ from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.members.leaders import Leaders, balance_leaders, plan_leader
 from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.util.threads import ThreadPool
 
 SPREAD = "spreads the leaders of the clusters on these hosts"
@@ -27,7 +28,12 @@ def move_leader_command(*, nr: Nornir, leader: str | Host | None, hosts: object)
     spreading = Command(
         surveys=choose_leaders,
         deep="never",
-        plans=Planner(plan_leader, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
+        plans=Planner(
+            plan_leader,
+            independent_of=SHORT_STOPS | ROLLOUTS,
+            refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER),
+            needs_hosts=False,
+        ),
         preflight=Preflight(without_tls=None),
         locks=Locks(),
     )

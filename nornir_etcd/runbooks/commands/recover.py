@@ -17,6 +17,7 @@ from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.instructions.data import recovery_instructions
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
+from nornir_etcd.plan.unfinished import ALL_WORK
 
 
 def recover_command(recovery: Recovery) -> Command:
@@ -25,16 +26,13 @@ def recover_command(recovery: Recovery) -> Command:
         implies={"accept_no_margin": True},  # The new cluster grows from a single member.
         inputs=(recovery._replace(lost=frozenset(host_names(recovery.lost, "lost"))), EndpointOptions(), Removal()),
         hosts="with former",
+        keeps_modes=True,
         deep="always",
         reads=(read_recovery_sources,),
         plans=Planner(
-            refuses=(
-                guards.unknown_start,
-                guards.only_endpoints,
-                guards.differing_lists,
-                guards.unfinished_restore,
-                guards.newer_data,
-            ),
+            continues={"recovery"},
+            independent_of=ALL_WORK,
+            refuses=(guards.unknown_start_of_cluster, *guards.UNCLEAR_CLUSTER, guards.newer_data),
             decides=plan_recovery,
             needs_hosts=False,
             covers_cluster=True,

@@ -22,7 +22,7 @@ from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import run_default_sequence
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
-from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, argument
+from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.lineage import BackupHistory, break_text, split_into_lineages
@@ -31,12 +31,14 @@ from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.restore_target import read_restore_target
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import access_refusal
+from nornir_etcd.plan.data.abort import plan_abort
 from nornir_etcd.plan.data.progress import backup_being_restored
 from nornir_etcd.plan.data.restoration import Restoration, RestoreTarget
-from nornir_etcd.plan.data.restore import plan_restore, restore_token
+from nornir_etcd.plan.data.restore import is_source_of, plan_restore, restore_token, unpacked_restoration
 from nornir_etcd.plan.data.restore_notes import format_age
 from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.unfinished import ALL_WORK
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.runbooks.commands.live_usage import progress_callback
@@ -59,23 +61,35 @@ class RestoreSource(NamedTuple):
     from_cluster: str | None = None
 
 
-def restore_command(restore_source: RestoreSource) -> Command:
+def restore_command(restore_source: RestoreSource, *, abort: bool) -> Command:
     """Return the `Command` that describes `restore` with these arguments."""
-    return Command(
+    planner = Planner(
+        continues={"restore"},
+        independent_of=ALL_WORK,
+        refuses=(guards.unknown_start_of_cluster, *guards.UNCLEAR_CLUSTER),
+        decides=plan_restore,
+        covers_cluster=True,
+    )
+    restoring = Command(
+        hosts="with former",
+        keeps_modes=True,
+        plans=planner,
+        locks=Locks(etcd=None, respects_hold=False),  # etcd cannot store the lock, because a restore stops it.
+        checks=SUBJECTS,
+    )
+    if abort:
+        if given := [name for name, value in restore_source._asdict().items() if value]:
+            raise InventoryError(f"{argument('abort')}: cannot be used with {argument(given[0])}")
+        aborting = planner._replace(decides=plan_abort, needs_hosts=False)
+        return restoring._replace(plans=aborting, preflight=Preflight(access=None, checks=()))
+    return restoring._replace(
         inputs=(restore_source,),
         reads=(find_data_to_restore,),
-        plans=Planner(
-            refuses=(guards.unknown_start, guards.only_endpoints, guards.differing_lists),
-            decides=plan_restore,
-            covers_cluster=True,
-        ),
         preflight=Preflight(
             without_tls="with a backup that can be read, it prints the steps for you to take",
             access=partial(access_refusal, replaces_data=True),
         ),
-        locks=Locks(etcd=None, respects_hold=False),  # etcd cannot store the lock, because a restore stops it.
         concludes=with_restore_outcome,
-        checks=SUBJECTS,
         sequence=run_restore,
         instead=restore_instructions,
     )
@@ -91,18 +105,26 @@ def run_restore(command: Command, nr: Nornir, inventory: Inventory, cluster: Clu
 
 
 def find_data_to_restore(situation: Situation) -> Situation:
-    """Add the data to restore to the situation, or a refusal if there is none. A run chooses the data only once."""
+    """Add the data to restore to the situation, or a refusal if there is none. A run chooses the data only once.
+
+    Unless the operator names the data, an unfinished restore is continued, whatever its source was.
+    """
     restoration = situation.desired.find(Restoration)
-    is_file = bool(situation.desired.get(RestoreSource).file)
+    source = situation.desired.get(RestoreSource)
+    unpacked = None if any(source) else unpacked_restoration(situation.state)
     try:
-        if restoration is None and (choice := tuple(_choice_refusals(situation))):
+        if restoration is None and unpacked is None and (choice := tuple(_choice_refusals(situation))):
             return replace(situation, blocked=choice)
         if restoration is None:
             restoration = with_key_warnings(
-                situation, _read_snapshot(situation) if is_file else _choose_backup(situation)
+                situation, _read_snapshot(situation) if source.file else _choose_backup(situation)
             )
     except NornirEtcdError as error:
-        return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
+        if unpacked is None:
+            return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
+        restoration = unpacked
+    if unpacked is not None and not is_source_of(restoration, unpacked.token, situation.state):
+        return situation.with_inputs(unpacked)
     token = restore_token(situation.state, restoration, secrets.token_hex(4))
     return situation.with_inputs(restoration._replace(token=token))
 

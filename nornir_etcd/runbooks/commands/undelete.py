@@ -51,6 +51,7 @@ from nornir_etcd.plan.undelete.request import (
     parse_exclusions,
     parse_targets,
 )
+from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.report.advised_commands import UNDELETE_COMMAND, with_options
 from nornir_etcd.report.commands import WRAP_COLUMNS
 from nornir_etcd.report.model import ClusterReport, ObjectReport, Outcome
@@ -106,7 +107,9 @@ def undelete_command(
     time = chosen_time(at, datetime.now(timezone.utc))
     saved = Path(source).expanduser() if source and not names_backup(source) else source or None
     folder = Path(to_folder).expanduser() if to_folder else None
-    planner = Planner(plan_undelete, refuses=guards.UNCLEAR_CLUSTER, needs_hosts=False)
+    planner = Planner(
+        plan_undelete, independent_of=SHORT_STOPS | ROLLOUTS, refuses=guards.UNCLEAR_CLUSTER, needs_hosts=False
+    )
     return Command(
         inputs=(UndeleteRequest(targets, namespace or "", saved, folder, via or "", time, parse_exclusions(exclude)),),
         deep="never",

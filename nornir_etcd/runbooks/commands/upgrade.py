@@ -25,6 +25,7 @@ from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.deployment import upgrade_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
+from nornir_etcd.plan.unfinished import SHORT_STOPS
 from nornir_etcd.plan.upgrade.facts import path_text
 from nornir_etcd.plan.upgrade.planner import (
     evaluate_upgrade,
@@ -46,7 +47,8 @@ def upgrade_command(
         other = argument("skip_rehearsal" if skip_rehearsal else "update_kubeadm_config")
         raise InventoryError(f"{argument('rehearse_only')}: cannot be used with {other}")
     planner = Planner(
-        resumes=guards.interrupted_restart,
+        continues={*SHORT_STOPS, "upgrade"},
+        independent_of={"rotation", "apiservers"},
         refuses=(guards.uneditable_release, *guards.UNCLEAR_CLUSTER),
         decides=plan_upgrade,
         completes=(guards.with_other_tool_notes, with_kubeadm_servers, with_backup_first, with_kubeadm_config),
@@ -71,7 +73,7 @@ def upgrade_command(
         return upgrading
     return upgrading._replace(
         inputs=(Rehearsal("only"), KubeadmConfig(), EndpointOptions()),
-        plans=planner._replace(resumes=None, completes=()),
+        plans=planner._replace(continues={"upgrade"}, completes=()),
         locks=Locks(respects_hold=False),
         instead=None,
         checks=(),  # The checks would report that the members still run the previous release.

@@ -19,6 +19,7 @@ from nornir_etcd.plan.outages import broken_start_refusal
 from nornir_etcd.plan.planner import Planner, plan
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.turns import hand_over_steps, keeps_its_lock, next_host
+from nornir_etcd.plan.unfinished import ROLLOUTS
 from nornir_etcd.report.model import TASK, StepStatus
 from nornir_etcd.runbooks.custom.nodes import find_cordons
 from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
@@ -32,11 +33,11 @@ from nornir_etcd.runbooks.custom.turns import (
     uncordon_left_nodes,
 )
 
-_GUARDS = Planner(lambda *_: Plan(), refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER))
+_GUARDS = Planner(lambda *_: Plan(), independent_of=ROLLOUTS, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER))
 """A planner without steps, which only decides whether a user's tasks may change the cluster's hosts.
 
-Its guards refuse a host whose etcd is not the inventory's member, a cluster without an inventory, differing member
-lists, and an interrupted restore or recovery. Each built-in command has its own list of guards.
+It refuses a host whose etcd is not the inventory's member, a cluster without an inventory, differing member lists,
+and unfinished work that keeps members stopped. Each built-in command has its own list of guards.
 """
 
 
@@ -106,7 +107,7 @@ def _observe_and_guard(session: RunbookSession) -> Situation:
     """Observe the cluster and return the situation, or end the runbook if `_GUARDS` refuses the cluster.
 
     That happens if a selected host cannot be read, a host's etcd is not the inventory's member, the cluster has no
-    inventory, its members report different member lists, or a restore or recovery was interrupted. The quorum is not
+    inventory, its members report different member lists, or unfinished work keeps members stopped. The quorum is not
     checked here: the gate does that before each turn.
     """
     situation = read_members(session)

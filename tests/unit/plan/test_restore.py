@@ -17,7 +17,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import backup_being_restored, interrupted_hosts
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, RestoreTarget
-from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK, undo_restore
+from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, return_waves
 from nornir_etcd.plan.data.restore_transfer import space_refusals
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
