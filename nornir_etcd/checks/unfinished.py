@@ -14,7 +14,6 @@ from nornir_etcd.checks.waivers import waive
 from nornir_etcd.plan.unfinished import REPLACEMENTS, Unfinished, Work
 from nornir_etcd.report.model import Cause, Finding, Severity
 
-CODE = "cluster.unfinished"
 ROTATION_CODE = "ca.rotation"
 WORK = "work"
 """The evidence key under which the finding has the kind of work."""
@@ -42,7 +41,7 @@ _EFFECTS: dict[Work, frozenset[str]] = {
 check = Checks()
 
 
-@check.cluster(CODE, BOTH, "critical", only=declared)
+@check.cluster("cluster.unfinished", BOTH, "critical", only=declared)
 def _check_unfinished(check: Check) -> Finding:
     """Has every command finished its work?
 
@@ -58,6 +57,8 @@ def _check_unfinished(check: Check) -> Finding:
     """
     unfinished = next((found for found in check.facts.unfinished if found.work != "rotation"), None)
     if unfinished is None:
+        for member in check.state.members:
+            check.maybe(member.data)
         return check.ok("no work is unfinished")
     check = check.showing(**{WORK: unfinished.work})
     fault = unfinished.fault
@@ -66,6 +67,9 @@ def _check_unfinished(check: Check) -> Finding:
     return check.finding(
         Severity.CRITICAL if unfinished.work in REPLACEMENTS else Severity.WARNING, fault.reason, fault.remedy
     )
+
+
+CODE = check.kinds[0].code
 
 
 def with_unfinished(findings: Sequence[Finding], facts: ClusterFacts) -> list[Finding]:

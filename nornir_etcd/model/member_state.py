@@ -72,14 +72,9 @@ class MemberState(Member):
         paths = self.paths
         host = self.host
         replaced = next((mode_paths.former for mode_paths in (paths.other, paths) if host.has(mode_paths.moving)), "")
-        return next(
-            (
-                host.texts[path]
-                for path in (paths.definition, paths.other_mode_definition, replaced)
-                if path in host.texts
-            ),
-            None,
-        )
+        # While a restore has stopped the member, a file of the other mode may be that of another cluster on the host.
+        other = paths.other_mode_definition if self.has_other_definition or not host.has(paths.stopped) else ""
+        return next((host.texts[path] for path in (paths.definition, other, replaced) if path in host.texts), None)
 
     @property
     def key_owner(self) -> str:
@@ -97,8 +92,7 @@ class MemberState(Member):
     @property
     def is_moving(self) -> bool:
         """Whether the member has yet to be moved from the other deploy mode, or such a move was interrupted."""
-        has_other = self.active_definition is not None and not self.has_other_data(self.active_definition)
-        return self.move_has_begun or (self.has_data and self.lacks_definition and has_other)
+        return self.move_has_begun or (self.has_data and self.lacks_definition and self.active_definition is not None)
 
     @property
     def move_has_begun(self) -> bool:
@@ -232,13 +226,18 @@ class MemberState(Member):
         return self.host.has(self.paths.stopped) or is_in_other_mode
 
     @property
+    def has_manifest_outside(self) -> bool:
+        """Whether a restart or a defragmentation has left a manifest outside the kubelet's folder, to put it back."""
+        return self.deploy_mode.is_run_by_kubelet and self.host.has(self.paths.taken_out)
+
+    @property
     def is_taken_out(self) -> bool:
         """Whether a restart has moved the manifest out of the kubelet's folder, and has not put it back.
 
         This is false if a restore or a move explains the missing manifest.
         """
-        is_explained = self.is_stopped or self.is_moving or not self.deploy_mode.is_run_by_kubelet
-        return self.lacks_definition and self.has_data and self.host.has(self.paths.taken_out) and not is_explained
+        is_explained = self.is_stopped or self.is_moving
+        return self.lacks_definition and self.has_data and self.has_manifest_outside and not is_explained
 
     @property
     def definition_mtime(self) -> float:

@@ -29,6 +29,8 @@ from nornir_etcd.plan.apiserver.reliance import endpoints_by_host
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.data.space import is_unfinished
 from nornir_etcd.plan.deployment import releases
+from nornir_etcd.plan.mounts import unmounted_data
+from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.unknown import Unknown
 
 Work = Literal[
@@ -170,8 +172,9 @@ def _is_joining(member: MemberState, state: ClusterState) -> bool:
         return True
     if isinstance(data, Unknown) or data.state not in {"absent", "empty", "guard"}:
         return False
-    if member.entry is not None:
-        return (member.entry.id, state.cluster_id) in data.former
+    if member.entry is not None:  # A repair first removes the definition, and keeps the certificates.
+        is_cleared = member.lacks_definition and member.host.has(member.paths.certificate)
+        return is_cleared and not never_started(member.entry) and not unmounted_data(member)
     return state.cluster.managed or bool(data.former)
 
 
@@ -182,7 +185,8 @@ def _is_readdressed(member: MemberState, state: ClusterState) -> bool:
 def _leaving_hosts(state: ClusterState) -> Iterator[str]:
     """Yield the hosts with `etcd_member: absent` that are still members, or are known to have a member's data."""
     listed = {url for info in state.listed for url in info.peer_urls}
-    with_data = {host.name for host in state.leaving if host.has_data and host.data.cluster_id == state.cluster_id}  # type: ignore[union-attr]  # it has data
+    directories = {host.name: host.data for host in state.leaving if not isinstance(host.data, Unknown)}
+    with_data = {name for name, data in directories.items() if data.cluster_id == state.cluster_id}
     return (host.name for host in state.cluster.leaving if host.peer_url in listed or host.name in with_data)
 
 
@@ -209,6 +213,8 @@ def _upgrade(state: ClusterState) -> Unfinished | None:
     is_downgrade = bool(releases.enabled_downgrades(state))
     target, previous = (present[0], present[-1]) if is_downgrade else (present[-1], present[0])
     lagging = [member for member in state.members if running.get(member.name) != target]
+    if not lagging:  # Only a file names the other release.
+        return None
     problem = f"the {'downgrade' if is_downgrade else 'upgrade'} to {target} is unfinished on {_listed(lagging)}"
     back = f"or go back with `nornir-etcd upgrade --to {releases.tag_of(state, previous)}`"
     return Unfinished(

@@ -22,6 +22,7 @@ TYPED = {
     "cluster.hash": f"{FINDINGS}::test_a_member_that_was_damaged_and_started_without_the_check_has_another_hash",
     "cluster.quorum": f"{ADVICE}::test_without_a_quorum_that_comes_first_and_the_command_that_helps",
     "cluster.split": "lab/test_two_clusters.py::test_a_cluster_that_was_given_up_comes_home_and_its_data_are_kept",
+    "cluster.unfinished": "lab/test_unfinished.py::test_a_killed_restore_is_called_off_and_nothing_is_lost",
     "container.down": f"{ADVICE}::test_damaged_data_is_named_and_replaced",
     "container.image": f"{FINDINGS}::test_an_image_that_was_replaced_on_one_host",
     "file.mode": f"{FINDINGS}::test_a_mode_that_was_changed",

@@ -172,7 +172,7 @@ def test_three_new_hosts_and_a_new_controller_get_all_even_if_that_is_killed_in_
     with Watched(workspace, "restore", "--confirm", "example", *words) as killed:
         killed.step("step-started", "replace-data")
         killed.kill()
-    assert "a restore or recovery was interrupted" in workspace.deploy(code=3).out
+    assert workspace.deploy(code=3).out.partition("\n")[0] == Mentions("restore is unfinished", without=["deployed"])
     run = workspace.run("restore", "--confirm", "example", *words)
     assert run.code == 0, f"{run.out}\n{run.err}"
     assert "fetch-backup" not in actions(run)

@@ -48,7 +48,7 @@ def stop_member(task: Task, member: MemberState) -> Result:
     paths = member.paths
     stop_other_mode(task, member)
     # A restart or a defragmentation may have taken the manifest out, and would put it back.
-    taken_out = [paths.taken_out] if member.is_taken_out else []
+    taken_out = [paths.taken_out] if member.deploy_mode.is_run_by_kubelet else []
     result = _run_functions(
         task,
         member,

@@ -196,7 +196,9 @@ def stop_script(paths: Layout, *, dry_run: bool) -> str:
         paths: file paths on the host.
         dry_run: only report.
     """
-    removed = (paths.definition,) if paths.foreign else (paths.definition, paths.former)
+    removed = [paths.definition] if paths.foreign else [paths.definition, paths.former]
+    if paths.deploy_mode.is_run_by_kubelet:  # An unfinished restart would put this manifest back.
+        removed.insert(0, paths.taken_out)
     return "\n".join([_script_functions(dry_run=dry_run), *(shell_call("remove", path) for path in removed)])
 
 

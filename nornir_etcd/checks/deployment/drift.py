@@ -115,7 +115,7 @@ def _explain_missing_definition(member: MemberState, state: ClusterState) -> tup
     remedy = DEPLOY
     if state.member_list is not None and member.entry is None:
         remedy = MEMBERS
-    elif state.member_list is None and (fault := next(data_refusals(member, state), None)):
+    elif fault := next(data_refusals(member, state), None):
         remedy = fault.remedy
     return "there is no manifest on the host", remedy
 

@@ -280,7 +280,7 @@ def _quorum_finding_without_list(check: Check) -> Finding:
     is_leaderless = any(status.leader == 0 for status in check.facts.statuses.values())
     check = check.showing(not_asked=unchecked)
     unread = [member.name for member in members if member.host.error]
-    if check.state.phase == "new" and not unchecked and not unread:
+    if check.state.phase == "new" and not unchecked and not unread and not check.facts.unfinished:
         return check.critical("no member has data or a manifest: nothing is deployed", "run `nornir-etcd deploy`")
     if quorum_answers(check.state):
         return check.unknown("a quorum answers, but it is not known how many members may fail")

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import NOT_READ, Unknown
 
 RECOVERY_TOKEN_PREFIX = "recover-"  # noqa: S105 - not a password
 """The prefix of the token of a cluster that a recovery has rebuilt."""
@@ -60,8 +60,11 @@ def unfinished_replacement(state: ClusterState) -> Replacement | None:
     others = [host for host in state.members if host.has_data and host not in switched]
     is_restore = not token.startswith(RECOVERY_TOKEN_PREFIX)  # A recovery gives only one host the new data.
     is_called_off = is_restore and any(token not in restored_tokens(host) for host in others)
-    # The last step renames the replaced data. The writes of such a host are not read, and count as possible.
-    has_writes = any(state.observation.new_writes.get(host.name) is not False for host in switched)
+    # The last step renames the replaced data, so the WAL of such a host is not read. An unread WAL may have writes,
+    # unless the swap is incomplete: no member is started before that.
+    writes = [state.observation.new_writes.get(host.name, NOT_READ) for host in switched]
+    is_swapping = any(token in restored_tokens(host) for host in state.members)
+    has_writes = any(not is_swapping if isinstance(found, Unknown) else found for found in writes)
     may_serve = not is_called_off and any(map(may_run, switched))
     names = frozenset(host.name for host in switched)
     return Replacement(token, tuple(hosts), names, has_writes, may_serve, is_called_off)
@@ -84,7 +87,7 @@ def _cluster_id(member: MemberState) -> int:
 
 def may_run(member: MemberState) -> bool:
     """Whether etcd runs on a host, or something may start it there."""
-    can_start = member.has_definition or member.has_other_definition or member.is_taken_out
+    can_start = member.has_definition or member.has_other_definition or member.has_manifest_outside
     return can_start or not member.host.is_idle
 
 

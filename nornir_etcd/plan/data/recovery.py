@@ -166,6 +166,8 @@ def _plan_new_cluster(desired: DesiredState, state: ClusterState, source: Source
     if (rebuilt := rebuilt_member(state)) is not None and _is_rebuilt(rebuilt):
         start = Step(rebuilt.name, Action.START_RESTORED_MEMBER, "to form a new cluster of one member")
         return Plan(waves=((start,),), again=True)
+    if rebuilt is not None and not rebuilt.has_data:  # The swap has ended between its two renames.
+        return Plan(exchange.return_waves(state, "to rebuild it again"), again=True)
     if back := _restart_old_cluster(desired, state):
         return Plan(waves=back, again=True)
     if refusals := tuple(dict.fromkeys(recovery_refusals(desired, state))):

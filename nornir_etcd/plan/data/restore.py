@@ -59,9 +59,19 @@ def _token_start(state: ClusterState, restoration: Restoration) -> str:
     return f"{source}{progress.TOKEN_SEPARATOR}{digest}{progress.TOKEN_SEPARATOR}"
 
 
-def is_source_of(restoration: Restoration, token: str, state: ClusterState) -> bool:
-    """Whether the restore with this token has restored that data, for the present members."""
-    return token.startswith(_token_start(state, restoration))
+def data_to_restore(state: ClusterState, found: Restoration, *, is_named: bool, chosen: str) -> Restoration:
+    """Return the data to restore, with its token. An unfinished restore continues, unless other data is named.
+
+    Args:
+        state: the cluster's state.
+        found: the data that the operator has named, or else the backup that is the default.
+        is_named: whether the operator has named it.
+        chosen: a random text for a new token.
+    """
+    unpacked = None if is_named else unpacked_restoration(state)
+    if unpacked is not None and not unpacked.token.startswith(_token_start(state, found)):
+        return unpacked
+    return found._replace(token=restore_token(state, found, chosen))
 
 
 def unpacked_restoration(state: ClusterState) -> Restoration | None:
@@ -120,7 +130,10 @@ def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restorat
     if replacement is not None and replacement.token == restoration.token and replacement.is_irreversible:
         # Nothing more is discarded, so there is nothing to confirm. A host that has lost its data is repaired later.
         finishing = _finishing_waves(state, restoration, state.on(replacement.switched), stops_clients=False)
-        return Plan(tuple(filter(None, (*before, *finishing))), notes=notes)
+        # After a write, no outcome of the comparison could be acted on, and a mismatch would block every command.
+        skipped = Action.COMPARE_DATA if replacement.has_writes else None
+        waves = tuple(wave for wave in (*before, *finishing) if wave and wave[0].action is not skipped)
+        return Plan(waves, notes=notes)
     in_place = _hosts_with_restored_data(state, restoration.token)
     replaced = [member for member in members if member.name not in in_place]
     lacking = [member for member in replaced if restoration.token not in progress.restored_tokens(member)]

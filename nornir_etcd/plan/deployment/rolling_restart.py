@@ -136,6 +136,8 @@ def plan_rolling_restart(
 ) -> tuple[list[tuple[Step, ...]], list[Refusal]]:
     """Plan to replace the definitions of serving members one at a time. The leader hands over, and comes last.
 
+    A member that an interrupted run has not restarted comes first, because no other member may restart until then.
+
     Returns:
         The waves, each with one step, and the refusals. A change of leader in the meantime does no harm.
     """
@@ -143,13 +145,14 @@ def plan_rolling_restart(
     refusals: list[Refusal | None] = []
     # Members that are down are started first, and are verified to be healthy before any serving member stops.
     state_after_starts = replace(state, healthy=state.healthy | diffs.keys())
-    for member in sorted(state.on(diffs.keys() & state.healthy), key=lambda member: member.name == state.leader):
+    serving = state.on(diffs.keys() & state.healthy)
+    for member in sorted(serving, key=lambda member: (not member.is_overdue, member.name == state.leader)):
         refusals.append(stop_refusal(member, state_after_starts, accept_downtime=desired.accept_downtime))
         role = "a follower"
         diff = diffs[member.name]
         member_action = action
         if member.name == state.leader:
-            role = "the leader, restarted last"
+            role = "the leader" if member.is_overdue else "the leader, restarted last"
             if candidates := state_after_starts.healthy - {member.name}:
                 waves.append((move_leader_first(member.name, candidates),))
         reason = (

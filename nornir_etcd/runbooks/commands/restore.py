@@ -34,7 +34,7 @@ from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.data.abort import plan_abort
 from nornir_etcd.plan.data.progress import backup_being_restored
 from nornir_etcd.plan.data.restoration import Restoration, RestoreTarget
-from nornir_etcd.plan.data.restore import is_source_of, plan_restore, restore_token, unpacked_restoration
+from nornir_etcd.plan.data.restore import data_to_restore, plan_restore, unpacked_restoration
 from nornir_etcd.plan.data.restore_notes import format_age
 from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
@@ -105,10 +105,7 @@ def run_restore(command: Command, nr: Nornir, inventory: Inventory, cluster: Clu
 
 
 def find_data_to_restore(situation: Situation) -> Situation:
-    """Add the data to restore to the situation, or a refusal if there is none. A run chooses the data only once.
-
-    Unless the operator names the data, an unfinished restore is continued, whatever its source was.
-    """
+    """Add the data to restore to the situation, or a refusal if there is none. A run chooses the data only once."""
     restoration = situation.desired.find(Restoration)
     source = situation.desired.get(RestoreSource)
     unpacked = None if any(source) else unpacked_restoration(situation.state)
@@ -122,11 +119,9 @@ def find_data_to_restore(situation: Situation) -> Situation:
     except NornirEtcdError as error:
         if unpacked is None:
             return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
-        restoration = unpacked
-    if unpacked is not None and not is_source_of(restoration, unpacked.token, situation.state):
-        return situation.with_inputs(unpacked)
-    token = restore_token(situation.state, restoration, secrets.token_hex(4))
-    return situation.with_inputs(restoration._replace(token=token))
+        restoration = unpacked  # The hosts have the data, so its backup may be gone.
+    chosen = secrets.token_hex(4)
+    return situation.with_inputs(data_to_restore(situation.state, restoration, is_named=any(source), chosen=chosen))
 
 
 def _choice_refusals(situation: Situation) -> Iterator[Refusal]:

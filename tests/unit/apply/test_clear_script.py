@@ -24,7 +24,26 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.costly  # each shell runs each script
 STAMP = "20260102T030405Z"
-APPLETS = ("chmod", "dd", "grep", "ln", "ls", "mkdir", "mv", "readlink", "rm", "rmdir", "sha256sum", "stat", "wc")
+APPLETS = (
+    "awk",
+    "cut",
+    "head",
+    "sleep",
+    "sort",
+    "chmod",
+    "dd",
+    "grep",
+    "ln",
+    "ls",
+    "mkdir",
+    "mv",
+    "readlink",
+    "rm",
+    "rmdir",
+    "sha256sum",
+    "stat",
+    "wc",
+)
 
 
 def clearance(
@@ -89,7 +108,9 @@ class Node:
         return self.told(done)
 
     def script(self, expected: ClearOptions | None = None, *, dry_run: bool = False, stopped: str = "exit 0") -> str:
-        return clear_script(self.paths, expected or clearance(), stopped=stopped, dry_run=dry_run)
+        return clear_script(
+            self.paths, expected or clearance(), [self.paths.definition], stopped=stopped, dry_run=dry_run
+        )
 
     def clear(
         self,
@@ -268,7 +289,7 @@ def test_nothing_is_touched_if_an_etcd_may_run(node: Node, ended: str) -> None:
 def test_nothing_is_touched_if_the_manifest_is_back(node: Node) -> None:
     node.deploy()
     before = node.everything()
-    node.clear(says=("ROOT/kube/manifests/etcd.yaml:", "there again"))
+    node.clear(says=("ROOT/kube/manifests/etcd.yaml:", "could start etcd"))
     assert node.everything() == before
 
 

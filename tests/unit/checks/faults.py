@@ -183,7 +183,7 @@ FAULTS = {
     "a quota is full": Fault("cluster.alarm", _alarm, _has_an_error, of_cluster=True),
     "a learner was left behind": Fault("member.unexpected", _ghost, of_cluster=True),
     "a member has other data": Fault("cluster.hash", _other_data, of_cluster=True),
-    "a member runs another release": Fault("member.version", _of_another_release),
+    "a member runs another release": Fault("cluster.unfinished", _of_another_release, of_cluster=True),
     "a disk is slow": Fault(
         "member.disk.fsync", shows=lambda world, number: _measured(world, number, wal_fsync=Quantile(0.2, 500, 2))
     ),

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.checks import KINDS, SUBJECTS, causes
 from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.unfinished import with_unfinished
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.model import Severity
@@ -56,7 +57,7 @@ def findings(world: World, seen: ClusterObservation | None = None) -> dict[tuple
 def explained(world: World) -> list[Finding]:
     """Return what verify finds, with causes."""
     seen = evidence(world)
-    return causes.with_causes(check(seen), seen, KINDS, check)
+    return with_unfinished(causes.with_causes(check(seen), seen, KINDS, check), seen)
 
 
 def bad(world: World) -> dict[tuple[str, str], Severity]:

@@ -51,7 +51,7 @@ HOSTS_CODES = {"image.digest", "flags.unequal"}
 """What all hosts tell together."""
 CA_CODES = {"cert.shared", "ca.expiring", "ca.shared", "ca.unequal", "ca.rotation"}
 CLUSTER_CODES = {"cluster.size", "cluster.leader", "cluster.term", "cluster.alarm", "version.skew", *HOSTS_CODES}
-CLUSTER_CODES |= {"cluster.quorum", "cluster.split", "cert.controller", *CA_CODES}
+CLUSTER_CODES |= {"cluster.quorum", "cluster.split", "cluster.unfinished", "cert.controller", *CA_CODES}
 DEEP_CODES = {
     "member.db.size",
     "member.db.fragmentation",
@@ -113,6 +113,7 @@ def test_a_dead_host_is_found_in_all_that_hangs_on_it() -> None:
     assert bad(world) == {
         **{(code, "master-3"): UNKNOWN for code in HOST_CODES},
         **{(code, "example"): UNKNOWN for code in (*HOSTS_CODES, *TOGETHER_CODES, "version.skew")},
+        ("cluster.unfinished", "example"): UNKNOWN,
         **{(code, "master-3"): UNKNOWN for code in DEEP_CODES},
         **{("peer.mesh", name): CRITICAL for name in ("master-1", "master-2")},
         ("host.unreachable", "master-3"): CRITICAL,
@@ -157,7 +158,7 @@ def test_of_hosts_on_which_nothing_is_deployed_nothing_is_ok_but_the_hosts() -> 
         "manifests.leftover",
         "container.second",
     }
-    assert ok == {"host.unreachable", "cluster.size", *fit}
+    assert ok == {"host.unreachable", "cluster.size", "cluster.unfinished", *fit}
     assert findings(world)["member.data", "master-1"].message == Mentions("no data", "deployed")
     assert ("cert.served.client", "master-1") not in findings(world)
 

@@ -14,7 +14,20 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import deployed
-from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, bad, endpoint, findings, found, metrics, status
+from tests.unit.checks.seen import (
+    ADVICE,
+    CRITICAL,
+    OK,
+    UNKNOWN,
+    WARNING,
+    bad,
+    endpoint,
+    explained,
+    findings,
+    found,
+    metrics,
+    status,
+)
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Severity
@@ -246,11 +259,11 @@ def test_data_that_an_interrupted_restore_needs_is_not_called_foreign() -> None:
         node.up = False
         node.manifest = None
         node.data = node.data._replace(cluster_id=5, replaced=("20260102T030405Z-ab-1",))
-    for code in ("member.data", "manifest.drift"):
-        one = found(world, code)
-        assert one.severity is CRITICAL
-        assert "a restore or recovery was interrupted" in one.message
-        assert one.remedy == "run `nornir-etcd restore` again"
+    root, *others = (one for one in explained(world) if one.remedy and one.severity is not ADVICE)
+    assert (root.code, root.severity) == ("cluster.unfinished", CRITICAL)
+    assert root.remedy == Mentions("`nornir-etcd restore`", without=["--abort"])
+    assert {"member.data", "manifest.drift", "container.down"} <= {one.code for one in others}
+    assert {one.remedy for one in others} == {root.remedy}
 
 
 @pytest.mark.parametrize(

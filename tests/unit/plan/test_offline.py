@@ -18,7 +18,7 @@ from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, World, deployed
-from tests.unit.checks.seen import found
+from tests.unit.checks.seen import explained
 from tests.unit.plan.maintenance import COMPACTION, IN_TURN, QUOTA, cluster, desired, ids, planned
 from tests.unit.refused import Refused
 
@@ -111,9 +111,10 @@ def test_a_member_that_a_run_has_stopped_is_started_first_even_without_a_quorum(
     world[1].manifest = None
     world[1].files = MARK | {"/etc/kubernetes/etcd.yaml.out": FileState("file")}
     assert (ids(world), planned(world).again) == (["master-1/finish-defragmentation"], True)
-    for code in ("container.down", "manifest.drift"):
-        assert "stopped for a defragmentation" in found(world, code).message
-        assert "`nornir-etcd maintain`" in found(world, code).remedy
+    remedies = {one.code: one.remedy for one in explained(world) if one.subject in {"example", "master-1"}}
+    for code in ("cluster.unfinished", "container.down", "manifest.drift"):
+        assert "`nornir-etcd maintain`" in remedies[code]
+    assert [step.id for step in world.plan().steps] == ["master-1/finish-defragmentation"], "deploy continues it too"
 
 
 def test_a_member_that_people_have_stopped_stays_stopped() -> None:

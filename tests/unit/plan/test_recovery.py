@@ -152,16 +152,7 @@ def test_members_that_an_interrupted_run_has_stopped_are_started_again_if_they_a
     found = planned(world, {1: disk(world, 4, 31), 2: disk(world, 4, 30)})
     assert not found.refusals
     assert actions(found) == [("put-back", 3), ("await-member", 2)]
-    assert any("or recover" in line for line in as_lines(world.plan().refusals))
-
-
-def test_a_restore_that_has_replaced_data_is_not_followed_by_a_recovery() -> None:
-    world = lost(3, 1, 2)
-    data = world[1].data
-    assert isinstance(data, DataDirectory)
-    world[1].data = data._replace(replaced=("20260102T030405Z-ab-1",))
-    (refusal,) = as_lines(planned(world, {1: disk(world, 4, 31), 2: disk(world, 4, 30)}).refusals)
-    assert refusal.endswith("was interrupted (master-1); run `nornir-etcd restore` again")
+    assert world.plan().refusals == (Refused("restore.interrupted", "example", "`nornir-etcd restore --abort`"),)
 
 
 def test_a_host_that_cannot_be_read_is_only_lost_if_the_operator_confirms_it() -> None:
@@ -235,7 +226,7 @@ def test_an_interrupted_recovery_starts_the_data_that_is_in_place() -> None:
     found = planned(world, {1: disk(world, 4, 31)})
     assert not found.refusals
     assert actions(found) == [("start-restored-member", 1)]
-    assert any("interrupted" in line for line in as_lines(world.plan().refusals))
+    assert world.plan().refusals == (Refused("restore.interrupted", "example", "`nornir-etcd recover`"),)
 
 
 @pytest.mark.parametrize("again", [False, True])

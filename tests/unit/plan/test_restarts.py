@@ -108,7 +108,7 @@ def test_a_manifest_that_is_still_out_is_put_back_before_anything_else_but_not_d
     plan = world.plan()
     assert ([step.id for step in plan.steps], plan.again) == (["master-1/put-manifest-back"], True)
     world[1].files["/etc/kubernetes/etcd.yaml.stopped"] = FileState("file")
-    assert "a restore or recovery was interrupted" in world.refusals()
+    assert [refusal.code for refusal in world.plan().refusals] == ["restore.interrupted"]
 
 
 def differing(**data: str) -> World:

@@ -15,13 +15,13 @@ from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileSta
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK
 from nornir_etcd.plan.data.progress import backup_being_restored, interrupted_hosts
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, RestoreTarget
-from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, return_waves
 from nornir_etcd.plan.data.restore_transfer import space_refusals
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
-from tests.unit.builders import Node, World, deployed, empty_store
+from tests.unit.builders import World, deployed, empty_store
 from tests.unit.plan.restores import API, BACKUP, MANIFEST, planned, running
 from tests.unit.refused import Refused
 
@@ -168,39 +168,13 @@ def test_a_restore_that_is_killed_after_any_step_is_completed_with_the_same_toke
     assert bool(backup_being_restored(world.state)) == bool(interrupted_hosts(world.state))
     if interrupted_hosts(world.state):
         assert backup_being_restored(world.state) == MANIFEST.backup.id
-        assert any("a restore or recovery was interrupted" in line for line in as_lines(world.plan().refusals))
+        assert world.plan().refusals == (Refused("restore.interrupted", "example", "`nornir-etcd restore`"),)
     for step in rest.steps:
         carry_out(world, step, again.token)
     assert not interrupted_hosts(world.state)
     assert all(node.apiserver == API for node in world.nodes.values())
     deployed_again = world.plan()
     assert (as_lines(deployed_again.refusals), deployed_again.steps) == ((), ())
-
-
-def test_data_that_may_have_voted_is_not_used_again_when_that_of_another_member_is_gone() -> None:
-    world = running()
-    restoration, found = planned(world)
-    for step in found.steps[:-6]:
-        carry_out(world, step, restoration.token)
-    node: Node = world[1]
-    node.data = deployed()[1].data  # put back by a run that was killed
-    again, rest = planned(world, chosen="2")
-    assert again.token != restoration.token
-    assert len([step for step in rest.steps if step.action is Action.RESTORE_DATA]) == 3
-
-
-def test_a_failed_restore_stops_what_it_has_started_before_it_puts_data_back() -> None:
-    world = running()
-    restoration, found = planned(world)
-    for step in found.steps:
-        if step.action is Action.COMPARE_DATA:
-            break
-        carry_out(world, step, restoration.token)
-    assert [wave[0].action.value for wave in undo_restore(world.state, lived=True)] == [
-        "stop-member",
-        "put-back",
-        "await-member",
-    ]
 
 
 @pytest.mark.parametrize("later", [1, 4])

@@ -39,6 +39,7 @@ UNDISTURBING = {
     Action.ADD_LEARNER: "a learner has no vote",
     Action.PROMOTE_MEMBER: "etcd only promotes a learner that has caught up",
     Action.KEEP_FORMER_DATA: "it renames data that is not in use",
+    Action.SETTLE_DATA: "it renames data that is not in use",
     Action.DISARM_ALARM: "an RPC that blocks nothing",
     Action.DISARM_NOSPACE: "an RPC that blocks nothing",
     Action.COMPACT: "etcd compacts in batches, and serves in between",

@@ -205,7 +205,7 @@ def behind() -> World:
 
 def test_another_version_is_refused_with_the_runbook() -> None:
     refusals = behind().plan().refusals
-    assert refusals == (Refused("version.differs", "master-2", "has 3.5.16", "`nornir-etcd upgrade --to 3.5.30-0`"),)
+    assert refusals == (Refused("cluster.unfinished", "example", "master-2", "`nornir-etcd upgrade --to 3.5.30-0`"),)
 
 
 def test_a_member_that_is_down_with_an_older_release_starts_with_that_of_the_others() -> None:

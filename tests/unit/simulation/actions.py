@@ -1,0 +1,277 @@
+"""What each action does to the hosts in memory. A function yields wherever its run can be killed."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
+from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
+from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.model.apiserver import expected_flags
+from nornir_etcd.model.ids import cluster_id, member_id
+from nornir_etcd.model.paths import layout
+from nornir_etcd.plan.apiserver.endpoints import manifest_with_endpoints
+from nornir_etcd.plan.data.restoration import Restoration
+from tests.unit.builders import digest
+from tests.unit.simulation.hosts import Data, Raft
+
+
+class Failed(Exception):
+    """A step has not come to its proof."""
+
+
+class Work:
+    """One step, with the walk in which it is taken. Its methods have the names of the actions."""
+
+    def __init__(self, walk, step, desired):
+        self.walk = walk
+        self.site = walk.site
+        self.step = step
+        self.desired = desired
+        self.host = self.site.hosts[step.host]
+        self.member = desired.cluster.member(step.host)
+        self.paths = layout(self.member.settings)
+
+    def parts(self):
+        return getattr(self, self.step.action.value.replace("-", "_"))() or ()
+
+    def proof(self):
+        """Check that the member answers. Members that start together need each other, so this follows their wave."""
+        process = self.host.process
+        if self.step.action.starts and not (process and self.site.voting(process.data.raft)):
+            raise Failed(f"{self.step.id}: the member does not answer")
+
+    @property
+    def raft(self):
+        (raft,) = self.site.serving()
+        return raft
+
+    def _nothing(self):
+        pass
+
+    await_member = await_restart = compare_data = rehearse_upgrade = rehearse_again = defragment = _nothing
+
+    def _start_service(self):
+        if self.paths.definition == self.paths.unit and self.paths.unit in self.host.files:
+            self.host.start(self.paths.unit)
+
+    def start_member(self):
+        host = self.host
+        paths = self.paths
+        definition = self.desired.definitions[self.step.host]
+        if paths.definition in host.files:
+            if host.text(paths.definition) == definition and host.process and host.process.text == definition:
+                return
+            host.write(paths.former, host.text(paths.definition))
+        host.write(paths.definition, definition)
+        yield
+        self._start_service()
+
+    upgrade_member = start_restored_member = readdress_member = start_member
+
+    def finish_upgrade(self):
+        self._start_service()
+
+    def replace_manifest(self):
+        if self.paths.definition != self.paths.pod or len(self.desired.cluster.members) == 1:
+            yield from self.start_member()
+            return
+        self.host.write(self.paths.former, self.host.text(self.paths.pod))
+        self.host.remove(self.paths.pod)
+        self.host.write(self.paths.taken_out, self.desired.definitions[self.step.host])
+        yield
+        self.put_manifest_back()
+
+    def put_manifest_back(self):
+        self.host.move(self.paths.taken_out, self.paths.pod)
+
+    def move_member(self):
+        host = self.host
+        paths = self.paths
+        other = paths.other
+        if other.definition in host.files:
+            host.write(other.former, host.text(other.definition))
+            host.write(other.moving, "")
+        yield
+        if not host.process or host.process.path != paths.definition:
+            yield from self._switch_mode()
+        yield
+        host.remove(other.definition, other.moving, paths.moving)
+
+    def _switch_mode(self):
+        host = self.host
+        paths = self.paths
+        if paths.definition == paths.pod:
+            host.stop(paths.unit)
+            yield
+            host.write(paths.pod, self.desired.definitions[self.step.host])
+        else:
+            host.write(paths.unit, self.desired.definitions[self.step.host])
+            yield
+            host.remove(paths.pod)
+            yield
+            self._start_service()
+
+    def _stop(self):
+        """Stop etcd in both modes, as `stop_other_mode` and the member's own mode do."""
+        host = self.host
+        paths = self.paths
+        host.stop(paths.unit)
+        host.remove(paths.other.definition, paths.moving, paths.other.moving)
+
+    def move_leader(self):
+        others = [host.process.data.node_id for host in self.site.voting(self.raft) if host is not self.host]
+        self.raft.leader = others[0]
+
+    def make_leader(self):
+        self.raft.leader = self.host.data.node_id
+
+    def save_backup(self):
+        self.walk.save_backup(self.host.data)
+
+    def pull_image(self):
+        self.host.node.images |= {self.member.settings.etcd_image}
+
+    def place_files(self):
+        store = self.walk.controller.store
+        self.host.node.placed = (store.leaves[self.step.host], store.trusted)
+
+    def place_apiserver_files(self):
+        self.host.node.place_for_apiserver(self.walk.controller.store.apiservers[self.step.host])
+
+    def replace_apiserver(self):
+        path = self.paths.apiserver_manifest
+        trusted = {TRUSTED_CA: digest(self.walk.controller.store.trusted)}
+        text = edited_manifest(self.host.text(path), flags=expected_flags(self.paths), annotations=trusted)
+        self.host.write(path, text)
+
+    def replace_etcd_servers(self):
+        path = self.paths.apiserver_manifest
+        urls = [member.client_url for member in self.desired.cluster.members]
+        self.host.write(path, manifest_with_endpoints(self.host.text(path), urls))
+
+    def defragment_offline(self):
+        self.host.write(self.paths.defragmenting, "")
+        self.host.stop(self.paths.unit)
+        self.host.move(self.paths.pod, self.paths.taken_out)
+        yield
+        self.host.data.is_fragmented = False
+        yield from self.finish_defragmentation()
+
+    def finish_defragmentation(self):
+        self.put_manifest_back()
+        if not self.host.process:
+            self._start_service()
+        yield
+        self.host.remove(self.paths.defragmenting)
+
+    # Members.
+
+    def add_learner(self):
+        members = self.raft.members
+        assert not any(info.is_learner for info in members.values()), "too many learner members in cluster"
+        new = 0x1000 + len(self.site.acknowledged)
+        members[new] = MemberInfo(new, "", (self.member.peer_url,), (), is_learner=True)
+
+    def _entry(self):
+        return next(info for info in self.raft.members.values() if self.member.peer_url in info.peer_urls)
+
+    def start_learner(self):
+        if not self.host.data:
+            self.place_files()
+            self.host.is_prepared = True
+            yield
+            self.host.data = Data(self.raft, self._entry().id, set())
+        yield from self.start_member()
+
+    def promote_member(self):
+        assert self.host.process, "can only promote a learner member which is in sync with leader"
+        self.raft.members[self._entry().id] = replace(self._entry(), is_learner=False)
+
+    def remove_member(self):
+        del self.raft.members[self.step.member_id]
+
+    def set_data_aside(self):
+        self._stop()
+        self.host.remove(self.paths.definition, self.paths.former, self.paths.taken_out)
+        yield
+        self.host.removed += filter(None, [self.host.take_data(), *self.host.replaced.values()])
+        self.host.replaced.clear()
+        self.host.restored.clear()
+
+    def clear_member(self):
+        yield from self.set_data_aside()
+        self.host.node.placed = None
+
+    # Restores and recoveries.
+
+    @property
+    def token(self):
+        return self.desired.get(Restoration).token
+
+    def _new_data(self, members, writes):
+        ids = {member.name: member_id([member.peer_url], self.token) for member in members}
+        infos = {ids[one.name]: MemberInfo(ids[one.name], one.name, (one.peer_url,), (), False) for one in members}
+        raft = self.walk.rafts.setdefault(self.token, Raft(cluster_id(ids.values()), infos))
+        self.host.restored = {self.token: Data(raft, ids[self.step.host], set(writes))}
+        return raft
+
+    def restore_data(self):
+        self._new_data(self.desired.cluster.members, self.walk.backups[self.token.partition("-")[0]][1])
+
+    def rebuild_data(self):
+        assert not any(host.process for host in self.site.hosts.values()), "the log may still grow"
+        self._new_data([self.member], self.host.data.writes).discarded = self.host.data.raft.discarded
+
+    def stop_apiserver(self):
+        self.host.move(self.paths.apiserver_manifest, self.paths.apiserver_stopped)
+
+    def start_apiserver(self):
+        self.host.move(self.paths.apiserver_stopped, self.paths.apiserver_manifest)
+
+    def stop_member(self):
+        self._stop()
+        self.host.remove(self.paths.defragmenting)
+        for path in (self.paths.taken_out, self.paths.definition):
+            if self.host.replaced:
+                self.host.remove(path)
+            self.host.move(path, self.paths.stopped)
+
+    def replace_data(self):
+        host = self.host
+        assert not self.site.serving(), "the old cluster still acknowledges writes"
+        assert self.walk.is_confirmed, "data is replaced without a confirmation"
+        present = host.take_data()
+        if host.replaced:
+            host.removed += filter(None, [present])
+            (present,) = host.replaced.values()
+        host.replaced = {self.token: present}
+        yield
+        host.data = host.restored.pop(self.token)
+        if not self.token.startswith("recover-"):
+            host.data.raft.discarded = set(self.site.acknowledged)
+
+    def settle_data(self):
+        self.host.removed += filter(None, self.host.replaced.values())
+        self.host.replaced.clear()
+
+    def keep_former_data(self):
+        self.host.remove(self.paths.stopped)
+        self.host.restored.clear()
+        self.settle_data()
+
+    def return_data(self):
+        host = self.host
+        for old in host.replaced.values():
+            host.removed += filter(None, [host.take_data()])
+            host.data = old
+        host.replaced.clear()
+        host.restored.clear()
+
+    def put_back(self):
+        assert not self.host.replaced
+        if self.host.data and self.paths.stopped in self.host.files:
+            self.host.move(self.paths.stopped, self.paths.definition)
+            self._start_service()
+        self.host.remove(self.paths.stopped)
+        self.start_apiserver()

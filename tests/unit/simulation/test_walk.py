@@ -1,0 +1,90 @@
+"""Kill command A at some step, run command B, follow the advice: no write is lost that a restore has not given up.
+
+Each pair is tried with a drawn size, deploy mode and moment. `make faults` draws many more.
+"""
+
+from __future__ import annotations
+
+import os
+from functools import cache
+from itertools import product
+from random import Random
+from unittest.mock import patch
+
+import pytest
+
+from tests.effort import TRIES
+from tests.unit.simulation.first_commands import (
+    FIRST,
+    MODES,
+    defragmentation,
+    endpoints,
+    lose_quorum,
+    recovery,
+    repair,
+    restore,
+)
+from tests.unit.simulation.walk import COMMANDS, Walk
+
+SEED = os.environ.get("FAULT_SEED", "1")
+WALKS = 20 if TRIES == "all" else 1
+MANY_PARTS = 10_000
+NEED_PEERS = (recovery, repair, endpoints)
+LOST_QUORUM = "recover without a quorum"
+SECOND = (*COMMANDS, "nightly", LOST_QUORUM)
+
+
+@cache
+def parts_of(first, size, mode):
+    walk = Walk(size, mode, Random(SEED))  # noqa: S311 - no secret
+    assert walk.type(first(walk), MANY_PARTS) == "done", walk.typed
+    assert walk.parts_left < MANY_PARTS
+    return MANY_PARTS - walk.parts_left
+
+
+def walk_through(first, second, seed):
+    random = Random(seed)  # noqa: S311 - no secret
+    size = random.choice((3, 3, 5) if first in NEED_PEERS or second == LOST_QUORUM else (1, 3, 3, 5))
+    mode = random.choice(MODES)
+    parts = random.randrange(parts_of(first, size, mode))
+    walk = Walk(size, mode, random)
+    try:
+        walk.type(first(walk), parts)
+        had_quorum = bool(walk.site.serving())
+        if second == LOST_QUORUM:
+            lose_quorum(walk)
+        end = walk.type(second.removesuffix(" without a quorum"))
+        assert end != "failed"
+        assert end == "done" or second != "restore", "the last resort was refused"
+        assert end == "done" or second != "backup create" or not had_quorum, "a backup has waited"
+        walk.follow(goes_back=random.random() < 0.5)
+        walk.assert_whole()
+    except Exception as error:
+        error.args = ("\n".join([str(error), f"{size} members, {mode}, {parts} parts:", *walk.typed]),)
+        raise
+
+
+@pytest.mark.costly
+@pytest.mark.parametrize(("first", "second"), [*product(FIRST, SECOND)], ids=lambda it: getattr(it, "__name__", it))
+def test_no_write_is_lost_between_two_commands(first, second):
+    for number in range(WALKS):
+        walk_through(first, second, f"{SEED} {first.__name__} {second} {number}")
+
+
+@pytest.mark.costly
+@pytest.mark.parametrize(
+    ("rule", "otherwise", "first", "second"),
+    [
+        ("progress.Replacement.is_irreversible", False, restore, "restore --abort"),
+        ("progress.may_run", lambda member: not member.host.is_idle, defragmentation, "restore"),
+    ],
+)
+def test_without_one_of_its_rules_a_walk_fails(rule, otherwise, first, second):
+    """Otherwise the walks would pass whatever the program does."""
+
+    def walk_often():
+        for number in range(30):
+            walk_through(first, second, f"1 {number}")
+
+    with patch(f"nornir_etcd.plan.data.{rule}", otherwise), pytest.raises(AssertionError, match="renamed|lost|\\.out"):
+        walk_often()
