@@ -76,7 +76,12 @@ def _manifests() -> list[Row]:
     return [
         (POD.pod, mode, "The manifest of the static Pod.", CLEARED),
         (POD.former, mode, "The last manifest that the member ran with, for a rollback.", f"{CLEARED}, if it is ours"),
-        (f"{POD.former}-TIME", mode, "An older manifest, or one that did not start.", BY_YOU),
+        (
+            f"{POD.former}-TIME",
+            mode,
+            "An older manifest, one that did not start, or that of the other deploy mode.",
+            BY_YOU,
+        ),
         (POD.taken_out, None, "The manifest, during the seconds of a restart.", AFTER_STEP),
         (POD.stopped, None, "The manifest, while `restore` or `recover` has stopped the member.", "when that ends"),
         (f"{POD.stopped}-TIME", None, not_put_back, BY_YOU),
@@ -119,7 +124,12 @@ def _data() -> list[Row]:
         (f"{POD.guard}{paths.REMOVED_INFIX}TIME", None, replaced, BY_YOU),
         (f"{POD.guard}{paths.PURGED_INFIX}TIME", None, "Data that `--purge` is deleting.", AFTER_STEP),
         (f"{POD.data}/.restoring-*", None, "A snapshot that is being restored.", AFTER_STEP),
-        (f"{POD.guard}{paths.RESTORED_INFIX}*", None, "Restored data that is not in use yet.", "renamed to `member`"),
+        (
+            f"{POD.guard}{paths.RESTORED_INFIX}*",
+            None,
+            "Restored data that is not in use yet.",
+            "renamed to `member`, or by `--abort`",
+        ),
         (f"{POD.guard}{paths.REPLACED_INFIX}*", None, "The former data, during a restore.", "renamed when that ends"),
         (f"{POD.data}/.replay-*", None, "A copy of the data, on which `recover` replays the WAL.", AFTER_STEP),
         (
@@ -138,7 +148,7 @@ def _data() -> list[Row]:
             POD.defragmenting,
             None,
             "The database of a stopped member, while it is defragmented.",
-            "when it answers again",
+            "after its start",
         ),
     ]
 

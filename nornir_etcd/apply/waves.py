@@ -43,9 +43,9 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, restart_waves, return_waves
 from nornir_etcd.plan.data.progress import unfinished_replacement
-from nornir_etcd.plan.data.recovery import Recovery
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import image_digests
 from nornir_etcd.plan.members.planner import Removal, undo_join

@@ -60,7 +60,8 @@ def joining_definition(member: MemberState, members: Iterable[MemberState], star
     Raises:
         Uneditable: the definition cannot be edited.
     """
-    sibling = next((other for other in members if other.definition and other.name != member.name), None)
+    alike = (other for other in members if other.deploy_mode.is_run_by_kubelet == member.deploy_mode.is_run_by_kubelet)
+    sibling = next((other for other in alike if other.definition and other.name != member.name), None)
     text = member.previous_definition
     image = image_of(text or "")
     if (

@@ -158,7 +158,9 @@ def _membership(state: ClusterState) -> Unfinished | None:
         return None
     problem = f"a change of members is unfinished: {', '.join(tasks)}"
     hosts = _names([*joining, *moving]).union(leaving)
-    return Unfinished("membership", problem, _finish("members apply"), hosts=hosts, stopped=hosts)
+    is_only_new = len(joining) == len(tasks) and all(member.entry not in state.voters for member in joining)
+    back = f"to go back, set etcd_member to absent on {_listed(joining)} first" if is_only_new else ""
+    return Unfinished("membership", problem, _finish("members apply"), back, hosts, hosts)
 
 
 def _is_joining(member: MemberState, state: ClusterState) -> bool:

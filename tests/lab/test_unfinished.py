@@ -142,3 +142,31 @@ def test_an_adopted_cluster_is_restored_in_the_middle_of_a_move(systemd_lab, tmp
         assert pid not in before[node].split()
     assert len(workspace.deploy().steps("move-member")) == 2
     assert not workspace.verify().amiss
+
+
+def test_an_adopted_cluster_is_recovered_in_the_middle_of_a_move(systemd_lab, tmp_path):
+    workspace = adopted(systemd_lab, "kubespray", tmp_path)
+    deploy_as(workspace, "manifest")
+    with held(workspace, "deploy", "after", "move-member") as move:
+        moved = move.host_at_boundary(1)
+    for node in set(NODES) - {moved}:
+        systemd_lab.run(node, "systemctl stop etcd && find /var/lib/etcd -mindepth 1 -delete")
+    wait_for(lambda: not workspace.run("recover", "--dry-run").code, "the member has lost its leader", 60)
+    name = workspace.run("recover", "--dry-run").cluster["name"]
+    assert not succeed(workspace, f"recover --confirm {name}").amiss
+    assert len(workspace.deploy().steps("move-member")) == 2
+    assert not workspace.verify().amiss
+
+
+def test_a_cluster_is_not_taken_for_empty_while_all_its_hosts_are_replaced(fresh_lab, tmp_path):
+    workspace = Workspace(fresh_lab, tmp_path)
+    workspace.inventory(hosts={"node-2": None, "node-3": None})
+    workspace.deploy()
+    put(workspace, "before")
+    workspace.inventory(hosts={"node-1": {"etcd_member": "absent"}, "node-3": None})
+    assert Mentions("`nornir-etcd members apply`") in workspace.deploy(code=3).out.splitlines()
+    (remedy,) = remedies(workspace)
+    assert remedy == Mentions("`nornir-etcd members apply`")
+    succeed(workspace, "backup create")
+    succeed(workspace, "members apply --yes --accept-no-margin")
+    assert fresh_lab.run("node-2", f"{ETCDCTL} get before --keys-only").stdout.split() == ["before"]

@@ -27,8 +27,8 @@ from nornir_etcd.model.own_keys import uncommitted_writes
 from nornir_etcd.model.paths import REPLACED_INFIX, layout
 from nornir_etcd.model.state import initial_cluster
 from nornir_etcd.observe.database_sizes import read_database_sizes
+from nornir_etcd.plan.data.disks import recovery_token
 from nornir_etcd.plan.data.leftovers import room_remedy
-from nornir_etcd.plan.data.recovery import recovery_token
 from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from nornir_etcd.ssh.deadline import UNTIL_STALLED, ProgressDeadline
 from nornir_etcd.ssh.download import read_part

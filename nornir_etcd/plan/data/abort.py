@@ -25,10 +25,10 @@ def plan_abort(_desired: DesiredState, state: ClusterState, _store: StoreContent
     if unclear := [exchange.unreadable_data(host, host.data) for host in readable if isinstance(host.data, Unknown)]:
         return Plan(refusals=tuple(unclear), final=True)
     first = exchange.return_waves(state, "to call off the restore")
-    if replacement is None:
-        return Plan(first, notes=() if first else ("no restore is unfinished, so there is nothing to call off",))
     has_quorum = state.member_list is not None or progress.has_quorum_of_old_data(state)
     awaited = [member for member in state.members if has_quorum and member.has_data and not member.replaced_cluster]
     # Only the returned data shows which members can start, so the later waves are planned again.
     waves = (*first, *exchange.restart_waves(state, awaited))
+    if not waves:
+        return Plan(notes=("no restore is unfinished, so there is nothing to call off",))
     return Plan(waves, again=bool(first and waves[len(first) :]), horizon=len(first) or None)

@@ -6,7 +6,7 @@ from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.lineage import EMPTY_DEPLOY_REASON, BackupHistory, ClusterStartRecord, CurrentData
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.recovery import Recovery, newest_disk
+from nornir_etcd.plan.data.disks import Recovery, newest_disk
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Consent, Plan

@@ -17,8 +17,6 @@ As in a restore, the names of folders and manifests show how far an interrupted 
 """
 
 from collections.abc import Iterator, Sequence
-from datetime import timedelta
-from typing import NamedTuple
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
@@ -31,8 +29,15 @@ from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import exchange, progress
+from nornir_etcd.plan.data.disks import (
+    Recovery,
+    SourceDisk,
+    members_with_data,
+    newest_disk,
+    source_disks,
+    startable_members,
+)
 from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX, replaced_tokens, restored_tokens
-from nornir_etcd.plan.data.restore_notes import format_age
 from nornir_etcd.plan.deployment.images import pull_steps
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.question import SEE_VERIFY
@@ -45,75 +50,6 @@ from nornir_etcd.plan.unfinished import replacement_work
 from nornir_etcd.unknown import Unknown
 
 RESTORE_REMEDY = "restore a backup with `nornir-etcd restore`"
-_MAX_SHOWN_WRITES = 20
-"""Maximum number of uncommitted writes that are shown."""
-
-
-class Recovery(NamedTuple):
-    """The operator's decisions about a cluster that has lost its quorum.
-
-    Attributes:
-        lost: the hosts whose disk is gone for good, or must not be used.
-        write_again: whether to repeat the writes in the log that are not known to be committed.
-    """
-
-    lost: frozenset[str] = frozenset()
-    write_again: bool = False
-
-
-class SourceDisk(NamedTuple):
-    """A member's disk from which the cluster could be rebuilt."""
-
-    member: MemberState
-    disk: Disk
-
-    @property
-    def token(self) -> str:
-        """The token of the new cluster."""
-        return recovery_token(self.disk)
-
-    @property
-    def rank(self) -> tuple[tuple[int, int], bool, int]:
-        """The sort key of the disk: the disk with the newest data ranks highest."""
-        return self.disk.log.rank, not self.disk.log.damage, self.disk.log.commit
-
-    def __str__(self) -> str:
-        return f"{self.member.name} (term {self.disk.log.term}, index {self.disk.log.index})"
-
-
-def recovery_token(disk: Disk) -> str:
-    """Return the token of the cluster that is rebuilt from a disk.
-
-    The token is derived from the data, so a repeated run gets the same token and can resume.
-    """
-    return f"{RECOVERY_TOKEN_PREFIX}{hexadecimal(disk.log.cluster_id)}-{disk.log.term}-{disk.log.index}"
-
-
-def newest_disk(state: ClusterState, recovery: Recovery) -> SourceDisk | None:
-    """Return the newest surviving disk, by Raft's comparison of logs; None if there is none.
-
-    If a disk's log is damaged, only its database counts.
-    """
-    usable = [source for source in _source_disks(state, recovery) if source.disk.log.index]
-    return max(usable, key=lambda source: source.rank, default=None)
-
-
-def _source_disks(state: ClusterState, recovery: Recovery) -> list[SourceDisk]:
-    members = [member for member in state.members if not member.replaced_cluster and member.name not in recovery.lost]
-    disks = [(member, state.observation.disks.get(member.name)) for member in members]
-    return [SourceDisk(member, disk) for member, disk in disks if disk is not None and not isinstance(disk, Unknown)]
-
-
-def _members_with_data(state: ClusterState, recovery: Recovery) -> list[MemberState]:
-    """Return the members with data that may be used."""
-    members = [member for member in state.members if member.has_data and not member.replaced_cluster]
-    return [member for member in members if member.name not in recovery.lost]
-
-
-def _startable_members(state: ClusterState, recovery: Recovery) -> list[MemberState]:
-    """Return the members that could start with their own data."""
-    damaged = {source.member.name for source in _source_disks(state, recovery) if source.disk.log.damage}
-    return [member for member in _members_with_data(state, recovery) if member.name not in damaged]
 
 
 def rebuilt_member(state: ClusterState) -> MemberState | None:
@@ -128,7 +64,7 @@ def rebuilt_member(state: ClusterState) -> MemberState | None:
 
 def plan_recovery(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to rebuild the cluster from the newest disk. After that, the other hosts join it."""
-    if leftover := _plan_after_restore(state):
+    if leftover := _plan_after_restore(state, desired.get(Recovery)):
         return leftover
     if state.member_list is not None:
         return _plan_completion(desired, state, store)
@@ -143,7 +79,7 @@ def plan_recovery(desired: DesiredState, state: ClusterState, store: StoreConten
     return _plan_new_cluster(desired, state, source, before)
 
 
-def _plan_after_restore(state: ClusterState) -> Plan | None:
+def _plan_after_restore(state: ClusterState, recovery: Recovery) -> Plan | None:
     """Plan to call off an unfinished restore, so that the disks have the acknowledged writes; None if there is none.
 
     If the restored cluster may have acknowledged a write, its data stays, and is the data to recover.
@@ -151,6 +87,9 @@ def _plan_after_restore(state: ClusterState) -> Plan | None:
     replacement = progress.unfinished_replacement(state)
     if replacement is None or not replacement.is_restore:
         return None
+    unread = [member for member in state.members if member.host.error is not None and member.name not in recovery.lost]
+    if len(unread) >= state.cluster.quorum:  # The restored cluster may serve there.
+        return Plan(refusals=tuple(refusal for host in unread for refusal in _member_refusals(host, recovery.lost)))
     if replacement.is_irreversible and state.member_list is None:
         return None
     directories = [member.data for member in state.members if not isinstance(member.data, Unknown)]
@@ -225,7 +164,7 @@ def _restart_old_cluster(desired: DesiredState, state: ClusterState) -> Waves:
 
     That is the case if no data was replaced yet and a quorum has its data, for example because a lost host is back.
     """
-    startable = _startable_members(state, desired.get(Recovery))
+    startable = startable_members(state, desired.get(Recovery))
     if len(startable) <= len(state.members) // 2 or any(map(replaced_tokens, state.members)):
         return ()
     return exchange.restart_waves(state, startable)
@@ -292,8 +231,8 @@ def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Re
     voters = source.disk.members if source else ()
     yield from _voter_refusals(state, lost, source)
     quorum = (len(voters) or len(state.members)) // 2 + 1
-    with_data = _members_with_data(state, desired.get(Recovery))
-    if len(startable := _startable_members(state, desired.get(Recovery))) >= quorum:
+    with_data = members_with_data(state, desired.get(Recovery))
+    if len(startable := startable_members(state, desired.get(Recovery))) >= quorum:
         names = ", ".join(member.name for member in startable)
         fault = f"a quorum still has its data ({names})"
         start = "restore" if progress.interrupted_hosts(state) else "deploy"
@@ -312,7 +251,7 @@ def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Re
                 disk.reason.removeprefix(f"{member.name}: "),
                 remedy=f"pass {argument('lost')} {member.name} to do without this disk",
             )
-    clusters = {hexadecimal(source.disk.log.cluster_id) for source in _source_disks(state, desired.get(Recovery))}
+    clusters = {hexadecimal(source.disk.log.cluster_id) for source in source_disks(state, desired.get(Recovery))}
     if len(clusters) > 1:
         yield Refusal(
             "recover.mixed_disks",
@@ -403,34 +342,3 @@ def _consequence(desired: DesiredState, state: ClusterState, source: SourceDisk)
     if writes and not desired.get(Recovery).write_again:
         loss += f"; its uncommitted writes ({writes}) may be lost, unless you pass {argument('write_again')}"
     return f"it would be rebuilt from {source}; {loss}; etcd and its API servers would stop meanwhile"
-
-
-def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
-    """Yield report lines about each disk's log, the newest disk, and the writes beyond its commit index."""
-    newest = newest_disk(state, recovery)
-    for source in _source_disks(state, recovery):
-        member = source.member
-        log = source.disk.log
-        age = format_age(timedelta(seconds=member.host.clock - source.disk.written_at))
-        line = f"{member.name}: old log up to index {log.index} (term {log.term}), committed up to index {log.commit}"
-        line += f", last written {age} ago"
-        if newest is not None and member.name == newest.member.name:
-            line += "; the newest data"
-        if log.damage:
-            line += f"; its log is damaged ({log.damage}), which leaves only its database, without later writes"
-        yield line
-    if newest is None:
-        return
-    for member in state.members:
-        if member.name in recovery.lost and member.host.error is not None:
-            why = "it could revive the lost cluster beside the new one; once it is cleared, run `nornir-etcd verify`"
-            yield f"{member.name}: keep it switched off until its disk is cleared: {why}"
-    writes = uncommitted_writes(newest.disk.log)
-    doubt = "only in the damaged log" if newest.disk.log.damage else "not known to be committed"
-    for entry in writes[:_MAX_SHOWN_WRITES]:
-        yield f"{doubt}: index {entry.index}: {entry.write}"
-    if len(writes) > _MAX_SHOWN_WRITES:
-        yield f"{doubt}: {len(writes) - _MAX_SHOWN_WRITES} more"
-    if writes and not recovery.write_again:
-        then = f"only a recovery with {argument('write_again')} writes them again"
-        yield f"clients may have been told that these were written; {then}"

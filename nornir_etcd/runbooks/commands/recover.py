@@ -12,7 +12,8 @@ from nornir_etcd.observe.disks import observe_raft_logs
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
-from nornir_etcd.plan.data.recovery import Recovery, disk_lines, newest_disk, plan_recovery, rebuilt_member
+from nornir_etcd.plan.data.disks import Recovery, disk_lines, newest_disk
+from nornir_etcd.plan.data.recovery import plan_recovery, rebuilt_member
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.instructions.data import recovery_instructions
 from nornir_etcd.plan.members.planner import Removal

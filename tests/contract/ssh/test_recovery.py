@@ -12,7 +12,7 @@ from nornir_etcd.apply.data.recovery import rebuild_data, write_lost_writes
 from nornir_etcd.etcd.raft_log import RaftEntry
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.observe.disks import read_wal_folder
-from nornir_etcd.plan.data.recovery import recovery_token
+from nornir_etcd.plan.data.disks import recovery_token
 from tests.contract import lost_writes
 from tests.contract.clients import client_of, put
 from tests.contract.etcd_cluster import EtcdCluster

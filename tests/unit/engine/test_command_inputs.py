@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from nornir_etcd.engine.options import Confirmations, FindingFilter, FleetOptions, RunOptions
-from nornir_etcd.plan.data.recovery import Recovery
+from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.desired import DesiredState, Renewal
 from nornir_etcd.runbooks.catalogue import commands
 from tests.unit.commands import command_of

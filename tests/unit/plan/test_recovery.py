@@ -14,7 +14,7 @@ from nornir_etcd.model.observation import DataDirectory, Disk, FileState
 from nornir_etcd.model.own_keys import LOCK_KEY
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.data.recovery import Recovery, disk_lines
+from nornir_etcd.plan.data.disks import Recovery, disk_lines
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines

@@ -33,9 +33,9 @@ from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.backup_reason import OwnBackups
+from nornir_etcd.plan.data.disks import Recovery, newest_disk
 from nornir_etcd.plan.data.exchange import in_present_modes
 from nornir_etcd.plan.data.progress import backup_being_restored
-from nornir_etcd.plan.data.recovery import Recovery, newest_disk
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore import data_to_restore
 from nornir_etcd.report.authority import authority_report
