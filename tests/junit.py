@@ -38,7 +38,7 @@ def results_of_part(folder: Path) -> list[Result]:
     """
     latest: dict[str, Result] = {}
     for path in sorted(folder.glob("*.xml")):
-        results = list(_read(path))
+        results = list(read_results(path))
         if AGAIN not in path.name:  # tests may have been renamed, removed or moved to another part
             latest = {result.test: latest[result.test] for result in results if result.test in latest}
         for result in results:
@@ -48,7 +48,8 @@ def results_of_part(folder: Path) -> list[Result]:
     return list(latest.values())
 
 
-def _read(path: Path) -> Iterator[Result]:
+def read_results(path: Path) -> Iterator[Result]:
+    """Yield the result of each test in a file."""
     for suite in ET.parse(path).iter("testsuite"):  # noqa: S314 - pytest wrote it
         for case in suite.iter("testcase"):
             test = ".".join(filter(None, (case.get("classname"), case.get("name"))))

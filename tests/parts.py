@@ -42,7 +42,7 @@ FOLDERS = {
     "tests/lab": Folder(12, BY_FILE),
     "tests/faults": Folder(3, BY_FILE),
     "tests/matrix": Folder(3, BY_TEST),
-    "tests/steps": Folder(9, BY_TEST),
+    "tests/steps": Folder(10, BY_TEST),
     "tests/kubernetes": Folder(5, ALONE),
     "tests/versions": Folder(1, ALONE),
     "tests/slowness": Folder(2, ALONE),

@@ -1,7 +1,11 @@
-"""`python -m tests.reliability` writes the figures of docs/reliability.md, once for a release, from `make faults`."""
+"""`python -m tests.reliability` writes the figures of docs/reliability.md, once for a release, from `make faults`.
+
+With `--walks FILE`, it only writes the table of the walks, from a JUnit file of tests/steps/test_walk.py.
+"""
 
 from __future__ import annotations
 
+import argparse
 import sys
 from collections import Counter
 from pathlib import Path
@@ -10,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from benchmarks.page import with_block
 from hatch_build import RELEASE
+from tests.junit import read_results
 from tests.parts import PARTS
 
 if TYPE_CHECKING:
@@ -32,6 +37,7 @@ def with_figures(page: str, results: Sequence[Result]) -> str:
         "summary": _summary(results, cases),
         "cases": f"{_cases(cases)}\n\n{answered} The linearizability checker found {totals['violations']} violations.",
         "pauses": _pauses(cases),
+        "walks": walks_table(results),
         "slowness": slowness_table(results),
         "parsers": _parsers([result.figures for result in results if "examples" in result.figures]),
         "tests": f"{_folders(results)}\n\n{_not_passed(results)}\n\n{ran_with}",
@@ -39,6 +45,14 @@ def with_figures(page: str, results: Sequence[Result]) -> str:
     for name, text in blocks.items():
         page = with_block(page, name, text)
     return page
+
+
+def with_walks(page: str, file: Path) -> str:
+    """Return the page with the walks of a JUnit file. All other figures stay."""
+    results = list(read_results(file)) if file.is_file() else []
+    if not any("unfinished" in result.figures for result in results):
+        sys.exit(f"error: {file} has no walk; write it with `pytest tests/steps/test_walk.py --junit-xml={file}`")
+    return with_block(page, "walks", walks_table(results))
 
 
 def _summary(results: Sequence[Result], cases: Sequence[Figures]) -> str:
@@ -98,6 +112,23 @@ def _pauses(cases: Sequence[Figures]) -> str:
     return _table(("fault", "with a member to spare", "without"), rows)
 
 
+def walks_table(results: Iterable[Result]) -> str:
+    walks = [
+        result.figures | {"passed": result.outcome == "passed"}
+        for result in results
+        if "unfinished" in result.figures and result.outcome != "skipped"
+    ]
+
+    def row(name: str, own: Sequence[Figures]) -> tuple[str, ...]:
+        totals = (sum(walk.get(figure, 0) for walk in own) for figure in ("writes", "discarded", "lost"))
+        return (name, _share(own), *(f"{total:,}" for total in totals))
+
+    names = sorted({walk["unfinished"] for walk in walks}, key=str.lower)
+    rows = [row(name, [walk for walk in walks if walk["unfinished"] == name]) for name in names]
+    head = ("unfinished work", "walks", "acknowledged writes", "discarded by confirmed restores", "lost")
+    return _table(head, [*rows, row("in all", walks)])
+
+
 def slowness_table(results: Iterable[Result]) -> str:
     causes = [result.figures for result in results if "slowness" in result.figures]
     rows = [
@@ -127,11 +158,18 @@ def _releases(results: Sequence[Result], program: str) -> str:
 
 
 def main() -> None:
-    """Write the page, if every part has a result."""
+    """Write the page, if every part has a result, or only the table of the walks."""
+    parser = argparse.ArgumentParser(prog="python -m tests.reliability", description=__doc__)
+    parser.add_argument("--walks", type=Path, metavar="FILE", help="a JUnit file of tests/steps/test_walk.py")
+    file = parser.parse_args().walks
+    page = PAGE.read_text(encoding="utf-8")
+    if file:
+        PAGE.write_text(with_walks(page, file), encoding="utf-8")
+        return
     if to_do := [str(part.number) for part in PARTS if not part.results()]:
         sys.exit(f"error: these parts have no result: {', '.join(to_do)}; run `make faults`")
     results = [result for part in PARTS for result in part.results()]
-    PAGE.write_text(with_figures(PAGE.read_text(encoding="utf-8"), results), encoding="utf-8")
+    PAGE.write_text(with_figures(page, results), encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -51,6 +51,7 @@ class Connection:
         self.identity = identity.cert
         self.writes = 0
         self.term = 0
+        self.cluster = 0
         self._channel = grpc.aio.secure_channel(
             self.endpoint,
             channel_credentials(endpoint, identity.files()),
@@ -67,6 +68,7 @@ class Connection:
         request = rpc_pb2.PutRequest(key=key.encode(), value=value.encode())
         answer = await self._call("KV/Put", request, rpc_pb2.PutResponse, TIMEOUT)
         self.term = answer.header.raft_term
+        self.cluster = answer.header.cluster_id
         return int(answer.header.revision)
 
     async def get(self, key: str) -> tuple[int, Found]:

@@ -32,6 +32,7 @@ class Attempt:
         stage: `connect` (TCP and TLS up to a first answer) or `write`: what came last.
         error: why it was not acknowledged; empty where it was.
         revision: of the acknowledgement, or 0.
+        cluster: the ID of the cluster that acknowledged it, or 0.
     """
 
     key: str
@@ -43,6 +44,7 @@ class Attempt:
     stage: str
     error: str
     revision: int
+    cluster: int = 0
 
     @property
     def ended(self) -> float:

@@ -6,6 +6,7 @@ import json
 import subprocess
 import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -13,7 +14,7 @@ from tests.lab.verdict import VERDICT, Verdict
 from tests.lab.writes import INTERVAL, MAX_SECONDS, PROGRESS, STOP_TIMEOUT
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
 START_TIMEOUT = 30.0  # seconds until the first write through each member must be acknowledged
 
@@ -128,6 +129,24 @@ class Writer:
             order["endpoints"] = self._endpoints = list(endpoints)
         if identities is not None:
             order["identities"] = [[str(path) for path in paths] for paths in identities]
+        self._send(order)
+
+    @contextmanager
+    def paused(self, timeout: float = START_TIMEOUT) -> Iterator[None]:
+        """Send nothing meanwhile. The calls that were in flight have ended before the block begins.
+
+        Raises:
+            AssertionError: they have not ended within the time (seconds).
+        """
+        self._send({"paused": True})
+        ends = time.monotonic() + timeout
+        while not self._progress().get("quiet"):
+            assert time.monotonic() < ends, f"calls are still in flight after {timeout} s"
+            time.sleep(PROGRESS / 2)
+        yield
+        self._send({"paused": False})
+
+    def _send(self, order: dict[str, Any]) -> None:
         pipe = self._running.stdin
         assert pipe is not None
         pipe.write(json.dumps(order) + "\n")

@@ -15,7 +15,8 @@ All calls together must be linearizable (history.py).
 It ends when its standard input does, by SIGTERM or SIGINT, or after --seconds. Then it reads all its keys from every
 member and prints one line of JSON, a `Verdict`. Until then a line on its standard input, such as
 {"endpoints": [...]} or {"identities": [[CA, CERT, KEY], ...]}, changes where it writes and as whom; the members that
-are read at the end are those it writes to then. Tests start it with `Writer` (writer.py).
+are read at the end are those it writes to then. {"paused": true} holds back new calls. Tests start it with
+`Writer` (writer.py).
 """
 
 from __future__ import annotations
@@ -91,12 +92,14 @@ class Link:
         stage = "connect"
         error = ""
         revision = 0
+        cluster = 0
         connection = None
         self.in_flight += 1
         try:
             connection = await self._ready()
             stage = "write"
             revision = await connection.put(key, value)
+            cluster = connection.cluster
             self._writes.term = max(self._writes.term, connection.term)
         except Exception as failure:  # noqa: BLE001 - whatever happens to a write is what is asked for here
             error = f"{type(failure).__name__}: {failure}"
@@ -109,7 +112,7 @@ class Link:
         if revision:
             seen = Found(value, revision, 1)
             self._writes.history.append(Operation("put", key, self.endpoint, clock, ended, value, 0, revision, seen))
-        return Attempt(key, value, self.endpoint, identity, began, ended - clock, stage, error, revision)
+        return Attempt(key, value, self.endpoint, identity, began, ended - clock, stage, error, revision, cluster)
 
     async def use_shared_key(self) -> None:
         """Read or swap a shared key, if the writes have a connection."""
@@ -157,6 +160,7 @@ class Writes:
         self.counts: Counter[str] = Counter()
         self.failed: list[Failure] = []
         self.term = 0
+        self.paused = False
         self.conditions = [conditions(0)]
         self.history: list[Operation] = []
         self.registers = Registers(f"registers/{self.run}/", self.history)
@@ -172,6 +176,11 @@ class Writes:
     @property
     def _prefix(self) -> str:
         return f"writer/{self.run}/"
+
+    @property
+    def is_quiet(self) -> bool:
+        """Whether it is paused, and no call is in flight."""
+        return self.paused and not self._writing
 
     def next_key(self) -> tuple[str, str]:
         """Give a key that was never used, and its value."""
@@ -205,8 +214,15 @@ class Writes:
 
         _keep(self._others, close())
 
-    def change(self, endpoints: Sequence[str] | None = None, identities: Sequence[Sequence[str]] | None = None) -> None:
-        """Write through other members, or as others, from now on."""
+    def change(
+        self,
+        endpoints: Sequence[str] | None = None,
+        identities: Sequence[Sequence[str]] | None = None,
+        paused: bool | None = None,
+    ) -> None:
+        """Write through other members, as others, or not at all, from now on."""
+        if paused is not None:
+            self.paused = paused
         if endpoints is not None:
             self.endpoints = list(endpoints)
         if identities is not None:
@@ -218,6 +234,9 @@ class Writes:
         for turn in itertools.count():
             if stop.is_set():
                 break
+            if self.paused:
+                await asyncio.sleep(interval)
+                continue
             link = self._link(self.endpoints[turn % len(self.endpoints)])
             if link.free and link.in_flight < IN_FLIGHT:
                 _keep(self._writing, self._write(link))
@@ -314,9 +333,8 @@ async def _tell(writes: Writes, place: Path) -> None:
     """Tell from time to time how many writes through each member were acknowledged, in a file that is always whole."""
     staged = place.with_suffix(".new")
     while True:
-        staged.write_text(
-            json.dumps({"acknowledged": writes.counts, "errors": sorted({one.first.error for one in writes.failed})})
-        )
+        errors = sorted({one.first.error for one in writes.failed})
+        staged.write_text(json.dumps({"acknowledged": writes.counts, "errors": errors, "quiet": writes.is_quiet}))
         staged.replace(place)
         writes.conditions.append(conditions(writes.term))
         await asyncio.sleep(PROGRESS)

@@ -8,6 +8,7 @@ import re
 import threading
 import time
 from collections import Counter
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -131,8 +132,17 @@ class HeldRun:
 
     def close(self) -> None:
         self.process.kill()
+        self._reached.unlink(missing_ok=True)
 
     def actions(self) -> list[str]:
         """Return the actions of the steps that have begun."""
-        events = map(json.loads, self._events.read_text(encoding="utf-8").splitlines())
-        return [action_of(event["step"]) for event in events if event["event"] == "step-started"]
+        return [action_of(event["step"]) for event in self._starts()]
+
+    def start_of(self, action: str) -> float | None:
+        """Return when the first step of an action began, in seconds since the epoch; None if none did."""
+        times = (event["time"] for event in self._starts() if action_of(event["step"]) == action)
+        return min((datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp() for text in times), default=None)
+
+    def _starts(self) -> list[dict[str, str]]:
+        lines = self._events.read_text(encoding="utf-8").splitlines() if self._events.exists() else []
+        return [event for event in map(json.loads, lines) if event["event"] == "step-started"]

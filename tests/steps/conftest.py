@@ -23,6 +23,9 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.steps.cases import Case
 
+HOSTS = {"pods": {"hosts": 4}, "services": {"hosts": 3, "systemd": True}, "both": {"hosts": 5, "systemd": True}}
+"""The arguments of each kind of lab. Hosts with systemd also have a kubelet."""
+
 
 class Labs:
     """Keeps a lab until a case breaks off: nobody knows what is on its hosts then."""
@@ -47,8 +50,8 @@ class Labs:
         need_root()
         self.discard()
         self._stack.close()
-        hosts = {"kubernetes": kubernetes_programs()} if kind == "kubernetes" else {"systemd": kind == "services"}
-        self._lab = self._stack.enter_context(lab_of("-steps", hosts=4 if kind == "pods" else 3, **hosts))
+        hosts = {"hosts": 3, "kubernetes": kubernetes_programs()} if kind == "kubernetes" else HOSTS[kind]
+        self._lab = self._stack.enter_context(lab_of("-steps", **hosts))
         self._lab.each(move_to_memory)
         if kind == "kubernetes":
             self._plane = Plane(self._lab, folders.mktemp("plane"))

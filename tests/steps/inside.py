@@ -33,16 +33,21 @@ CALLS = {
     TRANSFER: Call("zstd", "-dcq", passed_bytes=1_000_000),
     PUT_FILE: Call("dd", "bs=65536", passed_bytes=100_000),
 }
+MOVE = "move-member"
+DEFRAGMENTATION = "defragment-offline"
+"""Inside these two actions, the number of a boundary is that of the host."""
+WHILE_STOPPED = Call("ln", "*/.defragmenting/old")
+MOVE_MARKS = ("etc/kubernetes/etcd.yaml.moving", "etc/systemd/etcd.service.moving")
 
 
 class RunHeldOnHosts(HeldRun):
-    """A run whose scripts wait at a call of a tool."""
+    """A run whose scripts wait at a call of a tool, on these hosts or else on all."""
 
-    def __init__(self, stage: Stage, argv: Sequence[str], call: Call) -> None:
+    def __init__(self, stage: Stage, argv: Sequence[str], call: Call, hosts: Sequence[str] = ()) -> None:
         self._stage = stage
         self._tool = call.tool
         self._faults = Faults(stage.lab)
-        for host in stage.running:
+        for host in hosts or stage.running:
             self._faults.hold(host, *call)
         super().__init__(stage.workspace, argv)
 
@@ -70,10 +75,26 @@ class WatchingRun(HeldRun):
         return "" if self._stage.has(self._stage.hosts[0], DIAGNOSE_KEY.decode()) else None
 
 
+class MovingRun(HeldRun):
+    """A run that has begun to move a host's member. It does not wait, but the member takes over a second to answer."""
+
+    def __init__(self, stage: Stage, argv: Sequence[str], host: str) -> None:
+        self._host = host
+        self._marks = [stage.lab.root(host) / mark for mark in MOVE_MARKS]
+        super().__init__(stage.workspace, argv)
+
+    def _waiting_host(self) -> str | None:
+        return self._host if any(mark.exists() for mark in self._marks) else None
+
+
 def held_run(stage: Stage, argv: Sequence[str], boundary: Boundary | None) -> HeldRun:
     """Start a run that waits at a boundary of any kind."""
     if boundary in CALLS:
         return RunHeldOnHosts(stage, argv, CALLS[boundary])
     if boundary == WATCH:
         return WatchingRun(stage, argv)
+    if boundary and boundary[:2] == ("inside", MOVE):
+        return MovingRun(stage, argv, stage.hosts[boundary.number - 1])
+    if boundary and boundary[:2] == ("inside", DEFRAGMENTATION):
+        return RunHeldOnHosts(stage, argv, WHILE_STOPPED, [stage.hosts[boundary.number - 1]])
     return HeldRun(stage.workspace, argv, boundary)

@@ -94,11 +94,11 @@ def program(words: str) -> tuple[str, ...]:
     return (str(PROGRAM), *words.split())
 
 
-def want(stage: Stage, hosts: Sequence[str] = THREE, absent: str = "", **data: object) -> None:
+def want(stage: Stage, hosts: Sequence[str] = THREE, absent: Sequence[str] = (), **data: object) -> None:
     """Write the inventory."""
     stage.hosts = hosts
     others = {node.name: None for node in stage.lab.nodes if node.name not in hosts}
-    former = {absent: {"etcd_member": "absent"}} if absent else {}
+    former = {host: {"etcd_member": "absent"} for host in absent}
     stage.workspace.inventory(data=SETTINGS | data, hosts=others | former)
 
 
@@ -110,9 +110,9 @@ def deployed(stage: Stage, hosts: Sequence[str] = THREE, **data: object) -> None
         stage.workspace.deployed()
 
 
-def as_services(stage: Stage) -> dict[str, object]:
-    source = programs(DEFAULT_VERSION, stage.workspace.directory.with_name("programs"))
-    return {"etcd_deploy_mode": "systemd", "etcd_programs": str(source), "etcd_version": DEFAULT_VERSION}
+def as_services(stage: Stage, version: str = DEFAULT_VERSION) -> dict[str, object]:
+    source = programs(version, stage.workspace.directory.with_name("programs"))
+    return {"etcd_deploy_mode": "systemd", "etcd_programs": str(source), "etcd_version": version}
 
 
 def succeed(stage: Stage, words: str) -> None:
@@ -218,7 +218,7 @@ def new_release(stage: Stage, hosts: Sequence[str] = THREE) -> Job:
 def other_host(stage: Stage) -> Job:
     deployed(stage)
     leaving = follower(stage)
-    want(stage, (*THREE, "node-4"), absent=leaving)
+    want(stage, (*THREE, "node-4"), absent=[leaving])
     must_pull(stage, ["node-4"])
     is_gone = f"test ! -e {MANIFEST} && ! pgrep -x etcd"
     members = ("node-1", "node-2", "node-4")
@@ -230,13 +230,13 @@ def dead_host(stage: Stage) -> Job:
     dead = follower(stage)
     switch_off(stage.lab, dead)
     members = ("node-1", "node-2", "node-4")
-    want(stage, (*THREE, "node-4"), absent=dead)
+    want(stage, (*THREE, "node-4"), absent=[dead])
     must_pull(stage, ["node-4"])
     return Job(program(NARROW), lambda: len(stage.statuses()) == 3, members, members[:2])
 
 
 def lose_data(stage: Stage, host: str) -> None:
-    stage.lab.run(host, "pkill -STOP -x etcd; find /var/lib/etcd -mindepth 1 -delete; pkill -KILL -x etcd")
+    stage.lab.run(host, "pkill -STOP -x etcd; find /var/lib/etcd -mindepth 1 -delete; pkill -KILL -x etcd || true")
     stage.workspace.await_stop(host)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -19,7 +20,8 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Workspace
 
-THREE = ("node-1", "node-2", "node-3")
+FIVE = ("node-1", "node-2", "node-3", "node-4", "node-5")
+THREE = FIVE[:3]
 
 
 @dataclass
@@ -58,7 +60,18 @@ class Stage:
     def ask(self, host: str, *words: str) -> Any:
         """Return a member's answer to etcdctl; None if there is none."""
         files = [f"--{name}={path}" for name, path in zip(("cacert", "cert", "key"), self.identity, strict=True)]
-        argv = [self._etcdctl, f"--endpoints={self.url(host)}", *files, "--command-timeout=3s", "-w", "json", *words]
+        return self._run_etcdctl(f"--endpoints={self.url(host)}", *files, "--command-timeout=3s", *words)
+
+    def revision_on_disk(self, host: str) -> int:
+        """Return the revision in the database of a stopped member; 0 if there is none."""
+        database = self.lab.root(host) / "var/lib/etcd/member/snap/db"
+        if not database.exists():
+            return 0
+        copy = shutil.copy(database, self.workspace.directory.with_name("db"))  # a starting member locks its own
+        return (self._run_etcdctl("snapshot", "status", str(copy)) or {}).get("revision", 0)
+
+    def _run_etcdctl(self, *words: str) -> Any:
+        argv = [self._etcdctl, "-w", "json", *words]
         done = subprocess.run(argv, capture_output=True, env={}, timeout=60, check=False)  # noqa: S603 - the lab's own
         return None if done.returncode else json.loads(done.stdout)
 

@@ -30,7 +30,7 @@ from tests.steps.strikes import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
     from pathlib import Path
 
     from tests.lab.verdict import Verdict
@@ -145,7 +145,7 @@ class Trial:
     def _finish(self, held: HeldRun) -> Run:
         run = self.stage.workspace.finish(held.process, RUN_TIMEOUT)
         self.transcript.append(f"$ {' '.join(held.process.args)}\n{run.out}{run.err}exit code {run.code}")
-        if re.search("Traceback|internal error", run.out + run.err):
+        if has_crashed(run):
             self.wrong.append("a fault of the program itself")
         return run
 
@@ -198,30 +198,38 @@ class Trial:
         return not self.scenario.has_margin or (side == "before" and action not in UNDISTURBING)
 
     def _against_members(self, job: Job) -> Iterator[str]:
-        """Compare the members, which may get other writes meanwhile: from API servers, and for expired leases."""
         stage = self.stage
         stage.hosts = [*{*stage.hosts, *job.members}]
-
-        def revisions() -> set[int]:
-            return {status["header"]["revision"] for status in stage.statuses().values()}
-
-        if not comes_true(lambda: len(revisions()) == 1, 30):
-            yield f"the revisions differ: {revisions()}"
-        at = f"--rev={min(revisions())}"
-        hashes = {host: stage.ask(host, "endpoint", "hashkv", at)[0]["HashKV"] for host in job.members}
-        if len({(it["hash"], it["compact_revision"]) for it in hashes.values()}) > 1:
-            yield f"the hashes differ: {hashes}"
-        lists = [stage.ask(host, "member", "list")["members"] for host in job.members]
-        voters = sorted(url for member in lists[0] if not member.get("isLearner") for url in member["clientURLs"])
-        if any(listed != lists[0] for listed in lists) or len(lists[0]) != len(job.members):
-            yield f"the member lists differ: {lists}"
-        if voters != sorted(map(stage.url, job.members)):
-            yield f"the voters are {voters}"
+        yield from member_differences(stage, job.members)
         if not comes_true(lambda: not stage.has(job.members[0], LOCK), LEASE):
             yield "the cluster is still locked"
         self.figures["etcd"] = sorted({status["version"] for status in stage.statuses().values()})
         if self.scenario.hosts == "kubernetes":
             self.figures["kubernetes"] = [stage.lab.kubernetes_version.removeprefix("v")]
+
+
+def member_differences(stage: Stage, members: Sequence[str]) -> Iterator[str]:
+    """Compare the members, which may get other writes meanwhile: from API servers, and for expired leases."""
+
+    def revisions() -> set[int]:
+        return {status["header"]["revision"] for status in stage.statuses().values()}
+
+    if not comes_true(lambda: len(revisions()) == 1, 30):
+        yield f"the revisions differ: {revisions()}"
+    at = f"--rev={min(revisions())}"
+    hashes = {host: stage.ask(host, "endpoint", "hashkv", at)[0]["HashKV"] for host in members}
+    if len({(it["hash"], it["compact_revision"]) for it in hashes.values()}) > 1:
+        yield f"the hashes differ: {hashes}"
+    lists = [stage.ask(host, "member", "list")["members"] for host in members]
+    voters = sorted(url for member in lists[0] if not member.get("isLearner") for url in member["clientURLs"])
+    if any(listed != lists[0] for listed in lists) or len(lists[0]) != len(members):
+        yield f"the member lists differ: {lists}"
+    if voters != sorted(map(stage.url, members)):
+        yield f"the voters are {voters}"
+
+
+def has_crashed(run: Run) -> bool:
+    return bool(re.search("Traceback|internal error", run.out + run.err))
 
 
 def first_line(run: Run) -> str:

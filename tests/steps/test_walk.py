@@ -1,0 +1,58 @@
+"""A command is killed, another is typed, and the printed advice is followed to its end, while clients write.
+
+docs/reliability.md describes the judgement.
+"""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from tests.steps.cases import SEED
+from tests.steps.pairs import drawn_pairs
+from tests.steps.scenarios import deployed, succeed
+from tests.steps.unfinished import RESTORE
+from tests.steps.walk import WRITES, Walk
+
+pytestmark = pytest.mark.lab
+
+PAIRS = drawn_pairs(SEED)
+
+
+@pytest.fixture
+def stage(labs, tmp_path, tmp_path_factory):
+    """Five empty hosts. Each boots from its initial disk, so a walk that has failed leaves nothing to the next."""
+    return labs.stage("both", tmp_path, tmp_path_factory)
+
+
+@pytest.mark.parametrize("pair", PAIRS, ids=str)
+def test_no_write_is_lost_between_two_commands(pair, stage, tmp_path, request):
+    walk = Walk(pair, stage, tmp_path)
+    try:
+        walk.run()
+    except AssertionError as error:
+        walk.wrong.append(str(error))
+    finally:
+        print(*walk.transcript, sep="\n\n")  # noqa: T201 - pytest adds it to a failure
+        request.node.user_properties += ({"unfinished": pair.work} | walk.figures).items()
+    if walk.wrong:
+        pytest.fail("\n".join(walk.wrong), pytrace=False)
+
+
+def test_the_judge_finds_the_writes_of_a_restored_cluster_that_a_second_restore_has_lost(stage, tmp_path):
+    deployed(stage, ["node-1"])
+    walk = Walk(PAIRS[0]._replace(apiservers=0), stage, tmp_path)
+    with walk.writer() as writer:
+        succeed(stage, "backup create")
+        writer.wait(WRITES)
+        with writer.paused():
+            succeed(stage, RESTORE)
+            walk.restore = walk.restore_of("", time.time())
+        writer.wait(WRITES)
+        succeed(stage, RESTORE)
+        walk.judge(writer, ["node-1"])
+    assert walk.figures["discarded"] > 0
+    assert walk.figures["lost"] >= WRITES
+    (complaint,) = walk.wrong
+    assert complaint.startswith(f"{walk.figures['lost']} writes are lost")
