@@ -40,10 +40,12 @@ CONFIRMATIONS = {"--yes": (), "--accept-no-margin": (), "--accept-downtime": (),
 UNFINISHED_CODES = ("cluster.unfinished", "ca.rotation")
 WAY_BACK = r"nornir-etcd (restore .*--abort|upgrade .*--to )"
 VERSION_NOTE = r"set etcd_version to \S+ in the inventory"
+UNIT = "/etc/systemd/system/etcd.service"
+STARTS_ETCD = f"pgrep -x etcd || {{ test -d /var/lib/etcd/member/wal && test -e {MANIFEST} -o -e {UNIT}; }}"
 MARKS = f"""
 find /etc/kubernetes /etc/systemd /var/lib/etcd -name '*.stopped' -o -name '*.moving' -o -name moving.conf \\
     -o -name 'member.replaced-*' -o -name etcd.yaml.out -o -name .defragmenting
-[ ! -e {MANIFEST} ] || [ ! -e /etc/systemd/system/etcd.service ] || echo 'a manifest and a unit'
+[ ! -e {MANIFEST} ] || [ ! -e {UNIT} ] || echo 'a manifest and a unit'
 """
 """Prints what shows unfinished work on a host."""
 
@@ -222,9 +224,12 @@ class Walk:
         """Stop the writer, and add to `wrong` what is wrong with the hosts and the writes."""
         stage = self.stage
         self.wrong += (f"{host}: unfinished: {mark}" for host in stage.hosts for mark in self._marks(host))
-        running = [host for host in stage.hosts if stage.holds(host, "pgrep -x etcd")]
-        assert running == list(members), f"etcd runs on {running}, expected {members}"
-        clusters = {status["header"]["cluster_id"] for status in stage.statuses().values()}
+        former = [host for host in stage.hosts if host not in members]
+        self.wrong += (f"{host} has left, but still starts etcd" for host in former if stage.holds(host, STARTS_ETCD))
+        stage.hosts = members
+        statuses = stage.statuses()
+        assert statuses.keys() == set(members), f"of {members}, only {list(statuses)} answer"
+        clusters = {status["header"]["cluster_id"] for status in statuses.values()}
         assert len(clusters) == 1, f"the members are in {len(clusters)} clusters"
         writer.change(endpoints=list(map(stage.url, members)))
         writer.wait(WRITES)
