@@ -40,6 +40,7 @@ class ApplyContext(NamedTuple):
         pause: asks the operator whether to continue, before each member except the first. If it returns False, the run
             changes nothing more.
         ssh: whether the hosts may be read.
+        lost_for_repair: like `lost`, but for a rollback, which may have to do without a quorum; None to ask `lost`.
     """
 
     nr: Nornir
@@ -49,6 +50,7 @@ class ApplyContext(NamedTuple):
     interrupted: Callable[[], bool]
     pause: Callable[[str], bool] | None = None
     ssh: bool = True
+    lost_for_repair: Callable[[], str] | None = None
 
     @property
     def cluster(self) -> Cluster:

@@ -185,13 +185,18 @@ def roll_back_failed_step(context: ApplyContext, failed: Step, applied: Applied)
     rolls_back = _can_roll_back(failed)
     if not rolls_back and failed.action not in JOIN_ACTIONS:
         return
-    if lost := context.lost():
+    # Removing a learner needs a quorum, and so a lease that can be renewed.
+    if lost := _lost_for_repair(context) if rolls_back else context.lost():
         undone = "rolled back" if rolls_back else "removed again"
         reason = f"not {undone}, since another operator may be changing the cluster: {lost}; {RERUN_REMEDY}"
     else:
         reason = plan_and_run_rollback(context, failed, applied)
     if reason:
         applied.add_details(reason, applied.failed_index)
+
+
+def _lost_for_repair(context: ApplyContext) -> str:
+    return (context.lost_for_repair or context.lost)()
 
 
 def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterObservation) -> None:
@@ -208,7 +213,8 @@ def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterO
     unreadable_hosts = [
         member.name for member in state.members if member.host.error is not None and member.name not in lost_hosts
     ]
-    if reason := context.lost() or (f"{', '.join(unreadable_hosts)} cannot be read" if unreadable_hosts else ""):
+    unreadable = f"{', '.join(unreadable_hosts)} cannot be read" if unreadable_hosts else ""
+    if reason := _lost_for_repair(context) or unreadable:
         applied.add_details(f"the old state was not put back: {reason}; {RERUN_REMEDY}", failed_index)
         return
     was_live = cluster_state(context.cluster, before).phase == "live"

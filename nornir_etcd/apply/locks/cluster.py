@@ -8,6 +8,9 @@ The invariant: a run gets all the locks that it asks for, or is refused and keep
 the hosts are locked, are described at `cluster_locks`. Every lock expires without keep-alive signals, so a killed run
 leaves nothing to clean up. A live run may lose a lock too, so it checks `ClusterLocks.lost` before each wave.
 
+A member that is down may take the quorum with it, and then the lease cannot be renewed. That must not keep the run from
+bringing this member back, so a rollback checks `ClusterLocks.lost_for_repair` instead.
+
 For example, two runs start together on the hosts a, b and c. One gets a and b, and the other gets c. Both release their
 locks and pause for a random time. From then on, each tries only a at first. The run that gets a goes on to lock b, c
 and etcd. The other run is refused, with the user and process ID of the winner.
@@ -83,6 +86,16 @@ class ClusterLocks(NamedTuple):
         This may take some seconds if etcd does not answer.
         """
         return "; ".join(why for lock in (*self.hosts.values(), self.etcd) if lock and (why := lock.lost()))
+
+    def lost_for_repair(self) -> str:
+        """Like `lost`, for work on a member that this run has already disturbed: a silent etcd does not count.
+
+        Without a quorum nobody else can take the lock in etcd, and the locks of the hosts still keep other runs out.
+        """
+        reasons = [lock.lost() for lock in self.hosts.values()]
+        if self.etcd:
+            reasons.append(self.etcd.surely_lost())
+        return "; ".join(filter(None, reasons))
 
     def take_again(self, host: str) -> None:
         """Take a host's lock again if it was lost, as in a reboot. Meanwhile, the remaining locks kept other runs out.

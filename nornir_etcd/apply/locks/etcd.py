@@ -78,6 +78,11 @@ class EtcdLock:
             self._renew()
         return self._hold.lost()
 
+    def surely_lost(self) -> str:
+        """Return why the lock is lost, if etcd has shown that it is; empty if it is held, or if no member answers."""
+        reason = self.lost()
+        return reason if self._hold.ended else ""
+
     def free(self) -> None:
         """Revoke the lease if etcd answers; otherwise it expires."""
         self._stop.set()

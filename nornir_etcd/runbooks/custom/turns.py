@@ -295,8 +295,10 @@ class MemberTurn:
         run_host_steps(context, wave, colocated.state.observation, self.session.applied)
 
     def _lost_lock_reason(self) -> str:
+        # An earlier task may have stopped a member that its quorum needs, and the next task may be the one to start it.
+        lost = ClusterLocks.lost_for_repair if self.is_disturbed else ClusterLocks.lost
         all_locks = [self.session.locks, *self.neighbours]
-        return "; ".join(reason for locks in all_locks if locks and (reason := locks.lost()))
+        return "; ".join(reason for locks in all_locks if locks and (reason := lost(locks)))
 
     def _require_locks(self) -> None:
         _require_locks(self.session, self.host, self._lost_lock_reason())
