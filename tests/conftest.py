@@ -20,10 +20,11 @@ settings.load_profile(PROFILE)
 # By itself, pytest shows the values of a failed `assert` only in test files. This adds the helpers beside them.
 pytest.register_assert_rewrite(*(f"tests.{folder.name}" for folder in TESTS.iterdir() if folder.is_dir()))
 
-if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as after `nohup make test &`
-    # Programs that the tests start would inherit it, and Python would not raise KeyboardInterrupt in them. A handler is
-    # not inherited. This process still ignores the signal.
-    signal.signal(signal.SIGINT, lambda *_: None)
+for number in (signal.SIGINT, signal.SIGHUP):
+    if signal.getsignal(number) is signal.SIG_IGN:  # as after `nohup make test &`
+        # Programs that the tests start would inherit it, and never notice the signal. A handler is not inherited. This
+        # process still ignores the signal.
+        signal.signal(number, lambda *_: None)
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -15,6 +15,7 @@ class Applied:
     steps: list[StepReport] = field(default_factory=list)
     images: dict[str, frozenset[str]] = field(default_factory=dict)  # digests of the expected image, by host
     stopped: bool = False  # whether the operator stopped the run between two members
+    must_finish: bool = False  # whether a restore or recovery has begun, which no signal stops
     notes: tuple[str, ...] = ()  # messages from the steps for the operator
     backup: BackupReport | None = None  # the backup that a step has saved
 
@@ -24,6 +25,7 @@ class Applied:
         self.notes += later.notes
         self.backup = later.backup or self.backup
         self.stopped = self.stopped or later.stopped
+        self.must_finish = self.must_finish or later.must_finish
 
     def add_details(self, reason: str, number: int) -> None:
         """Add details to the error of the step at this index."""

@@ -8,7 +8,8 @@ These invariants hold:
 - Before a wave disturbs a member that serves clients, the gate must allow it on a new observation.
 - After a step has failed or was refused, all later waves are reported as skipped.
 - A failed start, join or restore is rolled back if that is safe. Otherwise the step's error explains why it is not.
-- Ctrl-C stops the run between two waves, unless a restore has begun to stop members and swap their data.
+- A signal stops the run between two waves. But a restore or recovery that has begun to stop members, or continues an
+  unfinished one, runs to its end: the cluster does not serve in between.
 
 For example, a plan gives the members a, b and c a new manifest, and b does not start with it:
 
@@ -41,9 +42,11 @@ from nornir_etcd.apply.steps import ApplyContext, run_controller_step, run_host_
 from nornir_etcd.apply.turns import Turn, changes_member, run_to_end, turn_boundaries, turn_host
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import cluster_state
+from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.progress import interrupted_hosts
 from nornir_etcd.plan.data.recovery import Recovery
+from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore import ACTIONS_WITH_ROLLBACK, undo_restore
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import image_digests
@@ -56,10 +59,12 @@ from nornir_etcd.util.threads import ThreadPool
 
 JOIN_ACTIONS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """The actions of a join after whose failure the learner is removed again."""
+_RESTORE_ACTIONS = (*ACTIONS_WITH_ROLLBACK, Action.PUT_BACK, Action.START_APISERVER, Action.KEEP_FORMER_DATA)
+"""The actions that stop a cluster for a restore or recovery, or bring it back afterwards."""
 
 
 def apply_in_turns(
-    context: ApplyContext, plan: Plan, observation: ClusterObservation
+    context: ApplyContext, plan: Plan, observation: ClusterObservation, *, must_finish: bool = False
 ) -> Generator[Turn, None, Applied]:
     """Carry out the waves in order, up to the plan's horizon, and stop at the first failure.
 
@@ -69,13 +74,14 @@ def apply_in_turns(
         context: the run on its cluster.
         plan: the plan, without refusals.
         observation: the observation that the plan is based on.
+        must_finish: whether an earlier plan of the run has begun a restore or recovery.
     """
-    applied = Applied(images=image_digests(cluster_state(context.cluster, observation)))
+    applied = Applied(images=image_digests(cluster_state(context.cluster, observation)), must_finish=must_finish)
     indexes = range(len(plan.waves))
     if preparation := _preparation_waves(plan):
         (pull_index,) = (index for index in preparation if plan.waves[index][0].action is Action.PULL_IMAGE)
         other_indexes = [index for index in preparation if index != pull_index]
-        pull_outcome = Applied()
+        pull_outcome = Applied(must_finish=must_finish)
         with ThreadPool(max_workers=1, thread_name_prefix="pull") as pool:
             pull_future = pool.submit(run_to_end, _run_waves(context, plan, [pull_index], observation, pull_outcome))
             run_to_end(_run_waves(context, plan, other_indexes, observation, applied))
@@ -105,6 +111,7 @@ def _run_waves(
     """Carry out the waves at these indexes of the plan, and yield before and after each member's turn."""
     changed_hosts: set[str] = set()
     turn = ""
+    continues_restore = _continues_restore(context, cluster_state(context.cluster, observation))
     for index in indexes:
         wave = plan.waves[index]
         if index == plan.horizon and not applied.has_ended:  # The later waves will be planned again.
@@ -114,21 +121,36 @@ def _run_waves(
             yield from turn_boundaries(turn, "", applied)
             turn = ""
         hosts = {step.host for step in wave if changes_member(step)}
+        _stop_if_interrupted(context, applied)
         if context.pause is not None and not applied.has_ended and changed_hosts and hosts - changed_hosts:
-            applied.stopped = not context.pause(_pause_prompt(context, plan, wave))
-        if not applied.has_ended and not context.interrupted():
+            is_declined = not context.pause(_pause_prompt(context, plan, wave))
+            _stop_if_interrupted(context, applied)  # A signal ends the question, as if the answer were no.
+            applied.stopped |= is_declined
+        if not applied.has_ended:
             yield from turn_boundaries(turn, host, applied)
             turn = host
-        # Once a restore has begun to swap data, no member runs, so Ctrl-C must not stop the run.
-        if context.interrupted() and not any(step.action in ACTIONS_WITH_ROLLBACK for step in applied.steps):
-            applied.stopped = True
+        _stop_if_interrupted(context, applied)
         if applied.has_ended:
             _record_not_started(context, wave, applied, StepStatus.SKIPPED)
             continue
         changed_hosts |= hosts
-        context.announce("wave-started")
+        applied.must_finish |= continues_restore or wave[0].action in _RESTORE_ACTIONS
+        context.announce("wave-started", status="must-finish" if applied.must_finish else "")
         observation = _run_wave(context, wave, observation, applied)
     yield from turn_boundaries(turn, "", applied)
+
+
+def _continues_restore(context: ApplyContext, state: ClusterState) -> bool:
+    """Return whether the command restores or recovers a cluster that an earlier restore or recovery has stopped."""
+    return bool(interrupted_hosts(state)) and any(
+        context.desired.find(kind) is not None for kind in (Restoration, Recovery)
+    )
+
+
+def _stop_if_interrupted(context: ApplyContext, applied: Applied) -> None:
+    """Stop the run before the wave that is due, if a signal has asked for that and the run may stop."""
+    if not applied.has_ended and not applied.must_finish and context.interrupted():
+        applied.stopped = True
 
 
 def _run_wave(

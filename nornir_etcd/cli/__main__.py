@@ -1,4 +1,4 @@
-"""The entry point of `nornir-etcd`. It installs the handler for Ctrl-C before it imports the command line."""
+"""The entry point of `nornir-etcd`. It installs the signal handlers before it imports the command line."""
 
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 

@@ -19,7 +19,7 @@ import typer
 
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.help import CommandWithHelp, GroupWithHelp
-from nornir_etcd.cli.interrupt import RERUN_ADVICE
+from nornir_etcd.cli.interrupt import UNCHANGED, finish_report, on_interrupt
 from nornir_etcd.cli.lockfile import LockHeld, hold_lock_file
 from nornir_etcd.cli.options import (
     CommonOptions,
@@ -27,11 +27,11 @@ from nornir_etcd.cli.options import (
     split_pairs,
 )
 from nornir_etcd.cli.parameters import option_names, option_values, typer_parameters, user_argument_names
-from nornir_etcd.cli.streams import ignore_broken_pipes
+from nornir_etcd.cli.streams import guard_streams, stdout_error
 from nornir_etcd.cli.words import preprocess_arguments
 from nornir_etcd.cli.wrong_usage import WRONG_USAGE, write_usage_error
 from nornir_etcd.exceptions import NornirEtcdError
-from nornir_etcd.report.exit_codes import INTERRUPTED, NOT_CHECKED, USAGE
+from nornir_etcd.report.exit_codes import NAGIOS_UNKNOWN, NOT_CHECKED, USAGE
 from nornir_etcd.spelling import use_option_names
 
 if TYPE_CHECKING:
@@ -42,6 +42,18 @@ logger = logging.getLogger(__name__)
 
 _SHORT_RUNS = ("nornir_etcd.runbooks.verify", "nornir_etcd.runbooks.deploy")
 """Commands that read all hosts, and often nothing else. For them, the time of a login matters."""
+_CHANGING_COMMANDS = {
+    "init",
+    "adopt",
+    "safe-to-stop",
+    "hosts trust",
+    "images push",
+    "images load",
+    "backup prune",
+    "lab up",
+    "lab down",
+}
+"""The commands without a report whose work is done even if their output is lost."""
 CONTEXT_SETTINGS = {"help_option_names": ["--help", "-h"]}
 """Typer's `context_settings` for `nornir-etcd` and for scripts."""
 
@@ -115,7 +127,7 @@ def run_app(app: typer.Typer) -> None:
     A usage error is written to the output files, and follows --exit-style. Typer exits on such an error before it has
     parsed the options, so they are looked up in the raw arguments.
     """
-    ignore_broken_pipes()
+    guard_streams()
     _correct_environment()
     words, warnings = preprocess_arguments(app, sys.argv[1:])
     for warning in warnings:
@@ -126,6 +138,10 @@ def run_app(app: typer.Typer) -> None:
     except _RunbookExit:
         raise
     except SystemExit as end:
+        if error := stdout_error():
+            prompts.print_errors(USAGE, f"stdout cannot be written: {error}")
+            if not end.code and _CHANGING_COMMANDS.isdisjoint({" ".join(words[:1]), " ".join(words[:2])}):
+                raise SystemExit(USAGE) from end
         if end.code != USAGE:
             raise
         write_usage_error(app, words)
@@ -184,6 +200,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
             last_run.check_report_path(session.only_changes)
         check_command_options(session, values)
         with hold_lock_file(session.lock) if session.lock else nullcontext():
+            on_interrupt(UNCHANGED, save=outputs.write_interruption)
             nr = load_nornir(session, needs_hosts=needs_hosts)
             if _reads_all_hosts_from_here(runbook, session, values):
                 from nornir_etcd.engine.early_logins import begin_logins
@@ -192,8 +209,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
             # This import loads rich and the checks, while the logins are under way.
             from nornir_etcd.cli.handlers.runbook import run_and_report
 
-            code, interrupted = run_and_report(runbook, session, nr, values, user_arguments, outputs=outputs)
-        return prompts.print_failure(style, INTERRUPTED, f"interrupted; {RERUN_ADVICE}") if interrupted else code
+            return run_and_report(runbook, session, nr, values, user_arguments, outputs=outputs)
     except LockHeld as error:
         return prompts.print_failure(style, NOT_CHECKED, str(error))
     except NornirEtcdError as error:
@@ -203,6 +219,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
         logger.exception("the run ended early")
         lines = [f"internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"]
         saved_error = f"internal error: {type(error).__name__}; see the log"  # Its text may quote a secret.
+    finish_report(NAGIOS_UNKNOWN if style == "nagios" else USAGE, saved_error)
     is_new = outputs.write_error(saved_error)
     if not is_new and style != "nagios" and not prompts.is_interactive():
         return USAGE

@@ -5,18 +5,51 @@ import os
 import signal
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, ProcessPoolExecutor
-from contextlib import contextmanager
-from multiprocessing import get_context, parent_process
+from contextlib import contextmanager, suppress
+from multiprocessing import active_children, parent_process
+from multiprocessing.context import SpawnContext, SpawnProcess
 from pathlib import Path
 from threading import Thread
 
+from nornir_etcd.cli.interrupt import handle_stop_signals
+from nornir_etcd.cli.streams import guard_streams
 from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.dask import connect_scheduler
-from nornir_etcd.engine.interruption import interrupt
+from nornir_etcd.engine.interruption import interrupt_process
 from nornir_etcd.report.document import to_json_lines
 from nornir_etcd.report.model import ClusterReport, Report
 from nornir_etcd.report.outputs import has_shipped_format
 from nornir_etcd.util import textfile
+from nornir_etcd.util.signals import STOP_SIGNALS
+
+_FORWARDED_SIGNAL = signal.SIGUSR1
+"""The signal with which the command line interrupts its workers. They may have inherited that others are ignored."""
+_WORKER_SIGNALS = (*STOP_SIGNALS, _FORWARDED_SIGNAL)
+
+
+class _Worker(SpawnProcess):
+    def start(self) -> None:
+        """Start the process. Signals wait until `_prepare_worker` has installed its handlers."""
+        with _signals_blocked():
+            super().start()
+
+    def terminate(self) -> None:
+        """End the process, which outlasts SIGTERM. The pool calls this method if it has lost another worker."""
+        self.kill()
+
+
+class _WorkerContext(SpawnContext):
+    Process = _Worker
+
+
+@contextmanager
+def _signals_blocked() -> Iterator[None]:
+    """Block the workers' signals in this thread. A process that it starts meanwhile inherits that."""
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, _WORKER_SIGNALS)
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
 @contextmanager
@@ -32,16 +65,26 @@ def executor_for(processes: int | None, scheduler: str) -> Iterator[Executor | N
     elif processes:
         # Workers hide warnings, as this process does. Otherwise Python would print some after Ctrl-C.
         os.environ.setdefault("PYTHONWARNINGS", "ignore")
-        with ProcessPoolExecutor(processes, get_context("spawn"), _prepare_worker) as pool:
+        with _signals_blocked():  # This starts Python's resource tracker, which would die of SIGHUP.
+            pool = ProcessPoolExecutor(processes, _WorkerContext(), _prepare_worker)
+        with pool:
             yield pool
     else:
         yield None
 
 
-def _prepare_worker() -> None:
-    """Set up a worker process: it finishes its running steps on Ctrl-C, and exits when its parent does.
+def interrupt_workers() -> None:
+    """Ask the workers of --processes to end after their running steps. `kill PID` does not reach them."""
+    for child in active_children():
+        if isinstance(child, _Worker) and child.pid:
+            with suppress(ProcessLookupError):
+                os.kill(child.pid, _FORWARDED_SIGNAL)
 
-    Ctrl-C reaches every process of a terminal, so each worker needs its own handler.
+
+def _prepare_worker() -> None:
+    """Set up a worker process: it finishes its running steps after a signal, and exits when its parent does.
+
+    A terminal and systemd send their signals to every process, so each worker needs its own handler.
     """
 
     def end_with_parent() -> None:
@@ -50,7 +93,10 @@ def _prepare_worker() -> None:
         os._exit(1)
 
     logging.lastResort = logging.NullHandler()  # Messages from Nornir and paramiko belong only in the log.
-    signal.signal(signal.SIGINT, lambda *_: interrupt())
+    guard_streams()
+    handle_stop_signals(lambda *_: interrupt_process())
+    signal.signal(_FORWARDED_SIGNAL, lambda *_: interrupt_process())
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, _WORKER_SIGNALS)
     Thread(target=end_with_parent, daemon=True).start()
 
 

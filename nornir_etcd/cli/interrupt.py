@@ -1,21 +1,24 @@
-"""Ctrl-C ends a command at once, with one line: what was in progress, and what the same command does next.
+"""Ctrl-C, SIGTERM and SIGHUP end a command at once, with one line: what was in progress, and what to do next.
 
-Once a run has begun to change hosts, it finishes its running steps first.
+Once a run has begun to change hosts, it finishes its running steps first. Then only a second Ctrl-C ends it at once.
+SIGTERM and SIGHUP never count as that: a closing terminal sends SIGHUP twice, and systemd may send both.
 
 The handler exits the process itself. If it raised KeyboardInterrupt, threads that are still connected to a host would
 delay the exit.
 """
 
+import atexit
 import os
 import signal
 import sys
 import termios
 import threading
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import NoReturn
 
 from nornir_etcd.report.exit_codes import INTERRUPTED
+from nornir_etcd.util.signals import STOP_SIGNALS, VERIFY_ADVICE
 
 UNCHANGED = "nothing was changed"
 RERUN_ADVICE = "run the same command again: it reads the hosts and continues with the steps that are missing"
@@ -25,43 +28,91 @@ MAX_EXIT_SECONDS = 3
 WAKE_UP_SECONDS = 0.5
 """The interval at which the wait for an answer is woken up, so that Python handles a pending Ctrl-C."""
 
+_RECEIVED: set[int] = set()
+
+
+def is_stop_requested() -> bool:
+    """Return whether a signal has asked the command to stop."""
+    return bool(_RECEIVED)
+
 
 def on_interrupt(
     then: str,
     doing: Callable[[], str] = lambda: "",
-    signals: Iterable[int] = (signal.SIGINT,),
+    *,
     finish: Callable[[], bool] = lambda: False,
+    save: Callable[[str], None] = lambda _: None,
 ) -> None:
-    """Install a handler for Ctrl-C that prints one line and ends the process.
+    """Install a handler for Ctrl-C, SIGTERM and SIGHUP that prints one line and ends the process.
 
     Args:
         then: the end of that line: what was changed, or what the same command does next.
         doing: a function that removes the progress display and returns a description of the work in progress.
-        signals: the signals to handle.
         finish: a function that asks the run to end after its running steps, and returns whether it will. If so, only a
             second Ctrl-C ends the process at once.
+        save: a function that writes the line to the output files, before the process ends.
     """
 
-    def handle(*_: object) -> None:
-        if not finish():
-            _exit_now(then, doing)
-        on_interrupt(then, doing, signals)
-        _print_unbuffered(f"finishing {_stop_display(doing) or 'the running steps'}; press Ctrl-C again to end at once")
+    def handle(number: int, _: object) -> None:
+        is_first = not _RECEIVED
+        if _is_second_ctrl_c(number):
+            _exit_now(VERIFY_ADVICE, doing, save)
+        if is_first and not finish():
+            _exit_now(then, doing, save)
+        if is_first or number == signal.SIGINT:
+            how = "again" if number == signal.SIGINT else "twice"
+            activity = _stop_display(doing) or "the running steps"
+            _print_unbuffered(f"finishing {activity}; press Ctrl-C {how} to end at once")
 
-    for signal_number in signals:
-        # An ignored signal stays ignored, as SIGINT is for `nornir-etcd ... &` in a script.
-        if signal.getsignal(signal_number) is not signal.SIG_IGN:
-            signal.signal(signal_number, handle)
+    handle_stop_signals(handle)
+
+
+def finish_report(code: int, then: str) -> None:
+    """Let the command write and print the report of a run that has ended. Only a second Ctrl-C cuts that short.
+
+    Args:
+        code: the run's exit code, which no signal changes any longer.
+        then: the end of the line after a second Ctrl-C.
+    """
+
+    def handle(number: int, _: object) -> None:
+        if _is_second_ctrl_c(number):
+            _exit_now(then, lambda: "", lambda _: None, code)
+
+    handle_stop_signals(handle)
+    atexit.register(handle_stop_signals, signal.SIG_IGN)  # Python removes its handlers some time before it exits.
+
+
+def handle_stop_signals(handler: Callable[[int, object], object] | signal.Handlers) -> None:
+    """Install a handler for Ctrl-C, SIGTERM and SIGHUP. An ignored signal stays ignored, as SIGHUP is under nohup."""
+    for number in STOP_SIGNALS:
+        if signal.getsignal(number) is not signal.SIG_IGN:
+            signal.signal(number, handler)
+
+
+def restore_default_handlers() -> None:
+    """Give the signals back to Python, for code that handles them itself."""
+    handle_stop_signals(signal.SIG_DFL)
+    if signal.getsignal(signal.SIGINT) is signal.SIG_DFL:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def _is_second_ctrl_c(number: int) -> bool:
+    """Record a signal, and return whether it is a Ctrl-C after an earlier one."""
+    is_second = number == signal.SIGINT and number in _RECEIVED
+    _RECEIVED.add(number)
+    return is_second
 
 
 @contextmanager
 def ignore_interrupts() -> Iterator[None]:
-    """Ignore Ctrl-C during the block, so that files that belong together are all written."""
-    before = signal.signal(signal.SIGINT, signal.SIG_IGN)
+    """Ignore Ctrl-C, SIGTERM and SIGHUP during the block, so that files that belong together are all written."""
+    before = {number: signal.signal(number, signal.SIG_IGN) for number in STOP_SIGNALS}
     try:
         yield
     finally:
-        signal.signal(signal.SIGINT, before)
+        for number, handler in before.items():
+            signal.signal(number, handler)
 
 
 @contextmanager
@@ -84,19 +135,22 @@ def keep_prompt_interruptible() -> Iterator[None]:
         signal.signal(signal.SIGALRM, before)
 
 
-def _exit_now(then: str, doing: Callable[[], str]) -> NoReturn:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # The line is printed once, however often Ctrl-C is pressed.
-    signal.signal(signal.SIGALRM, lambda *_: os._exit(INTERRUPTED))
-    signal.alarm(MAX_EXIT_SECONDS)
+def _exit_now(then: str, doing: Callable[[], str], save: Callable[[str], None], code: int = INTERRUPTED) -> NoReturn:
+    handle_stop_signals(lambda *_: None)  # The line is printed once, however many signals follow.
+    signal.signal(signal.SIGALRM, lambda *_: os._exit(code))
+    signal.setitimer(signal.ITIMER_REAL, MAX_EXIT_SECONDS)
     try:
-        _print_unbuffered(
-            f"interrupted while {activity}; {then}" if (activity := _stop_display(doing)) else f"interrupted; {then}"
-        )
-        # The module is loaded only if the run has opened a tunnel.
+        line = f"interrupted while {activity}; {then}" if (activity := _stop_display(doing)) else f"interrupted; {then}"
+        _print_unbuffered(line)
+        with suppress(Exception):  # The interrupted code may be loading a module that this needs.
+            save(line)
+        # These modules are loaded only if the run has opened a tunnel, or a session.
         if tunnel := sys.modules.get("nornir_etcd.ssh.tunnel"):
             tunnel.remove_socket_folders()
-    finally:  # An error must not let the run continue. One can occur if the tunnel module is only half loaded.
-        os._exit(INTERRUPTED)
+        if transport := sys.modules.get("nornir_etcd.ssh.transport"):
+            transport.kill_proxies()
+    finally:  # An error must not let the run continue. One can occur if a module is only half loaded.
+        os._exit(code)
 
 
 def _stop_display(doing: Callable[[], str]) -> str:
@@ -107,15 +161,16 @@ def _stop_display(doing: Callable[[], str]) -> str:
 
 
 def _print_unbuffered(line: str) -> None:
-    """Print a line on stderr, and turn the terminal's cursor and echo back on.
+    """Print a line on stderr, and turn the terminal's cursor and echo back on. The terminal may have closed.
 
     This bypasses Python's buffer, which the interrupted code may be using.
     """
     if os.isatty(2):
         line = f"\033[?25h\n{line}"
-    if os.isatty(0):
+    with suppress(termios.error):  # This is also raised if stdin is not a terminal.
         settings = termios.tcgetattr(0)
         if not settings[3] & termios.ECHO:  # Echo is off if Ctrl-C has interrupted a password prompt.
             settings[3] |= termios.ECHO
             termios.tcsetattr(0, termios.TCSAFLUSH, settings)
-    os.write(2, f"{line}\n".encode())
+    with suppress(OSError):
+        os.write(2, f"{line}\n".encode())

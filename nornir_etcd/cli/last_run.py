@@ -5,6 +5,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from nornir_etcd.cli.saved_report import read_report
+from nornir_etcd.cli.streams import stdout_error
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.aborted import abort_reason
 from nornir_etcd.report.model import Report
@@ -28,7 +29,7 @@ def check_report_path(path: Path) -> None:
 def news_since(path: Path, report: Report) -> Iterator[list[str]]:
     """Yield the lines that say what is new since the report saved at `path`, then save `report` there.
 
-    The report is saved only after the block, so that an interrupted run loses no news.
+    The report is saved only after the block, and only if stdout has taken the lines, so that no news is lost.
 
     Raises:
         NornirEtcdError: the file cannot be written.
@@ -38,7 +39,8 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
         yield [report.headline, f"the run works again; the last one failed with: {error}", *change_lines(report)]
     else:
         yield news(before, report)
-    save_report(report, path, as_json=True)
+    if not stdout_error():
+        save_report(report, path, as_json=True)
 
 
 def record_failure(path: Path, report: Report) -> bool:

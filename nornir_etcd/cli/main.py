@@ -15,6 +15,7 @@ from typer.main import get_command, get_group
 from nornir_etcd.cli import adopt, backup, completion, hosts, images, prompts, report, safe_to_stop
 from nornir_etcd.cli.command import CONTEXT_SETTINGS, command, commands, group, rarely_collect_garbage, run_app
 from nornir_etcd.cli.help import COMMAND_GROUPS, OTHER_COMMANDS_HEADING, CommandWithHelp, GroupWithHelp
+from nornir_etcd.cli.interrupt import restore_default_handlers
 from nornir_etcd.cli.run_file import run_file
 from nornir_etcd.runbooks.catalogue import subcommands
 
@@ -49,6 +50,7 @@ class _TopLevelCommands(GroupWithHelp):
         if args[0] == "lab":
             from nornir_etcd.lab.cli import app as lab_app  # noqa: PLC0415 - keeps --help quick
 
+            restore_default_handlers()  # The lab has its own for Ctrl-C. Ours would claim that nothing was changed.
             self.commands["lab"] = get_group(lab_app)
         return super().resolve_command(ctx, args)
 

@@ -19,7 +19,7 @@ from rich.console import Console
 from nornir_etcd.cli.progress_bars import names_or_count
 from nornir_etcd.cli.progress_display import ClusterDisplay, NotebookDisplay, TerminalDisplay
 from nornir_etcd.cli.transfer_meter import TransferMeter
-from nornir_etcd.engine.interruption import interrupt
+from nornir_etcd.engine.interruption import interrupt_process
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.fleet import FleetTotals
@@ -44,10 +44,18 @@ Tasks that are not listed here are not shown.
 
 _ABORTABLE_STEP_SUFFIXES = tuple(f"/{action}" for action in Action if action.touches in {"controller", "image"})
 """The ID suffixes of steps that Ctrl-C may abort at any time: they only touch the controller or an image."""
+_EXIT_POLL_SECONDS = 0.05
 
 
 def _ignore_event(*_: Any, **__: Any) -> None:
     """Do nothing. Handles events that a processor does not need."""
+
+
+def _begins_change(event: Event) -> bool:
+    """Return whether an event announces work that the end of the process must not cut off."""
+    if event.event == "step-started":
+        return not event.step.endswith(_ABORTABLE_STEP_SUFFIXES)
+    return event.event in {"cluster-sent", "wave-started"} and bool(event.status)
 
 
 class ProgressProcessor:
@@ -71,6 +79,7 @@ class ProgressProcessor:
         self._counts: defaultdict[str, ClusterDisplay] = defaultdict(ClusterDisplay)
         self._transfers: defaultdict[tuple[str, str], TransferMeter] = defaultdict(TransferMeter)
         self._has_begun_changes = False
+        self._may_exit = False
         self._standing = FleetTotals(0)
 
     def __enter__(self) -> ProgressProcessor:  # noqa: PYI034 - Self came with Python 3.11
@@ -93,10 +102,16 @@ class ProgressProcessor:
         return " and ".join(f"{names_or_count(names)}: {doing}" for doing, names in hosts.items())
 
     def finish(self) -> bool:
-        """If the run has begun to change hosts, ask it to end after its running steps. Return whether it was asked."""
-        if self._has_begun_changes:
-            interrupt()
-        return self._has_begun_changes
+        """If the run has begun to change hosts, ask it to end after its running steps. Return whether it was asked.
+
+        If it has not, no change begins any longer, and the caller must end the process.
+        """
+        self._may_exit = True
+        if not self._has_begun_changes:
+            return False
+        interrupt_process()
+        self._may_exit = False
+        return True
 
     @contextmanager
     def paused(self) -> Iterator[None]:
@@ -109,12 +124,14 @@ class ProgressProcessor:
 
     def show_event(self, event: Event) -> None:
         """Count steps and bytes. Every runbook calls this method of a processor for each of its events."""
+        if _begins_change(event):
+            self._has_begun_changes = True
+            while self._may_exit:  # `finish` may have missed this change, and the exit would then cut it off.
+                time.sleep(_EXIT_POLL_SECONDS)
         with self._lock:
             if event.event == "notice":
                 with suppress(OSError):
                     self._display.console.out(escape_controls(f"note: {event.cluster}: {event.text}"), highlight=False)
-            if event.event == "step-started":
-                self._has_begun_changes |= not event.step.endswith(_ABORTABLE_STEP_SUFFIXES)
             if event.event in {"step-started", "step-finished"}:
                 self._show_user_step(event)
             self._show_transfer(event)
@@ -123,8 +140,6 @@ class ProgressProcessor:
                 self._transfers.clear()
                 self._standing = FleetTotals(event.total)
                 self._display.begin(self._standing)
-            if event.event == "cluster-sent":
-                self._has_begun_changes |= bool(event.status)
             if event.event == "cluster-finished":
                 self._standing.add(event.cluster, event.text)
                 self._display.show_finished(event.cluster, self._standing)

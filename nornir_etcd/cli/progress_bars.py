@@ -24,6 +24,12 @@ def names_or_count(names: Sequence[str]) -> str:
     return ", ".join(names) if len(names) <= max_names else f"{len(names)} hosts"
 
 
+class _Console(Console):
+    def on_broken_pipe(self) -> None:
+        """Discard all further output. rich would exit instead, in the middle of a step."""
+        self.quiet = True
+
+
 class ProgressLines(Progress):
     """A live display at the bottom of stderr, which is erased when it stops. It needs a terminal to show anything.
 
@@ -32,7 +38,7 @@ class ProgressLines(Progress):
     """
 
     def __init__(self, *columns: ProgressColumn) -> None:
-        console = Console(stderr=True)
+        console = _Console(stderr=True)
         # With FORCE_COLOR, rich treats a pipe as a terminal. That is right for colours, but not for animation.
         drawn = console.is_interactive and sys.stderr.isatty()
         name = TextColumn("{task.description}", style="bold", markup=False)

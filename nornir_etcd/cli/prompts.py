@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import getpass
+import math
 import os
 import select
 import sys
+import termios
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from nornir_etcd.cli.interrupt import keep_prompt_interruptible
+from nornir_etcd.cli.interrupt import WAKE_UP_SECONDS, is_stop_requested, keep_prompt_interruptible
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.exit_codes import NAGIOS_UNKNOWN, USAGE, status_line
 from nornir_etcd.util.escape import escape_controls
 
-QUESTION_LOCK = threading.Lock()
+_QUESTION_LOCK = threading.Lock()
 """The lock that is held during a question. Clusters run in parallel, but only one may ask at a time."""
 OFFER_SECONDS = 60
 """The time to answer an optional question. A job in a terminal that nobody watches must continue."""
@@ -63,27 +66,35 @@ def is_interactive() -> bool:
 
 def confirm(question: str) -> bool:
     """Print one line, ask whether to continue, and return whether the answer is yes. The default is no."""
-    with QUESTION_LOCK, keep_prompt_interruptible():
-        print(f"{escape_controls(question)}\nContinue? [y/N] ", end="", file=sys.stderr, flush=True)  # noqa: T201 - output of a command
-        return sys.stdin.readline().strip().lower() in {"y", "yes"}
+    return _answer(f"{escape_controls(question)}\nContinue? [y/N] ").lower() in {"y", "yes"}
 
 
 def offer(question: str) -> bool:
     """Ask an optional question, and return whether the answer is yes. No answer in `OFFER_SECONDS` counts as no."""
-    with QUESTION_LOCK, keep_prompt_interruptible():
-        print(f"{escape_controls(question)} [y/N, no in {OFFER_SECONDS} s] ", end="", file=sys.stderr, flush=True)  # noqa: T201 - as above
-        if select.select([sys.stdin], [], [], OFFER_SECONDS)[0]:
-            return sys.stdin.readline().strip().lower() in {"y", "yes"}
-        print(file=sys.stderr)  # noqa: T201 - as above
-        return False
+    prompt = f"{escape_controls(question)} [y/N, no in {OFFER_SECONDS} s] "
+    return _answer(prompt, OFFER_SECONDS).lower() in {"y", "yes"}
 
 
 def ask_cluster_name(question: str) -> str:
     """Print the question, ask for the cluster's name, and return the answer."""
-    with QUESTION_LOCK, keep_prompt_interruptible():
-        prompt = f"{escape_controls(question)}\nType the cluster's name to continue: "
+    return _answer(f"{escape_controls(question)}\nType the cluster's name to continue: ")
+
+
+def _answer(prompt: str, seconds: float = math.inf) -> str:
+    """Print a prompt and return the answer. It is empty after `seconds`, after a signal, or if the terminal closes."""
+    with _QUESTION_LOCK:
+        if is_stop_requested():
+            return ""
         print(prompt, end="", file=sys.stderr, flush=True)  # noqa: T201 - output of a command
-        return sys.stdin.readline().strip()
+        deadline = time.monotonic() + seconds
+        while not is_stop_requested() and time.monotonic() < deadline:
+            if select.select([sys.stdin], [], [], WAKE_UP_SECONDS)[0]:
+                try:
+                    return sys.stdin.readline().strip()
+                except OSError:
+                    break
+        print(file=sys.stderr)  # noqa: T201 - as above
+        return ""
 
 
 def ask(option: str, secret: str, *, instead: str, twice: bool = False) -> str:
@@ -104,7 +115,7 @@ def ask(option: str, secret: str, *, instead: str, twice: bool = False) -> str:
         with keep_prompt_interruptible():
             answer = getpass.getpass(f"{secret[0].upper()}{secret[1:]}: ")
             again = getpass.getpass(f"The {secret} again: ") if answer and twice else answer
-    except EOFError:
+    except (EOFError, OSError, termios.error):  # The terminal may have closed.
         answer = again = ""
     if not answer:
         raise InventoryError(f"{option}: the {secret} was not entered")

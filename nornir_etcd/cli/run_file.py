@@ -6,7 +6,6 @@ After an installation with pipx or `uv tool`, that Python is not on the user's P
 import ast
 import os
 import shlex
-import signal
 import sys
 import traceback
 from collections.abc import Sequence
@@ -17,7 +16,9 @@ from typing import NoReturn
 
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.help import SCRIPT_NAME
+from nornir_etcd.cli.interrupt import restore_default_handlers
 from nornir_etcd.cli.script_source import runbook_names, runs_nothing, stub_app
+from nornir_etcd.cli.streams import guard_streams
 from nornir_etcd.cli.wrong_usage import write_usage_error
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
@@ -42,8 +43,8 @@ def run_file(file: str, arguments: Sequence[str]) -> None:
     try:
         tree = _parse(path)
         _run_as_main(tree, absolute)
-    except KeyboardInterrupt:
-        _fail(arguments, INTERRUPTED, f"{path}: interrupted")
+    except KeyboardInterrupt as error:  # The text of a `RunInterrupted` says whether the run is complete.
+        _fail(arguments, INTERRUPTED, f"{path}: {str(error) or 'interrupted'}")
     except Exception as error:
         if sys.flags.dev_mode:
             raise
@@ -93,8 +94,7 @@ def _run_as_main(tree: ast.Module, path: Path) -> None:
     sys.modules["__main__"] = module
     sys.path.insert(0, str(path.resolve().parent))
     # The command line's handler would claim that nothing was changed, and would skip the script's `finally` blocks.
-    if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:
-        signal.signal(signal.SIGINT, signal.default_int_handler)
+    restore_default_handlers()
     exec(code, vars(module))  # noqa: S102 - the user has asked for this
 
 
@@ -123,5 +123,6 @@ def _location(error: Exception, script: Path) -> str:
 
 
 def _fail(arguments: Sequence[str], code: int, *lines: str) -> NoReturn:
+    guard_streams()
     is_nagios = "--exit-style=nagios" in arguments or ("--exit-style", "nagios") in pairwise(arguments)
     raise SystemExit(prompts.print_failure("nagios" if is_nagios else "default", code, *lines))

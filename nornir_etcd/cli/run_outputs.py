@@ -17,7 +17,7 @@ from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.report.aborted import NO_CLUSTER
 from nornir_etcd.report.events import Event, EventFile
-from nornir_etcd.report.exit_codes import USAGE
+from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.outputs import save_report
 
@@ -43,10 +43,17 @@ class RunOutputs:
         self.has_report = False
         self._name: str = getattr(runbook, "command_name", runbook.__name__)
         self._session = session
+        # A signal may come while the run has changed the working directory.
+        self._paths = {path: path.absolute() for path in session.output or []}
         self._dry_run = bool(values.get("dry_run"))
-        self._events: Path | None = values.get("events")
+        self._events: Path | None = values.get("events") and values["events"].absolute()
         self._announced_code = ""
         self._started_at = datetime.now(tz=timezone.utc)
+
+    @property
+    def has_files(self) -> bool:
+        """Whether --output names any file."""
+        return bool(self._paths)
 
     def note_event(self, event: Event) -> None:
         """Remember the exit code that the file of --events already has."""
@@ -71,8 +78,13 @@ class RunOutputs:
             is_new = last_report is None or last_run.record_failure(last_report, report)
             if not self.has_report:
                 self._write_report(report)
-                self._announce_end()
+                self._announce_end(USAGE)
         return is_new
+
+    def write_interruption(self, line: str) -> None:
+        """Write why a signal ends the run without a report. The caller holds the file of --lock, if there is one."""
+        self._write_report(self._report_of(line))
+        self._announce_end(INTERRUPTED)
 
     def _report_of(self, error: str) -> Report:
         from nornir_etcd.engine.context import tool_and_version  # noqa: PLC0415 - loads the checks
@@ -87,15 +99,15 @@ class RunOutputs:
         )
 
     def _write_report(self, report: Report) -> None:
-        paths = self._session.output or []
+        paths = list(self._paths)
         if self.stream and self.stream.has_begun:  # The lines of the clusters that have finished stay.
             self.stream(report)
             paths = [path for path in paths if path not in self.stream.paths]
         for path in paths:
             with suppress(NornirEtcdError, OSError):
-                save_report(report, path)
+                save_report(report, self._paths[path])
 
-    def _announce_end(self) -> None:
-        if self._events and self._announced_code != str(USAGE):
+    def _announce_end(self, code: int) -> None:
+        if self._events and self._announced_code != str(code):
             with suppress(NornirEtcdError):
-                EventFile(self._events)(Event("run-finished", self._name, status=str(USAGE)))
+                EventFile(self._events)(Event("run-finished", self._name, status=str(code)))

@@ -1,6 +1,6 @@
 """Runs a command on all selected clusters, and combines their reports."""
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from datetime import datetime, timezone
@@ -23,7 +23,7 @@ from nornir_etcd.engine.fleet import (
     run_side_by_side,
     threads_for,
 )
-from nornir_etcd.engine.interruption import RunInterrupted, interruptible
+from nornir_etcd.engine.interruption import Interruption, interruptible, raise_if_requested
 from nornir_etcd.engine.inventory import check_selection, clusters_in, host_names, whole_inventory
 from nornir_etcd.engine.machines import shared_machines
 from nornir_etcd.engine.mistakes import check_access, common_refusal
@@ -53,17 +53,16 @@ def run_clusters(command: Command, nr: Nornir, options: RunOptions) -> Report:
     Raises:
         InventoryError: with every problem in the inventory, or if all hosts refuse the operator for the same reason;
             nothing was changed.
-        RunInterrupted: the run was interrupted.
+        RunInterrupted: the program was asked to stop during the run.
     """
     options = options.with_arguments(command.implies)
-    with interruptible() as interrupted:
-        report = _run_clusters(command, nr, options, interrupted.is_set)
-    if interrupted.is_set():
-        raise RunInterrupted(report)
+    with interruptible() as interruption:
+        report = _run_clusters(command, nr, options, interruption)
+    raise_if_requested(interruption, report)
     return report
 
 
-def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interrupted: Callable[[], bool]) -> Report:
+def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruption: Interruption) -> Report:
     started = datetime.now(tz=timezone.utc)
     fleet = options.fleet
     users_kinds = added_kinds()
@@ -88,7 +87,7 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interrupted
         templates=texts,
         selection=selection,
         refused={},
-        interrupted=interrupted,
+        interrupted=interruption.stops_work,
         changes_hosts=command.changes_hosts and not dry_run,
         stores=StorePool(workspace),
         clusters=tuple(clusters),
@@ -123,14 +122,14 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interrupted
     # A member ID shows that etcd has answered.
     is_unhealthy = report.count(Severity.CRITICAL) and any(member.member_id for member in report.members)
     refusal = "" if has_begun or is_unhealthy else common_refusal(run.refused, members_by_host)
-    if interrupted():
+    if interruption.has_left_work:
         code = INTERRUPTED
     elif refusal:
         code = USAGE
     else:
         code = report.exit_code
     announce("run-finished", status=str(code))
-    if refusal and not interrupted():
+    if refusal and not interruption.has_left_work:
         raise InventoryError(refusal)
     return report
 

@@ -186,7 +186,7 @@ class ChangeRunner:
         If the cluster cannot be read, only a note is added, because the work, such as a backup, is already done.
         """
         before = done.situation
-        if before.run.interrupted():
+        if done.applied.stopped:
             return done
         try:
             after = read_again(self.command, before, deep=False)
@@ -218,7 +218,9 @@ class ChangeRunner:
             if planned.steps:
                 history.append((planned, situation.content))
                 applied.notes += tuple(note for note in record_start(planned, situation) if note not in applied.notes)
-                applied.add((yield from apply_in_turns(self._context(situation), planned, situation.observation)))
+                context = self._context(situation)
+                waves = apply_in_turns(context, planned, situation.observation, must_finish=applied.must_finish)
+                applied.add((yield from waves))
                 # This observation also has what the final checks need, which saves another round trip to the hosts.
                 situation = read_again(self.command, situation, deep=deep)
             if not planned.again or applied.has_ended:

@@ -35,7 +35,8 @@ class RunContext(NamedTuple):
         templates: the templates of manifests and units, by file name.
         selection: the findings to report.
         refused: the error of each host that has denied access. Each cluster adds its hosts when it ends.
-        interrupted: a function that returns True once no further step may start.
+        interrupted: a function that returns True once no further step may start. Call it only if work is left that
+            True would prevent, because the run then counts as incomplete.
         changes_hosts: whether the run may change a host. A backup does not.
         stores: the pool of open backup stores.
         surveyed: the result of `Command.surveys`: an additional input for some clusters, by their names.

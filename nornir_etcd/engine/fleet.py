@@ -12,12 +12,13 @@ from nornir.core.inventory import Inventory
 from nornir_etcd.checks.security import without_security
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.interruption import interrupt
+from nornir_etcd.engine.interruption import abandon, interrupt
 from nornir_etcd.engine.one_cluster import run_command, unfinished_report
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.rollout import Rollout, RolloutProgress
 from nornir_etcd.report.model import ClusterReport, Outcome
+from nornir_etcd.util.signals import VERIFY_ADVICE
 from nornir_etcd.util.threads import in_this_context
 
 MAX_SESSIONS = 50
@@ -94,7 +95,9 @@ def run_side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
     running: dict[Future[Any], Cluster] = {}
     try:
         while True:
-            count = 0 if run.interrupted() else rollout.startable(tally._replace(running=len(running)), at_once)
+            count = rollout.startable(tally._replace(running=len(running)), at_once)
+            if waiting and count and run.interrupted():
+                count = 0
             for cluster in list(islice(_without_shared_machines(waiting, running.values(), machines), count)):
                 waiting.remove(cluster)
                 running[workers.start(cluster)] = cluster
@@ -102,25 +105,38 @@ def run_side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
                 break
             # The wait has a timeout, because Python handles a signal that arrives just before a wait only afterwards.
             wait(running, timeout=0.5, return_when=FIRST_COMPLETED)
-            if run.interrupted():
-                waiting.extend(running.pop(future) for future in list(running) if future.cancel())
+            waiting.extend(running.pop(future) for future in _cancel_if_interrupted(running, run))
             for future in [future for future in running if future.done()]:
                 report = workers.report(running[future], future)
                 del running[future]
                 tally = _add_to_tally(tally, report)
                 yield report
     except KeyboardInterrupt:  # After a second Ctrl-C, the run no longer waits for steps in progress.
+        abandon()
+    except (
+        SystemExit
+    ):  # This comes from the program's own signal handler. Once Python exits, no step can start a thread.
         interrupt()
+        wait(running)
+        raise
     for cluster in running.values():
-        yield unfinished_report(cluster, f"{cluster.name}: interrupted while it was running; {AGAIN}")
+        yield unfinished_report(cluster, f"{cluster.name}: interrupted while it was running; {VERIFY_ADVICE}")
     for cluster in waiting:
-        if run.interrupted():
-            yield unfinished_report(cluster, f"{cluster.name}: not started: the run was interrupted")
-        else:
-            remedy = f"repair that and {AGAIN}, or raise {argument('max_failures')}"
-            yield unfinished_report(
-                cluster, f"not started, because {tally.bad[-1]} has failed or has problems; {remedy}", Outcome.SKIPPED
-            )
+        yield _unstarted_report(cluster, run, tally)
+
+
+def _cancel_if_interrupted(futures: Iterable[Future[Any]], run: RunContext) -> list[Future[Any]]:
+    """After an interrupt, cancel the futures that still wait in the executor's queue, and return them."""
+    queued = [future for future in futures if not (future.running() or future.done())]
+    return [future for future in queued if run.interrupted() and future.cancel()]
+
+
+def _unstarted_report(cluster: Cluster, run: RunContext, tally: RolloutProgress) -> ClusterReport:
+    if run.interrupted():
+        return unfinished_report(cluster, f"{cluster.name}: not started: the run was interrupted")
+    remedy = f"repair that and {AGAIN}, or raise {argument('max_failures')}"
+    reason = f"not started, because {tally.bad[-1]} has failed or has problems; {remedy}"
+    return unfinished_report(cluster, reason, Outcome.SKIPPED)
 
 
 def _without_shared_machines(

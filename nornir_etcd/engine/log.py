@@ -4,6 +4,7 @@ import inspect
 import logging
 import sys
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 
 from nornir.core.exceptions import NornirSubTaskError
 
@@ -38,7 +39,8 @@ def _make_readable(handler: logging.Handler) -> None:
             _FAILED_LOGS.add(path)
             error = sys.exc_info()[1]
             line = f"error: the log {path} cannot be written: {getattr(error, 'strerror', None) or error}"
-            print(escape_controls(line), file=sys.stderr, flush=True)  # noqa: T201 - instead of logging's traceback
+            with suppress(OSError):  # The step that logs must go on, even if stderr is on the same full disk.
+                print(escape_controls(line), file=sys.stderr, flush=True)  # noqa: T201 - not logging's traceback
 
     handler.addFilter(shorten_record)
     handler.handleError = report_failure  # type: ignore[assignment, method-assign]  # Nornir creates the handler

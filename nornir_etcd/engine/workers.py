@@ -8,6 +8,7 @@ import hashlib
 import os
 import re
 import secrets
+import signal
 import threading
 from collections.abc import Mapping
 from concurrent.futures import Executor, Future
@@ -23,7 +24,7 @@ from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext, never_interrupted, tool_and_version
 from nornir_etcd.engine.fleet import AGAIN
-from nornir_etcd.engine.interruption import interruptible
+from nornir_etcd.engine.interruption import interrupt, interruptible
 from nornir_etcd.engine.inventory import EndpointInventory, clusters_in
 from nornir_etcd.engine.mistakes import check_access
 from nornir_etcd.engine.nornir_config import load_workspace
@@ -36,17 +37,20 @@ from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.settings.load import CONTROLLER_PATHS, NAMES
 from nornir_etcd.spelling import current_options, use_option_names
 from nornir_etcd.ssh.options import merged_options
+from nornir_etcd.util.signals import VERIFY_ADVICE
 from nornir_etcd.workspace import templates, workspace_folder
 
 WORKSPACE_VARIABLE = "NORNIR_ETCD_WORKSPACE"
 """The environment variable with a worker's workspace, if its path differs from the path on the controller."""
 LOCK_SECONDS = 75
 """Seconds that a worker waits for the locks of a cluster. The locks of a lost worker expire after 60 s."""
+TERMINATE_SECONDS = 5.0
+"""Seconds that a worker has to return its report, if SIGTERM came during its job."""
 
 _LOADING = threading.Lock()
 
-WorkerAnswer = tuple[str, list[Event]]
-"""A cluster's report as JSON, and the events of its run."""
+WorkerAnswer = tuple[str, list[Event], bool]
+"""A cluster's report as JSON, the events of its run, and whether an interrupt has left work undone."""
 
 
 class Job(NamedTuple):
@@ -108,12 +112,16 @@ class ProcessWorkers:
     def report(self, cluster: Cluster, future: Future[WorkerAnswer], /) -> ClusterReport:
         """Return the report of a cluster that has ended, and pass on its events."""
         try:
-            text, events = future.result()
+            text, events, has_left_work = future.result()
         except NornirEtcdError as error:
             return unfinished_report(cluster, f"{cluster.name}: {error}")
         except Exception as error:  # noqa: BLE001 - each executor has its own
             reason = f"{type(error).__name__}: {one_line(error)}".removesuffix(": ")
-            return unfinished_report(cluster, f"{cluster.name}: the worker returned no report: {reason}; {AGAIN}")
+            remedy = VERIFY_ADVICE if self._run.changes_hosts else AGAIN
+            return unfinished_report(cluster, f"{cluster.name}: the worker returned no report: {reason}; {remedy}")
+        if has_left_work:  # The whole run is then incomplete, even if only the worker got the signal.
+            interrupt()
+            self._run.interrupted()
         for event in events:
             if self._run.options.events:
                 self._run.options.events(event)
@@ -189,13 +197,19 @@ def work(job: Job) -> WorkerAnswer:
         raise NornirEtcdError(f"worker on {os.uname().nodename}: {error}") from None
     events: list[Event] = []
     command = job.command._replace(checks=tuple(SUBJECTS[position] for position in job.checks))
-    with use_option_names(job.option_names), interruptible() as interrupted:
+    with use_option_names(job.option_names), interruptible() as interruption:
         run = job.run._replace(
             options=job.run.options._replace(events=events.append),
             templates=texts,
-            interrupted=interrupted.is_set,
+            interrupted=interruption.stops_work,
         )
-        return run_command(command, nr, nr.inventory, cluster, run).model_dump_json(), events
+        report = run_command(command, nr, nr.inventory, cluster, run)
+    # A pool that has lost a worker sends SIGTERM to the others, and waits for them forever. So it is only put off.
+    if signal.SIGTERM in interruption.signals:
+        timer = threading.Timer(TERMINATE_SECONDS, signal.raise_signal, [signal.SIGTERM])
+        timer.daemon = True
+        timer.start()
+    return report.model_dump_json(), events, interruption.has_left_work
 
 
 def _load_job(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:

@@ -22,7 +22,7 @@ Boundary = Literal[
     "planned",  # `status` is refused or empty.
     "notice",  # `text` is what the operator should know before the first step.
     "locked",  # The cluster is locked for this run, which now observes and plans again.
-    "wave-started",
+    "wave-started",  # `status` is must-finish once a signal no longer stops the run; otherwise empty.
     "step-started",
     "step-progress",  # It is sent at most once a second. `done` and `total` are bytes.
     "step-finished",  # `status` is done, failed or skipped.
@@ -78,7 +78,10 @@ def broadcast_to(*listeners: Events | None) -> Events:
 
     def events(event: Event) -> None:
         for listener in filter(None, listeners):
-            listener(event)
+            try:
+                listener(event)
+            except OSError as error:  # noqa: PERF203 - a listener whose terminal has closed must not end a step
+                logger.warning("events: %s; lost: %s", error.strerror or error, event.event)
 
     return events
 

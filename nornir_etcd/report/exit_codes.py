@@ -21,7 +21,7 @@ UNREACHED = 4
 NOT_CHECKED = 4
 """Exit code if a check could not run."""
 INTERRUPTED = 130
-"""Exit code after Ctrl-C: 128 plus the signal's number, as usual."""
+"""Exit code if Ctrl-C, SIGTERM or SIGHUP has left work undone: 128 plus the number of SIGINT, as usual."""
 
 ExitStyle = Literal["default", "nagios"]
 EXIT_CODES = {

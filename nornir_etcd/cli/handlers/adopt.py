@@ -1,7 +1,6 @@
 """The work of `nornir-etcd adopt`: asks its questions, calls `nornir_etcd.adoption`, and shows the result."""
 
 import shlex
-import signal
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -59,8 +58,7 @@ def adopt_cluster(
         password = ""
         if ask_sudo_password:
             password = prompts.ask("-K", "password for sudo on the hosts", instead="log in as root")
-        # SIGHUP is included, because a closed terminal must not leave a copied private key behind either.
-        on_interrupt(UNCHANGED, discard_stages, (signal.SIGINT, signal.SIGTERM, signal.SIGHUP))
+        on_interrupt(UNCHANGED, discard_stages)  # No copied private key may stay behind.
         login = SshLogin(port, key, jump, password)
         if config := _find_workspace_config(directory):
             ansible_hosts = read_ansible_hosts(from_ansible or [], group)

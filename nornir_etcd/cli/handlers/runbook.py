@@ -9,17 +9,18 @@ from typing import Any
 from nornir.core import Nornir
 
 from nornir_etcd.cli import last_run, prompts
-from nornir_etcd.cli.fleet import JsonLinesWriter, executor_for
+from nornir_etcd.cli.fleet import JsonLinesWriter, executor_for, interrupt_workers
 from nornir_etcd.cli.handlers.arguments import arguments_for
-from nornir_etcd.cli.interrupt import RERUN_ADVICE, UNCHANGED, on_interrupt
+from nornir_etcd.cli.interrupt import RERUN_ADVICE, UNCHANGED, finish_report, is_stop_requested, on_interrupt
 from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
 from nornir_etcd.cli.run_outputs import RunOutputs
+from nornir_etcd.cli.streams import stdout_error
 from nornir_etcd.engine.interruption import RunInterrupted
 from nornir_etcd.report.advised_commands import with_config
 from nornir_etcd.report.console import print_report
 from nornir_etcd.report.events import broadcast_to
-from nornir_etcd.report.exit_codes import USAGE, status_line
+from nornir_etcd.report.exit_codes import INTERRUPTED, NAGIOS_UNKNOWN, USAGE, status_line
 from nornir_etcd.report.model import Report, Severity
 from nornir_etcd.report.news import is_change
 from nornir_etcd.report.outputs import write_outputs
@@ -37,8 +38,8 @@ def run_and_report(
     user_arguments: dict[str, Any],
     *,
     outputs: RunOutputs,
-) -> tuple[int, bool]:
-    """Run a runbook, then write and print its report. Return the exit code, and whether the run was interrupted.
+) -> int:
+    """Run a runbook, then write and print its report. Return the exit code.
 
     The caller holds the file of --lock, if there is one, so that no other run writes the same output files meanwhile.
 
@@ -52,12 +53,13 @@ def run_and_report(
     """
     is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
     only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
-    interrupted = False
+    interruption = ""
+    then = UNCHANGED if only_reads else RERUN_ADVICE
     stream = JsonLinesWriter(session.output or [], whole=session.verbose or bool(session.only_changes))
     outputs.stream = stream
     with (
         executor_for(session.processes, session.dask) as executor,
-        show_progress(session, nr, UNCHANGED if only_reads else RERUN_ADVICE) as nr_with_progress,
+        show_progress(session, nr, then, outputs.write_interruption) as nr_with_progress,
     ):
         fleet = {"executor": executor, "results": stream if stream.paths else None}
         arguments = arguments_for(runbook, nr_with_progress, session, {**values, **fleet}) | user_arguments
@@ -68,33 +70,68 @@ def run_and_report(
                 report = runbook(nr_with_progress, **arguments)
         except RunInterrupted as error:
             report = error.report
-            interrupted = True
-    on_interrupt("the run was complete, but its report is not")
+            interruption = _interruption_line(error, "" if is_shipped else runbook.__name__)
+        if interruption:
+            finish_report(INTERRUPTED, "the report is incomplete")
+        else:
+            finish_report(exit_code(report, session.exit_style), "the run has ended, but its report is incomplete")
     report = stream.with_full_reports(report)
     if stream.has_begun:
         session = session._replace(output=[path for path in session.output or [] if path not in stream.paths])
     if session.config != CommonOptions().config:
         report = with_config(report, session.config)
-    if interrupted:  # The report of an interrupted run is incomplete, so --only-changes must not keep it.
+    if interruption:  # The report of an interrupted run is incomplete, so --only-changes must not keep it.
         session = session._replace(only_changes=None)
     outputs.has_report = True
-    return _write_and_print(session, report, stream.failures), interrupted
+    code = _write_and_print(session, report, stream.failures)
+    code = _code_with_stdout(code, session.exit_style, is_only_product=bool(only_reads) and not outputs.has_files)
+    if interruption:
+        return prompts.print_failure(session.exit_style, INTERRUPTED, interruption)
+    if is_stop_requested() and not any(cluster.stopped for cluster in report.clusters):
+        prompts.warn(f"the signal has stopped nothing: {report.runbook} is complete")
+    return code
+
+
+def _code_with_stdout(code: int, style: str, *, is_only_product: bool) -> int:
+    """Say so if the report could not be printed, and return the exit code. A change must not seem to have failed."""
+    if error := stdout_error():
+        prompts.print_errors(code, f"stdout cannot be written: {error}")
+        if is_only_product and not code:
+            return NAGIOS_UNKNOWN if style == "nagios" else USAGE
+    return code
+
+
+def _interruption_line(error: RunInterrupted, function: str) -> str:
+    """Return what a signal has left undone; empty if nothing. `function` names a user's code that called the run."""
+    if not error.is_complete:
+        return f"interrupted; {error.advice or RERUN_ADVICE}"
+    if function:
+        return f"interrupted; {error.report.runbook} has run to its end, and any code after it in {function} has not"
+    return ""
 
 
 @contextmanager
-def show_progress(session: CommonOptions, nr: Nornir, then: str = UNCHANGED) -> Iterator[Nornir]:
-    """Yield Nornir with a processor that shows progress or, with -v, every task result. Also handle Ctrl-C.
+def show_progress(
+    session: CommonOptions, nr: Nornir, then: str = UNCHANGED, save: Callable[[str], None] = lambda _: None
+) -> Iterator[Nornir]:
+    """Yield Nornir with a processor that shows progress or, with -v, every task result. Also handle signals.
 
     Args:
         session: the options that all runbooks share.
         nr: Nornir from `load_nornir`.
         then: the text to print on Ctrl-C, after the tasks in progress.
+        save: a function that writes that line to the output files, if the process ends at once.
     """
     results = [ResultProcessor()] if session.verbose and session.may_print_results else []
     with ProgressProcessor(drawn=not results) as progress:
-        on_interrupt(
-            then, progress.interrupted, finish=lambda: not prompts.QUESTION_LOCK.locked() and progress.finish()
-        )
+
+        def finish() -> bool:
+            if not progress.finish():
+                return False
+            interrupt_workers()
+            return True
+
+        on_interrupt(then, progress.interrupted, finish=finish, save=save)
         yield nr.with_processors([*nr.processors, *results, progress])
 
 
@@ -103,10 +140,12 @@ def _write_and_print(session: CommonOptions, report: Report, unwritten: Mapping[
     failures = [f"--output: {path}: {reason}" for path, reason in unwritten.items()]
     failures += write_outputs(session.output or [], report)
     code = exit_code(report, session.exit_style)
-    if failures:
+    if failures and not report.changed:
         code = prompts.print_failure(session.exit_style, USAGE, *failures)
-    elif session.exit_style == "nagios":
-        prompts.print_line(status_line(code, verdict(report)[1]))
+    else:
+        prompts.print_errors(code, *failures)  # A change keeps its exit code, so that nobody repeats it.
+        if session.exit_style == "nagios":
+            prompts.print_line(status_line(code, verdict(report)[1]))
     has_problems = bool(code or report.count(Severity.WARNING) or attention_counts(report.clusters))
     if session.only_changes:
         with last_run.news_since(session.only_changes, report) as news:

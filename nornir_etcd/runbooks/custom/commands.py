@@ -13,7 +13,7 @@ from nornir_etcd.apply.turns import Turn, turn_host
 from nornir_etcd.engine.all_clusters import selection_for
 from nornir_etcd.engine.changes import STOPPED_NOTE, ChangeRunner
 from nornir_etcd.engine.command import Command
-from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.context import RunContext, never_interrupted
 from nornir_etcd.engine.inventory import clusters_in, host_names
 from nornir_etcd.engine.one_cluster import nornir_of, run_command
 from nornir_etcd.engine.outcome import cluster_report
@@ -100,13 +100,22 @@ def run_whole(session: RunbookSession, function: Callable[..., Report], argument
     """
     session.end_if_failed(reading_continues=True)
     command, cluster, run = _bind_command(session, function, arguments)
-    if command.changes_hosts and not command.implies.get("dry_run"):
+    only_checks = command.plans is None and command.sequence is None
+    follows_change = session.is_stale or any(part.changed for part in session.parts[-1:])
+    if only_checks and follows_change:  # As in every command, a signal does not drop the checks after a change.
+        run = run._replace(interrupted=never_interrupted)
+    elif command.changes_hosts and not command.implies.get("dry_run"):
         session.before_change(command.name)
-    if command.plans is None and command.sequence is None and run.dry_run and session.is_stale:
+    else:
+        session.before_work(reading_continues=True)
+    if only_checks and run.dry_run and session.is_stale:
         note = f"{command.name} was skipped: in a dry run it would see the cluster without the planned changes"
         report = session.part(Outcome.CHECKED, notes=[note])
     else:
         report = run_command(command, session.nr, session.inventory, cluster, run)
+    if STOPPED_NOTE in report.notes:  # The final report says that a stop was requested, and how to continue.
+        session.is_stopped = True
+        report = report.model_copy(update={"notes": [note for note in report.notes if note != STOPPED_NOTE]})
     _add_report(session, command, report)
     session.end_if_failed(reading_continues=True)
     return report
@@ -120,7 +129,7 @@ class PlannedCommand:
     """
 
     def __init__(self, session: RunbookSession, function: Callable[..., Report], arguments: Mapping[str, Any]) -> None:
-        session.end_if_failed()
+        session.before_work()
         command, cluster, run = _bind_command(session, function, arguments)
         if command.plans is None or command.sequence is not None:
             raise InventoryError(f"{command.name} only runs as a whole; use run.command({function.__name__})")
@@ -178,7 +187,7 @@ class PlannedCommand:
         if turn is not self._applying or self._waves is None:
             return
         turn.await_health()
-        session.end_if_failed()
+        session.before_work()
         self._applying = None
         if not session.run.dry_run:
             turn.node.can_undo = False

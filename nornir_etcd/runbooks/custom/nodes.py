@@ -69,10 +69,10 @@ class TurnNode:
             raise session.refuse(*refusals)
         if obstacles := budget_obstacles(pods, budgets):
             session.add_note(f"{self.host}: the drain would have to wait: {obstacles}")
-        session.end_if_failed()
+        session.before_work()
         self.was_ready |= node.is_ready
         self._cordon(client, node)
-        session.end_if_failed()
+        session.before_work()
 
         def evict() -> StepEnd:
             evicted = evict_pods(client, options, must_stop)

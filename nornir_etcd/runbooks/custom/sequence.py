@@ -16,6 +16,7 @@ from nornir_etcd.engine.all_clusters import run_clusters
 from nornir_etcd.engine.changes import STOPPED_NOTE, reread_if_degraded
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.interruption import advice_after_restore
 from nornir_etcd.engine.one_cluster import nornir_of
 from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.engine.outcome import with_harm
@@ -141,6 +142,10 @@ def _final_report(session: RunbookSession) -> ClusterReport:
         incidents = find_incidents(session.first_state, situation.state) if session.first_state else []
         name = session.cluster.name
         parts.append(ClusterReport(name=name, outcome=Outcome.CHECKED, members=members, setbacks=incidents))
-    notes = [STOPPED_NOTE] if session.is_stopped and not session.has_failed else []
+    notes = []
+    if session.is_stopped and not session.has_failed:
+        session.run.interrupted()  # If a signal has ended the question of `pause`, this counts the run as interrupted.
+        advice = advice_after_restore(parts)
+        notes.append(f"stopped between two steps, as requested; {advice}" if advice else STOPPED_NOTE)
     notes += session.cordoned.values()
     return with_harm(merge_runbook_reports(parts, notes, reads_only=session.reads_only), degradation)

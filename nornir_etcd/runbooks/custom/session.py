@@ -95,16 +95,24 @@ class RunbookSession:
     @property
     def may_continue(self) -> bool:
         """Whether another step may start: nothing has failed or was refused, and nobody has stopped the run."""
-        return not (self.has_failed or self.is_stopped or self.run.interrupted())
+        return not (self.has_failed or self.is_stopped)
 
     def end_if_failed(self, *, reading_continues: bool = False) -> None:
         """Raise `RunbookEnded` after a failure, a refusal or a stop.
 
         With `reading_continues`, only a stop ends a read-only runbook.
         """
-        if self.run.interrupted():
-            self.is_stopped = True
         if self.is_stopped or (self.has_failed and not (reading_continues and self.reads_only)):
+            raise RunbookEnded
+
+    def before_work(self, *, reading_continues: bool = False) -> None:
+        """Like `end_if_failed`, and also end the runbook after a signal.
+
+        A signal only counts before work that it prevents. So a runbook whose last step was running is complete.
+        """
+        self.end_if_failed(reading_continues=reading_continues)
+        if not self.applied.must_finish and self.run.interrupted():
+            self.is_stopped = True
             raise RunbookEnded
 
     def before_change(self, what: str) -> None:
@@ -112,7 +120,7 @@ class RunbookSession:
 
         It may not after a failure or a stop, if it is declared `reads_only`, or during a member's turn.
         """
-        self.end_if_failed()
+        self.before_work()
         if self.reads_only:
             raise InventoryError(f"{what} may change hosts, and the runbook only reads; remove reads_only=True")
         if self.turn_of:

@@ -74,7 +74,7 @@ def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> A
     Raises:
         InventoryError: the task is not callable, or `put_file` would write in a dry run.
     """
-    session.end_if_failed(reading_continues=call.reads)
+    session.before_work(reading_continues=call.reads)
     if not callable(call.task):
         raise InventoryError(
             f"task: expected a Nornir task, found {type(call.task).__name__}; for a command, use shell"

@@ -87,7 +87,7 @@ def await_starting_apiservers(session: RunbookSession, machine: ObservedMachine,
     """
     deadline = since + session.cluster.member(machine.host).settings.etcd_health_timeout
     while time.monotonic() < deadline and any(outage.is_starting for outage in outages_elsewhere(machine)):
-        session.end_if_failed()
+        session.before_work()
         time.sleep(_POLL_SECONDS)
         machine = machine.observed_again()
     return machine
@@ -104,7 +104,7 @@ def uncordon_left_nodes(session: RunbookSession, pending: Collection[str] = ()) 
             continue
         if not session.run.dry_run:
             _await_serving(session, host, [])
-        session.end_if_failed()
+        session.before_work()
         _require_locks(session, host, session.locks.lost() if session.locks else "")
         TurnNode(session, host).release(is_back=True)
         session.end_if_failed()
@@ -193,12 +193,11 @@ class MemberTurn:
         uncordon_left_nodes(session, self.pending | {self.host})
         self.node.drain(options, must_stop=lambda: session.run.interrupted() or bool(self._lost_lock_reason()))
         self.is_gate_due = True
-        session.end_if_failed()
+        session.before_work()
         self._require_locks()
 
     def reboot(self, timeout: float) -> None:
         """Reboot the host. Earlier tasks may have taken long, or restarted the member, so the gate is asked again."""
-        self.session.end_if_failed()
         self.pass_gate()
         self.run(TaskCall(reboot_host, {"timeout": timeout}, "reboot", action=REBOOT))
         self.await_health()
@@ -210,6 +209,7 @@ class MemberTurn:
         A refusal ends the runbook. A dry run observes nothing here, and only predicts a refusal.
         """
         session = self.session
+        session.before_work()
         if session.run.dry_run:
             self._predict_outages()
             return
@@ -227,7 +227,7 @@ class MemberTurn:
         session.first_state = session.first_state or machine.tenants[0].state
         self.allowed = self.allowed or machine
         self.is_gate_due = False
-        session.end_if_failed()
+        session.before_work()
 
     def await_health(self) -> None:
         """Wait until the machine's members and its API server serve again, if a task may have disturbed them."""
@@ -256,7 +256,7 @@ class MemberTurn:
             self._resources.close()
 
     def _require_permission(self) -> None:
-        self.session.end_if_failed()
+        self.session.before_work()
         if self.allowed is None or self.is_gate_due:
             self.pass_gate()
         self._require_locks()

@@ -136,7 +136,12 @@ def test_a_learner_that_is_taken_back_keeps_its_data_whatever_is_purged(monkeypa
 
 @pytest.mark.parametrize(
     ("action", "done"),
-    [(Action.PLACE_FILES, ["node-1"]), (Action.REPLACE_DATA, ["node-1", "node-2", "node-3"])],
+    [
+        (Action.PLACE_FILES, ["node-1"]),
+        (Action.REPLACE_DATA, ["node-1", "node-2", "node-3"]),
+        (Action.PUT_BACK, ["node-1", "node-2", "node-3"]),
+        (Action.START_APISERVER, ["node-1", "node-2", "node-3"]),
+    ],
 )
 def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
     action: Action, done: list[str], monkeypatch: pytest.MonkeyPatch
@@ -196,6 +201,18 @@ def test_the_outcome_of_a_rollback_is_added_to_the_step_that_failed(
     else:
         waves.roll_back_failed_step(run, failed, applied)
     assert [step.error for step in applied.steps] == [Mentions("no space", "the lock is lost"), ""]
+
+
+@pytest.mark.parametrize(("action", "is_tried"), [(Action.REPLACE_MANIFEST, True), (Action.START_LEARNER, False)])
+def test_a_lease_that_cannot_be_renewed_only_prevents_a_rollback_that_needs_a_quorum(
+    action: Action, is_tried: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(waves, "plan_and_run_rollback", lambda *_: "tried")
+    run = context()._replace(lost=lambda: "not renewed", lost_for_repair=lambda: "")
+    failed = Step("master-1", action, "a reason")
+    applied = Applied([step_report(failed, status=StepStatus.FAILED)])
+    waves.roll_back_failed_step(run, failed, applied)
+    assert (applied.steps[0].error == "tried") is is_tried
 
 
 def test_of_members_that_start_together_the_failed_one_is_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:

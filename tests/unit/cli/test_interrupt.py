@@ -165,7 +165,7 @@ def test_a_run_that_changes_hosts_finishes_its_step_unless_it_is_pressed_again(t
         "    signal.raise_signal(signal.SIGINT)\n"
     )
     finishing = Mentions("finishing", "node-1: upgrade-member", "Ctrl-C")
-    for step, before in (("upgrade-member", [finishing]), ("save-backup", [])):
+    for step, before, advice in (("upgrade-member", [finishing], "verify"), ("save-backup", [], "again")):
         done = run(sys.executable, "-c", code.replace("{step}", step), cwd=tmp_path)
-        last = Mentions("interrupted", f"node-1: {step}", "again")
+        last = Mentions("interrupted", f"node-1: {step}", advice)
         assert (done.code, done.err.splitlines()) == (130, [*before, last])

@@ -112,7 +112,8 @@ def test_a_second_interrupt_does_not_wait_for_them(nr: Nornir, steps: Steps) -> 
     with pytest.raises(RunInterrupted) as caught:
         deploy(nr)
     assert not steps.may_end.is_set()
-    assert outcomes(caught)["east"] == Mentions("east", "interrupted", "running", "same command")
+    assert outcomes(caught)["east"] == Mentions("east", "interrupted", "running", "verify", without="again")
+    assert str(caught.value) == Mentions("verify", without="again")
     steps.may_end.set()
     time.sleep(0.2)
     assert sorted(steps.begun) == ["east", "north"]
@@ -136,6 +137,7 @@ def test_an_exception_of_the_programs_own_signal_handler_ends_it_too(nr: Nornir,
     steps.once_begun(press, steps.may_end.set)
     with pytest.raises(SystemExit):
         deploy(nr)
+    assert steps.may_end.is_set(), "it has waited for the running steps"
     steps.may_end.set()
     time.sleep(0.2)
     assert sorted(steps.begun) == ["east", "north"]

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 def run(monkeypatch: pytest.MonkeyPatch, world: World, effect: Callable[[], object]) -> ClusterReport:
     """Run `move-leader`, which has no checks of its own. Its steps only have this effect."""
 
-    def apply(_context: object, planned: Plan, _observation: object) -> Generator[Turn, None, Applied]:
+    def apply(_context: object, planned: Plan, _observation: object, **_: bool) -> Generator[Turn, None, Applied]:
         yield from ()
         effect()
         return Applied([step_report(step, status=StepStatus.DONE) for step in planned.steps])
