@@ -26,8 +26,8 @@ from nornir_etcd.runbooks import catalogue
 INTRODUCTION: Final = f"""
 # Exit codes
 
-For every command, 0 is success, {USAGE} is wrong usage or a wrong inventory, and {INTERRUPTED} is Ctrl-C. Only
-`--exit-style nagios` changes that.
+For every command, 0 is success, {USAGE} is wrong usage or a wrong inventory, and {INTERRUPTED} means that Ctrl-C,
+SIGTERM or SIGHUP has left work undone. Only `--exit-style nagios` changes that.
 """
 NOTES: Final = f"""
 If several cases of a report apply, even in different clusters, 3 takes precedence over 1, and 1 over 4. With
@@ -35,7 +35,11 @@ If several cases of a report apply, even in different clusters, 3 takes preceden
 another one never count.
 
 With `--exit-style nagios`, the first line is `ETCD OK|WARNING|CRITICAL|UNKNOWN - ...` with the cause, even with
-`--quiet`. If Ctrl-C ends the program at once, without a report, the code is {INTERRUPTED} in both styles.
+`--quiet`. If a signal ends the program at once, without a report, the code is {INTERRUPTED} in both styles. A run that
+[comes to its end](../incidents/interrupted.md#it-was-interrupted) in spite of a signal has the code of its report.
+
+If stdout cannot be written, for example on a full disk, stderr says so. A command that only reads and has no `--output`
+then exits with {USAGE} instead of 0. A closed terminal or a broken pipe changes no exit code.
 
 `usage` exits with 0 whatever fills the database, with 3 if a cluster or its backup cannot be read, and with
 {USAGE} if the file of `--from` cannot be read.
@@ -45,9 +49,9 @@ the same reason, the units in `schedule/` do not use `--exit-style nagios`, in w
 """
 WITHOUT_REPORT: Final = (
     ("Wrong usage, inventory or SSH options, or all hosts refuse your key or password. Nothing was changed.", USAGE),
-    ("A file of `--output` could not be written, or there was an internal error.", USAGE),
+    ("A file of `--output` could not be written, and no host was changed. Or there was an internal error.", USAGE),
     ("Another run holds the file of `--lock`.", NOT_CHECKED),
-    ("Ctrl-C: the running steps were finished, and the report is printed.", INTERRUPTED),
+    ("A signal has stopped the run after its running steps, and the report is printed.", INTERRUPTED),
 )
 SAFE_TO_STOP: Final = (
     (0, "Yes. The line names what stays, and what was not checked. With `--release`: the owner has no hold now."),
