@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
-import io
+from typing import TYPE_CHECKING
 
 import pytest
 
 from nornir_etcd.cli import prompts
 
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
 
 @pytest.fixture
-def typed(monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> None:
+def typed(monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[None]:
     """Type something."""
-    monkeypatch.setattr("sys.stdin", io.StringIO(request.param))
+    (tmp_path / "typed").write_text(request.param)
+    with (tmp_path / "typed").open() as stdin:
+        monkeypatch.setattr("sys.stdin", stdin)
+        yield
 
 
 @pytest.mark.parametrize("typed", ["y\n", "Y\n", "yes\n", " Yes \n", "y"], indirect=True)

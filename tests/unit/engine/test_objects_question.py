@@ -1,6 +1,6 @@
 """What the operator sees before confirming `undelete`."""
 
-import io
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -21,14 +21,16 @@ def context(confirmations: Confirmations) -> RunContext:
 
 
 def test_objects_and_notes_come_before_the_prompt(
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr("sys.stdin", io.StringIO("shop\n"))
+    (tmp_path / "typed").write_text("shop\n")
     asking = context(Confirmations(confirm=prompts.ask_cluster_name))
     command, run = with_plan_in_question(Command("undelete"), asking, lambda: accident("planned"))
     situation: Any = SimpleNamespace(notes=("revoked tokens return",))
     assert command.asks[0](Plan(notes=("webhooks come last",)), situation) is situation
-    assert run.options.confirmations.refusal(Consent("restore", "shop", "this creates 56 objects")) is None
+    with (tmp_path / "typed").open() as stdin:
+        monkeypatch.setattr("sys.stdin", stdin)
+        assert run.options.confirmations.refusal(Consent("restore", "shop", "this creates 56 objects")) is None
     shown = capsys.readouterr().err
     assert all(words in shown for words in ("data.password", "revoked tokens return", "webhooks come last"))
     assert shown.endswith("shop: this creates 56 objects\nType the cluster's name to continue: ")
