@@ -174,8 +174,8 @@ def _run_wave(
             _roll_back_restore(context, applied, observation)
         elif applied.failed:
             failed_hosts = {step.host for step in applied.steps if step.status is StepStatus.FAILED}
-            failed = next((step for step in wave if step.host in failed_hosts), wave[0])
-            roll_back_failed_step(context, failed, applied)
+            failed, *others = [step for step in wave if step.host in failed_hosts] or [wave[0]]
+            roll_back_failed_step(context, failed, applied, others)
     else:
         for step in wave:
             run_controller_step(context, step, observation, applied)
@@ -202,19 +202,23 @@ def _record_not_started(
         context.announce("step-finished", host=step.host, step=step.id, status=status.value)
 
 
-def roll_back_failed_step(context: ApplyContext, failed: Step, applied: Applied) -> None:
-    """Roll back a failed start or join, unless a lock may be lost. If that is not done, add why to the step's error."""
+def roll_back_failed_step(context: ApplyContext, failed: Step, applied: Applied, others: Sequence[Step] = ()) -> None:
+    """Roll back a failed start or join, unless a lock may be lost. If that is not done, add why to the step's error.
+
+    `others` are the further steps that have failed in the same wave.
+    """
     rolls_back = _can_roll_back(failed)
     if not rolls_back and failed.action not in JOIN_ACTIONS:
         return
+    failed_index = applied.failed_index
     # Removing a learner needs a quorum, and so a lease that can be renewed.
     if lost := _lost_for_repair(context) if rolls_back else context.lost():
         undone = "rolled back" if rolls_back else "removed again"
         reason = f"not {undone}, since another operator may be changing the cluster: {lost}; {RERUN_REMEDY}"
     else:
-        reason = plan_and_run_rollback(context, failed, applied)
+        reason = plan_and_run_rollback(context, failed, applied, others)
     if reason:
-        applied.add_details(reason, applied.failed_index)
+        applied.add_details(reason, failed_index)
 
 
 def _lost_for_repair(context: ApplyContext) -> str:
@@ -256,16 +260,18 @@ def _can_roll_back(failed: Step) -> bool:
     return failed.action in {Action.MOVE_MEMBER, Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.PUT_MANIFEST_BACK}
 
 
-def plan_and_run_rollback(context: ApplyContext, failed: Step, applied: Applied) -> str:
+def plan_and_run_rollback(context: ApplyContext, failed: Step, applied: Applied, others: Sequence[Step] = ()) -> str:
     """Roll back a member that did not start, or remove a learner that cannot become a voter.
 
     Args:
         context: the run on its cluster.
         failed: the step that failed or was refused: a start with a new manifest, or part of a join.
         applied: what the run has done; new steps are added to it.
+        others: the starts that have failed in the same wave. Their members are rolled back at the same time, because
+            none of them may be able to answer without the others.
 
     Returns:
-        The reason why no rollback was attempted, in one line; otherwise an empty string.
+        The reason why a rollback was not attempted, in one line; otherwise an empty string.
     """
     rolls_back = _can_roll_back(failed)
     observation, state = observe_again(context, deep=rolls_back)
@@ -273,7 +279,11 @@ def plan_and_run_rollback(context: ApplyContext, failed: Step, applied: Applied)
     if failed.action is Action.MOVE_MEMBER:
         steps = moves.undo_move(state, failed.host)
     elif rolls_back:
-        steps = undo_definition(state, context.desired.definitions, failed.host)
+        hosts = [step.host for step in (failed, *others) if _can_roll_back(step)]
+        undone = [undo_definition(state, context.desired.definitions, host) for host in hosts]
+        if wave := [step for step in undone if isinstance(step, Step)]:
+            run_host_steps(context, wave, observation, applied)
+        return "; ".join(dict.fromkeys(reason for reason in undone if isinstance(reason, str)))
     else:
         steps = undo_join(state, failed)
     if isinstance(steps, str):

@@ -135,6 +135,7 @@ def test_a_holder_that_has_lost_all_its_hosts_is_succeeded_at_once_and_no_other(
     second = had(take(shared, "second", HERE))
     assert second.lost() == ""
     assert "now root@second (pid 123, deploy) since " in is_lost(first)
+    assert "now root@second" in first.surely_lost()
     first.free()
     assert second.lost() == ""
     second._renew()
@@ -218,6 +219,7 @@ def test_a_restart_of_the_only_member_ends_no_lock(tmp_path: Path) -> None:
         node.stop()
         time.sleep(SECONDS + 1)
         assert "has not been renewed" in lock.lost(), "nobody can know what has become of it"
+        assert lock.surely_lost() == "", "nor can anybody else have taken it"
         node.start()
         cluster.wait_healthy()
         assert lock.lost() == "", "it outlived the restart, and is asked for at once"

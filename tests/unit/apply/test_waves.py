@@ -226,7 +226,7 @@ def test_of_members_that_start_together_the_failed_one_is_rolled_back(monkeypatc
     monkeypatch.setattr(waves, "run_host_steps", on_hosts)
     monkeypatch.setattr(waves, "needs_new_observation", lambda *_: False)
     monkeypatch.setattr(waves, "pass_gate", lambda *_: None)
-    monkeypatch.setattr(waves, "plan_and_run_rollback", lambda _, step, __: f"tried on {step.host}")
+    monkeypatch.setattr(waves, "plan_and_run_rollback", lambda _, step, *__: f"tried on {step.host}")
     desired = desired_by(command_of("deploy"), world.cluster, world.expected, world.names, NOW)
     applied = Applied()
     waves._run_wave(context()._replace(desired=desired), wave, world.observe(), applied)
