@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 from typing import TYPE_CHECKING
 
 import pytest
@@ -124,6 +125,16 @@ def test_a_restart_that_outlasts_the_lease_loses_no_lock(workspace: Workspace) -
     restarts = run.steps("replace-manifest")
     assert len(restarts) > 1
     assert all(step["seconds"] > LEASE_SECONDS for step in restarts)
+
+
+def test_after_a_signal_it_is_rolled_back_and_the_run_has_failed(workspace: Workspace) -> None:
+    deploy(workspace, "manifest")
+    with without_trials(workspace.lab), Watched(workspace, "deploy", "--accept-downtime", "--set", SILENT) as watched:
+        watched.step("step-started", "replace-manifest")
+        watched.process.send_signal(signal.SIGTERM)
+        run = watched.finish()
+    assert_rolled_back(workspace, run, "replace-manifest", "roll-back-member")
+    assert run.err == Mentions("finishing", lines=1)
 
 
 def test_it_is_not_rolled_back_without_the_lock_of_its_host(workspace: Workspace) -> None:

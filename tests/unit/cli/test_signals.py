@@ -112,10 +112,13 @@ def last_event(folder: Path) -> tuple[str, str]:
 OWN = (sys.executable, "own.py", "--output", "r.json", "--events", "events")
 
 
-def test_a_run_whose_last_step_was_running_is_complete(folder: Path) -> None:
+@pytest.mark.parametrize("clusters", [1, 3])
+def test_a_run_whose_last_steps_were_running_is_complete(folder: Path, clusters: int) -> None:
+    write_fleet(folder, [""] * clusters)
     with started(folder, *OWN) as process:
+        wait_until(lambda: (folder / "events").exists() and text(folder, "events").count("step-started") == clusters)
         assert strike(folder, process, *ALL) == 0, text(folder, "err")
-    assert statuses(folder) == ["done"]
+    assert statuses(folder) == ["done"] * clusters
     assert last_event(folder) == ("run-finished", "0")
     assert text(folder, "err").splitlines()[-1] == Mentions("own is complete")
     assert text(folder, "out") + text(folder, "err") == Mentions(
@@ -246,6 +249,18 @@ def test_a_plain_script_finishes_its_step_and_then_stops(folder: Path, more: boo
     assert not (folder / "went-on").exists()
     advice = Mentions("interrupted", "again") if more else Mentions("own is complete", without="again")
     assert text(folder, "err").splitlines()[-1] == advice
+
+
+def test_a_worker_in_a_programs_own_pool_finishes_its_step(folder: Path) -> None:
+    main = (
+        "    import concurrent.futures, multiprocessing\n"
+        "    with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context('spawn')) as pool:\n"
+        "        own(load_workspace(), executor=pool)\n"
+    )
+    (folder / "own.py").write_text(RUNBOOK + main)
+    with started(folder, PROGRAM, "run", "own.py") as process:
+        assert strike(folder, process, signal.SIGTERM, signal.SIGTERM) == 130
+    assert text(folder, "err").splitlines()[-1] == Mentions("own is complete")
 
 
 def test_a_program_keeps_its_own_handlers_and_gets_the_default_ones_back(folder: Path) -> None:
