@@ -8,7 +8,8 @@ These invariants hold:
 - Before a wave disturbs a member that serves clients, the gate must allow it on a new observation.
 - After a step has failed or was refused, all later waves are reported as skipped.
 - A failed start, join or restore is rolled back if that is safe. Otherwise the step's error explains why it is not.
-- Ctrl-C stops the run between two waves, unless a restore has begun to stop members and swap their data.
+- A signal stops the run between two waves. But a restore or recovery that has begun to stop members, or continues an
+  unfinished one, runs to its end: the cluster does not serve in between.
 
 For example, a plan gives the members a, b and c a new manifest, and b does not start with it:
 
@@ -41,11 +42,12 @@ from nornir_etcd.apply.steps import ApplyContext, run_controller_step, run_host_
 from nornir_etcd.apply.turns import Turn, changes_member, run_to_end, turn_boundaries, turn_host
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import cluster_state
+from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, restart_waves, return_waves
-from nornir_etcd.plan.data.progress import unfinished_replacement
+from nornir_etcd.plan.data.progress import interrupted_hosts, unfinished_replacement
+from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import image_digests
 from nornir_etcd.plan.members.planner import Removal, undo_join
@@ -59,10 +61,19 @@ ROLLBACK_STAGES = 3
 """The stages in which a restore is undone: the new members stop, the old data returns, and the old members start."""
 JOIN_ACTIONS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """The actions of a join after whose failure the learner is removed again."""
+_RESTORE_ACTIONS = (
+    *ACTIONS_WITH_ROLLBACK,
+    Action.SETTLE_DATA,
+    Action.RETURN_DATA,
+    Action.PUT_BACK,
+    Action.START_APISERVER,
+    Action.KEEP_FORMER_DATA,
+)
+"""The actions that stop a cluster for a restore or recovery, or bring it back afterwards."""
 
 
 def apply_in_turns(
-    context: ApplyContext, plan: Plan, observation: ClusterObservation
+    context: ApplyContext, plan: Plan, observation: ClusterObservation, *, must_finish: bool = False
 ) -> Generator[Turn, None, Applied]:
     """Carry out the waves in order, up to the plan's horizon, and stop at the first failure.
 
@@ -72,13 +83,14 @@ def apply_in_turns(
         context: the run on its cluster.
         plan: the plan, without refusals.
         observation: the observation that the plan is based on.
+        must_finish: whether an earlier plan of the run has begun a restore or recovery.
     """
-    applied = Applied(images=image_digests(cluster_state(context.cluster, observation)))
+    applied = Applied(images=image_digests(cluster_state(context.cluster, observation)), must_finish=must_finish)
     indexes = range(len(plan.waves))
     if preparation := _preparation_waves(plan):
         (pull_index,) = (index for index in preparation if plan.waves[index][0].action is Action.PULL_IMAGE)
         other_indexes = [index for index in preparation if index != pull_index]
-        pull_outcome = Applied()
+        pull_outcome = Applied(must_finish=must_finish)
         with ThreadPool(max_workers=1, thread_name_prefix="pull") as pool:
             pull_future = pool.submit(run_to_end, _run_waves(context, plan, [pull_index], observation, pull_outcome))
             run_to_end(_run_waves(context, plan, other_indexes, observation, applied))
@@ -108,6 +120,7 @@ def _run_waves(
     """Carry out the waves at these indexes of the plan, and yield before and after each member's turn."""
     changed_hosts: set[str] = set()
     turn = ""
+    continues_restore = _continues_restore(context, cluster_state(context.cluster, observation))
     for index in indexes:
         wave = plan.waves[index]
         if index == plan.horizon and not applied.has_ended:  # The later waves will be planned again.
@@ -117,21 +130,36 @@ def _run_waves(
             yield from turn_boundaries(turn, "", applied)
             turn = ""
         hosts = {step.host for step in wave if changes_member(step)}
+        _stop_if_interrupted(context, applied)
         if context.pause is not None and not applied.has_ended and changed_hosts and hosts - changed_hosts:
-            applied.stopped = not context.pause(_pause_prompt(context, plan, wave))
-        if not applied.has_ended and not context.interrupted():
+            is_declined = not context.pause(_pause_prompt(context, plan, wave))
+            _stop_if_interrupted(context, applied)  # A signal ends the question, as if the answer were no.
+            applied.stopped |= is_declined
+        if not applied.has_ended:
             yield from turn_boundaries(turn, host, applied)
             turn = host
-        # Once a restore has begun to swap data, no member runs, so Ctrl-C must not stop the run.
-        if context.interrupted() and not any(step.action in ACTIONS_WITH_ROLLBACK for step in applied.steps):
-            applied.stopped = True
+        _stop_if_interrupted(context, applied)
         if applied.has_ended:
             _record_not_started(context, wave, applied, StepStatus.SKIPPED)
             continue
         changed_hosts |= hosts
-        context.announce("wave-started")
+        applied.must_finish |= continues_restore or wave[0].action in _RESTORE_ACTIONS
+        context.announce("wave-started", status="must-finish" if applied.must_finish else "")
         observation = _run_wave(context, wave, observation, applied)
     yield from turn_boundaries(turn, "", applied)
+
+
+def _continues_restore(context: ApplyContext, state: ClusterState) -> bool:
+    """Return whether the command restores or recovers a cluster that an earlier restore or recovery has stopped."""
+    return bool(interrupted_hosts(state)) and any(
+        context.desired.find(kind) is not None for kind in (Restoration, Recovery)
+    )
+
+
+def _stop_if_interrupted(context: ApplyContext, applied: Applied) -> None:
+    """Stop the run before the wave that is due, if a signal has asked for that and the run may stop."""
+    if not applied.has_ended and not applied.must_finish and context.interrupted():
+        applied.stopped = True
 
 
 def _run_wave(
@@ -155,8 +183,8 @@ def _run_wave(
             _roll_back_restore(context, applied, observation)
         elif applied.failed:
             failed_hosts = {step.host for step in applied.steps if step.status is StepStatus.FAILED}
-            failed = next((step for step in wave if step.host in failed_hosts), wave[0])
-            roll_back_failed_step(context, failed, applied)
+            failed, *others = [step for step in wave if step.host in failed_hosts] or [wave[0]]
+            roll_back_failed_step(context, failed, applied, others)
     else:
         for step in wave:
             run_controller_step(context, step, observation, applied)
@@ -183,18 +211,27 @@ def _record_not_started(
         context.announce("step-finished", host=step.host, step=step.id, status=status.value)
 
 
-def roll_back_failed_step(context: ApplyContext, failed: Step, applied: Applied) -> None:
-    """Roll back a failed start or join, unless a lock may be lost. If that is not done, add why to the step's error."""
+def roll_back_failed_step(context: ApplyContext, failed: Step, applied: Applied, others: Sequence[Step] = ()) -> None:
+    """Roll back a failed start or join, unless a lock may be lost. If that is not done, add why to the step's error.
+
+    `others` are the further steps that have failed in the same wave.
+    """
     rolls_back = _can_roll_back(failed)
     if not rolls_back and failed.action not in JOIN_ACTIONS:
         return
-    if lost := context.lost():
+    failed_index = applied.failed_index
+    # Removing a learner needs a quorum, and so a lease that can be renewed.
+    if lost := _lost_for_repair(context) if rolls_back else context.lost():
         undone = "rolled back" if rolls_back else "removed again"
         reason = f"not {undone}, since another operator may be changing the cluster: {lost}; {RERUN_REMEDY}"
     else:
-        reason = plan_and_run_rollback(context, failed, applied)
+        reason = plan_and_run_rollback(context, failed, applied, others)
     if reason:
-        applied.add_details(reason, applied.failed_index)
+        applied.add_details(reason, failed_index)
+
+
+def _lost_for_repair(context: ApplyContext) -> str:
+    return (context.lost_for_repair or context.lost)()
 
 
 def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterObservation) -> None:
@@ -211,7 +248,8 @@ def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterO
     unreadable_hosts = [
         member.name for member in state.members if member.host.error is not None and member.name not in lost_hosts
     ]
-    if reason := context.lost() or (f"{', '.join(unreadable_hosts)} cannot be read" if unreadable_hosts else ""):
+    unreadable = f"{', '.join(unreadable_hosts)} cannot be read" if unreadable_hosts else ""
+    if reason := _lost_for_repair(context) or unreadable:
         applied.add_details(f"the old state was not put back: {reason}; {RERUN_REMEDY}", failed_index)
         return
     was_live = cluster_state(context.cluster, before).phase == "live"
@@ -249,16 +287,18 @@ def _can_roll_back(failed: Step) -> bool:
     return failed.action in {Action.MOVE_MEMBER, Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.PUT_MANIFEST_BACK}
 
 
-def plan_and_run_rollback(context: ApplyContext, failed: Step, applied: Applied) -> str:
+def plan_and_run_rollback(context: ApplyContext, failed: Step, applied: Applied, others: Sequence[Step] = ()) -> str:
     """Roll back a member that did not start, or remove a learner that cannot become a voter.
 
     Args:
         context: the run on its cluster.
         failed: the step that failed or was refused: a start with a new manifest, or part of a join.
         applied: what the run has done; new steps are added to it.
+        others: the starts that have failed in the same wave. Their members are rolled back at the same time, because
+            none of them may be able to answer without the others.
 
     Returns:
-        The reason why no rollback was attempted, in one line; otherwise an empty string.
+        The reason why a rollback was not attempted, in one line; otherwise an empty string.
     """
     rolls_back = _can_roll_back(failed)
     observation, state = observe_again(context, deep=rolls_back)
@@ -266,7 +306,11 @@ def plan_and_run_rollback(context: ApplyContext, failed: Step, applied: Applied)
     if failed.action is Action.MOVE_MEMBER:
         steps = moves.undo_move(state, failed.host)
     elif rolls_back:
-        steps = undo_definition(state, context.desired.definitions, failed.host)
+        hosts = [step.host for step in (failed, *others) if _can_roll_back(step)]
+        undone = [undo_definition(state, context.desired.definitions, host) for host in hosts]
+        if wave := [step for step in undone if isinstance(step, Step)]:
+            run_host_steps(context, wave, observation, applied)
+        return "; ".join(dict.fromkeys(reason for reason in undone if isinstance(reason, str)))
     else:
         steps = undo_join(state, failed)
     if isinstance(steps, str):
