@@ -43,6 +43,7 @@ from nornir_etcd.apply.turns import Turn, changes_member, run_to_end, turn_bound
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
+from nornir_etcd.observe.disks import with_stored_version
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, restart_waves, return_waves
@@ -307,6 +308,7 @@ def plan_and_run_rollback(context: ApplyContext, failed: Step, applied: Applied,
         steps = moves.undo_move(state, failed.host)
     elif rolls_back:
         hosts = [step.host for step in (failed, *others) if _can_roll_back(step)]
+        state = cluster_state(context.cluster, with_stored_version(context.nr, context.cluster, observation))
         undone = [undo_definition(state, context.desired.definitions, host) for host in hosts]
         if wave := [step for step in undone if isinstance(step, Step)]:
             run_host_steps(context, wave, observation, applied)

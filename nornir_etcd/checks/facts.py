@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.unfinished import Unfinished, unfinished_work
+from nornir_etcd.model.unfinished import Unfinished
+from nornir_etcd.plan.unfinished import unfinished_work
 from nornir_etcd.report.model import AuthorityReport
 from nornir_etcd.unknown import Maybe, Unknown
 

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from nornir_etcd.checks.security import without_security
 from nornir_etcd.checks.unfinished import WORK
-from nornir_etcd.plan.unfinished import SHORT_STOPS
+from nornir_etcd.model.unfinished import SHORT_STOPS
 from nornir_etcd.report.model import ClusterReport, Severity
 from nornir_etcd.report.problems import problems
 from nornir_etcd.settings import Settings

@@ -11,7 +11,7 @@ from nornir_etcd.checks.deployment.process import explain_crash
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import BOTH, EXCEPTION, Check, Checks, declared
 from nornir_etcd.checks.waivers import waive
-from nornir_etcd.plan.unfinished import REPLACEMENTS, Unfinished, Work
+from nornir_etcd.model.unfinished import REPLACEMENTS, Unfinished, Work
 from nornir_etcd.report.model import Cause, Finding, Severity
 
 ROTATION_CODE = "ca.rotation"

@@ -53,7 +53,8 @@ class Command(NamedTuple):
             `DesiredState.get`.
         surveys: a function that reads across all clusters before any of them starts. It returns an additional input for
             some clusters, by their names.
-        hosts: the hosts to read. "with former" adds hosts that leave the cluster, and unlisted members.
+        hosts: the hosts to read. "with former" adds hosts that leave the cluster, and unlisted members. "with running
+            former" adds only the leaving hosts that answer at once, so that a dead one costs little time.
         keeps_modes: whether each member is expected in the deploy mode that it has, even if the inventory differs.
         deep: when to make a deep observation, which includes hashes and TLS handshakes.
         reads: functions that read more after each observation. Each returns the situation with its results added.
@@ -75,7 +76,7 @@ class Command(NamedTuple):
     implies: Mapping[str, Any] = {}
     inputs: tuple[object, ...] = ()
     surveys: Callable[[Nornir, Inventory, Sequence[Cluster], frozenset[str]], Mapping[str, object]] | None = None
-    hosts: Literal["members", "with former", "none"] = "members"
+    hosts: Literal["members", "with former", "with running former", "none"] = "members"
     keeps_modes: bool = False
     deep: Literal["never", "for checks", "always"] = "for checks"
     reads: tuple[Callable[[Situation], Situation], ...] = ()
@@ -96,5 +97,5 @@ class Command(NamedTuple):
         return self.locks is not None and (self.plans is not None or self.sequence is not None)
 
     def hosts_in(self, cluster: Cluster) -> tuple[Member, ...]:
-        """Return the members whose hosts the command reads."""
-        return {"members": cluster.members, "with former": cluster.hosts, "none": ()}[self.hosts]
+        """Return the members whose hosts the command always reads."""
+        return {"with former": cluster.hosts, "none": ()}.get(self.hosts, cluster.members)

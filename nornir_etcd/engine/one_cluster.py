@@ -1,7 +1,7 @@
 """Runs a command on one cluster: observe, plan, apply, check, report."""
 
 import logging
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from datetime import datetime, timezone
@@ -14,13 +14,12 @@ from nornir_etcd.engine.backup_ages import start_reading_backups
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.isolation import isolated_nornir
+from nornir_etcd.engine.leaving import leaving_hosts_to_read
 from nornir_etcd.engine.outcome import cluster_report
 from nornir_etcd.engine.reading import read_cluster, read_encryption_state
 from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.exceptions import NornirEtcdError
-from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.state import is_healthy
-from nornir_etcd.observe.cluster import observe
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.unknown import NOT_ASKED
@@ -54,23 +53,12 @@ def nornir_of(
 ) -> Iterator[Nornir]:
     """Yield Nornir with exactly those hosts of the cluster that the command reads."""
     members = command.hosts_in(cluster)
-    if command.hosts == "members" and _serves_only_on_leaving_hosts(nr, inventory, cluster):
-        members = cluster.hosts
+    if command.hosts in {"members", "with running former"}:
+        members += leaving_hosts_to_read(
+            nr, inventory, cluster, all_running=command.hosts != "members" and run.options.ssh
+        )
     with isolated_nornir(nr, [inventory.hosts[member.name] for member in members], dry_run=run.dry_run) as limited:
         yield limited
-
-
-def _serves_only_on_leaving_hosts(nr: Nornir, inventory: Inventory, cluster: Cluster) -> bool:
-    """Whether all hosts are being replaced, and no new one serves yet. The cluster would look empty, or down.
-
-    Leaving hosts may be dead for good, so they are only asked if no member answers.
-    """
-
-    def serves(members: Sequence[Member]) -> bool:
-        with isolated_nornir(nr, [inventory.hosts[member.name] for member in members]) as asked:
-            return any(map(is_healthy, observe(asked, cluster, ssh=False).endpoints.values()))
-
-    return bool(cluster.leaving) and not serves(cluster.members) and serves(cluster.hosts)
 
 
 def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext) -> ClusterReport:

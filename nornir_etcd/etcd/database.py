@@ -99,6 +99,15 @@ def last_applied_entry(read: Read) -> tuple[int, int]:
     return term, index
 
 
+def stored_cluster_version(read: Read) -> str:
+    """Return the cluster's version, such as 3.5.0, as a database has it; empty if the members have not agreed on one.
+
+    Raises:
+        ValueError: the file is not a database, or is damaged.
+    """
+    return dict(read_bucket(read, b"cluster")).get(b"clusterVersion", b"").decode()
+
+
 def members_in_database(read: Read) -> tuple[MemberInfo, ...]:
     """Return the members that a database lists.
 

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from functools import cache, partial
 
 from nornir.core import Nornir
@@ -11,7 +12,7 @@ from nornir.core.task import Task
 
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.database import last_applied_entry, members_in_database
+from nornir_etcd.etcd.database import last_applied_entry, members_in_database, stored_cluster_version
 from nornir_etcd.etcd.membership import current_members
 from nornir_etcd.etcd.raft_log import RaftLog, read_raft_log
 from nornir_etcd.etcd.versions import V2_CHECK, WITHOUT_V2, parse_version
@@ -154,6 +155,27 @@ def read_members_on_disk(
 
     newest = max((path for path in sizes if path.endswith(".snap")), default="")
     return current_members(listed, applied, content(newest) if newest else b"", files_after)
+
+
+def with_stored_version(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> ClusterObservation:
+    """Return the observation with the cluster's version from the database, if the only member does not answer.
+
+    No other member can show whether a new minor release has raised that version, after which the old one cannot start.
+    """
+    (name, endpoint), *others = observation.endpoints.items()
+    if others or not isinstance(endpoint.status, Unknown):
+        return observation
+    version = run_on_hosts(nr, _read_stored_version, cluster=cluster)[name]
+    return replace(observation, endpoints={name: endpoint._replace(cluster_version=version)})
+
+
+def _read_stored_version(task: Task, cluster: Cluster) -> Maybe[str]:
+    database = layout(cluster.member(task.host.name).settings).database
+    read = partial(read_part, task.host, task.nornir.config, database, purpose="read the database")
+    try:
+        return read_or_unknown(partial(stored_cluster_version, read))
+    except ValueError as error:
+        return Unknown(f"{task.host.name}: {database}: {error}")
 
 
 def observe_v2store(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> dict[str, Maybe[bool]]:

@@ -7,6 +7,7 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.rotation import rotation_phase
 from nornir_etcd.model.state import ClusterState, cluster_state
+from nornir_etcd.model.unfinished import SHORT_STOPS, Unfinished, Work
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.data.offline import plan_interrupted_defragmentation
 from nornir_etcd.plan.deployment.edits import join_refusals
@@ -17,7 +18,7 @@ from nornir_etcd.plan.guards import UNCLEAR_CLUSTER, other_data
 from nornir_etcd.plan.members.data_directory import ownership_refusals
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Plan, rewritten_hosts
-from nornir_etcd.plan.unfinished import SHORT_STOPS, Unfinished, Work, unfinished_work
+from nornir_etcd.plan.unfinished import unfinished_work
 
 MANY_ROUNDS = 100
 """A limit on rounds that even seven members do not reach: a join takes four rounds, and clearing a host takes two."""

@@ -15,16 +15,14 @@ There is no journal, so the hosts look the same while that work is still running
 """
 
 from collections.abc import Iterator
-from typing import Literal, NamedTuple, get_args
 
 from nornir_etcd.etcd.versions import Version, version_or_none
 from nornir_etcd.model.definition import image_of
-from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import advertises_other_urls
-from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.rotation import PHASES
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.unfinished import Unfinished, finish_with
 from nornir_etcd.plan.apiserver.reliance import endpoints_by_host
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.data.space import is_unfinished
@@ -32,48 +30,6 @@ from nornir_etcd.plan.deployment import releases
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.unknown import Unknown
-
-Work = Literal[
-    "restore", "recovery", "defragmentation", "restart", "membership", "move", "upgrade", "rotation", "apiservers"
-]
-"""The kinds of work that can be left unfinished, in the order in which they must be finished."""
-ALL_WORK: frozenset[Work] = frozenset(get_args(Work))
-REPLACEMENTS: frozenset[Work] = frozenset({"restore", "recovery"})
-"""The work that replaces the cluster. Any other change meanwhile could be lost, or start the wrong cluster."""
-SHORT_STOPS: frozenset[Work] = frozenset({"defragmentation", "restart"})
-"""The work that only lacks the start of a member, which needs neither a quorum nor an option."""
-ROLLOUTS: frozenset[Work] = ALL_WORK - REPLACEMENTS - SHORT_STOPS
-"""The work that changes one host after the other. The cluster serves meanwhile, so it may rest for days."""
-
-
-class Unfinished(NamedTuple):
-    """Work that is not finished.
-
-    Attributes:
-        work: its kind.
-        problem: what the hosts show.
-        forward: the advice on how to finish it.
-        back: the advice on how to undo it; empty if that is not possible.
-        hosts: the hosts that differ from the inventory because of it.
-        stopped: the hosts whose member may be down because of it.
-    """
-
-    work: Work
-    problem: str
-    forward: str
-    back: str = ""
-    hosts: frozenset[str] = frozenset()
-    stopped: frozenset[str] = frozenset()
-
-    @property
-    def fault(self) -> Fault:
-        """The problem, with the way forward and the way back as its remedy."""
-        return Fault(self.problem, "; ".join(filter(None, (self.forward, self.back))))
-
-    def refusal(self, cluster: str) -> Refusal:
-        """Return the refusal of a command that must wait for this work."""
-        code = "restore.interrupted" if self.work in REPLACEMENTS else "cluster.unfinished"
-        return self.fault.refusal(code, cluster)
 
 
 def unfinished_work(state: ClusterState, rotation_phase: str = "settled") -> tuple[Unfinished, ...]:
@@ -86,7 +42,7 @@ def unfinished_work(state: ClusterState, rotation_phase: str = "settled") -> tup
     if not state.cluster.declared:
         return ()
     if replacement := progress.unfinished_replacement(state):  # Whatever else was begun, its traces are misleading now.
-        return (replacement_work(state, replacement),)
+        return (progress.replacement_work(state, replacement),)
     finders = (_defragmentation, _restart, _membership, _move, _upgrade)
     found = (*(find(state) for find in finders), _rotation(state, rotation_phase), _apiservers(state))
     return tuple(filter(None, found))
@@ -100,38 +56,11 @@ def _listed(members: list[MemberState]) -> str:
     return ", ".join(member.name for member in members)
 
 
-def _finish(command: str) -> str:
-    return f"unless it is still running, finish it with `nornir-etcd {command}`"
-
-
-def replacement_work(state: ClusterState, replacement: progress.Replacement) -> Unfinished:
-    """Return an unfinished restore or recovery, with the ways out of it."""
-    members = _names(list(state.members))
-    where = f"on {', '.join(replacement.hosts)}"
-    abort = "`nornir-etcd restore --abort`, which starts the old members on their old data"
-    restore = Unfinished("restore", f"a restore is unfinished {where}", _finish("restore"), "", members, members)
-    if replacement.is_restore and replacement.is_irreversible:
-        return restore._replace(problem=f"{restore.problem}, and the restored cluster may have acknowledged writes")
-    if replacement.is_restore and not replacement.is_called_off:
-        return restore._replace(back=f"or call it off with {abort}")
-    if replacement.is_restore or (not replacement.token and _only_needs_start(state)):
-        problem = f"a restore or recovery has not put everything back {where}"
-        return restore._replace(problem=problem, forward=f"unless it is still running, run {abort}")
-    return Unfinished("recovery", f"a recovery is unfinished {where}", _finish("recover"), "", members, members)
-
-
-def _only_needs_start(state: ClusterState) -> bool:
-    """Whether members were stopped that still have the data of a cluster which can have a quorum."""
-    if state.member_list is None:
-        return progress.has_quorum_of_old_data(state)
-    return any(member.is_stopped and state.owner_of_data(member) for member in state.members)
-
-
 def _defragmentation(state: ClusterState) -> Unfinished | None:
     if not (members := list(filter(is_unfinished, state.members))):
         return None
     problem = f"the defragmentation of {_listed(members)} is unfinished, for which etcd was stopped"
-    return Unfinished("defragmentation", problem, _finish("maintain"), stopped=_names(members))
+    return Unfinished("defragmentation", problem, finish_with("maintain"), stopped=_names(members))
 
 
 def _restart(state: ClusterState) -> Unfinished | None:
@@ -139,7 +68,7 @@ def _restart(state: ClusterState) -> Unfinished | None:
         return None
     problem = f"a restart has taken etcd's manifest out on {_listed(members)}, and has not put it back"
     first = members[0]
-    forward = f"{_finish('deploy')}, or on {first.name}: `mv {first.paths.taken_out} {first.paths.definition}`"
+    forward = f"{finish_with('deploy')}, or on {first.name}: `mv {first.paths.taken_out} {first.paths.definition}`"
     return Unfinished("restart", problem, forward, stopped=_names(members))
 
 
@@ -160,7 +89,7 @@ def _membership(state: ClusterState) -> Unfinished | None:
     hosts = _names([*joining, *moving]).union(leaving)
     is_only_new = len(joining) == len(tasks) and all(member.entry not in state.voters for member in joining)
     back = f"to go back, set etcd_member to absent on {_listed(joining)} first" if is_only_new else ""
-    return Unfinished("membership", problem, _finish("members apply"), back, hosts, hosts)
+    return Unfinished("membership", problem, finish_with("members apply"), back, hosts, hosts)
 
 
 def _is_joining(member: MemberState, state: ClusterState) -> bool:
@@ -202,7 +131,7 @@ def _move(state: ClusterState) -> Unfinished | None:
     mode = pending[0].deploy_mode
     problem = f"the move to {mode.title} is unfinished on {_listed(pending)}"
     back = f"to go back, set etcd_deploy_mode to {mode.other_mode} first"
-    return Unfinished("move", problem, _finish("deploy"), back, _names(pending), _names(begun))
+    return Unfinished("move", problem, finish_with("deploy"), back, _names(pending), _names(begun))
 
 
 def _upgrade(state: ClusterState) -> Unfinished | None:
@@ -222,7 +151,7 @@ def _upgrade(state: ClusterState) -> Unfinished | None:
     return Unfinished(
         "upgrade",
         problem,
-        _finish(f"upgrade --to {releases.tag_of(state, target)}"),
+        finish_with(f"upgrade --to {releases.tag_of(state, target)}"),
         back if not is_downgrade and previous in running.values() else "",
         _names(list(state.members)),
         _names([member for member in lagging if written[member.name] == target and member.was_replaced]),
@@ -257,4 +186,4 @@ def _apiservers(state: ClusterState) -> Unfinished | None:
     if not lacking or all(len(members) < len(state.members) for members in used.values()):
         return None
     problem = f"the change of API servers is unfinished: those on {_listed(lacking)} do not use all members"
-    return Unfinished("apiservers", problem, _finish("apiservers"), hosts=_names(lacking))
+    return Unfinished("apiservers", problem, finish_with("apiservers"), hosts=_names(lacking))

@@ -101,6 +101,16 @@ def test_an_upgrade_is_rolled_back(workspace: Workspace) -> None:
     assert_rolled_back(workspace, run, "upgrade-member", "roll-back-member")
 
 
+def test_an_upgrade_to_the_next_minor_version_is_rolled_back(workspace: Workspace) -> None:
+    """Only the database shows that the cluster's version was not raised."""
+    write_inventory(workspace, "manifest", etcd_version="3.5.30-0")
+    workspace.deploy()
+    workspace.lab.run("node-1", f"{ETCDCTL} put /kept value")
+    add_image(workspace.lab, "ikubeops", NEVER_READY, workspace.directory, ["3.6.14-neverready"])
+    run = change(workspace, str(PROGRAM), "upgrade", "--to", "3.6.14-neverready", "--skip-rehearsal")
+    assert_rolled_back(workspace, run, "upgrade-member", "roll-back-member")
+
+
 def test_a_runbook_starts_the_member_that_it_has_stopped_and_rolls_back_its_plan(workspace: Workspace) -> None:
     deploy(workspace, "systemd")
     (workspace.directory / "own.py").write_text(RUNBOOK)

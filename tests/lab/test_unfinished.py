@@ -6,10 +6,12 @@ from contextlib import contextmanager
 
 import pytest
 
+from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.model.backup_manifest import BackupManifest
 from tests.faults.faults import wait_for
 from tests.lab.deployments import deploy_as
 from tests.lab.in_place import adopted
+from tests.lab.services import provide
 from tests.lab.workspace import ETCDCTL, PROGRAM, Workspace
 from tests.mentions import Mentions
 from tests.steps.boundaries import Boundary, HeldRun
@@ -146,7 +148,8 @@ def test_an_adopted_cluster_is_restored_in_the_middle_of_a_move(systemd_lab, tmp
 
 def test_an_adopted_cluster_is_recovered_in_the_middle_of_a_move(systemd_lab, tmp_path):
     workspace = adopted(systemd_lab, "kubespray", tmp_path)
-    deploy_as(workspace, "manifest")
+    provide(workspace, DEFAULT_VERSION)
+    deploy_as(workspace, "manifest", etcd_programs=f"programs/{DEFAULT_VERSION}/usr/local/bin")
     with held(workspace, "deploy", "after", "move-member") as move:
         moved = move.host_at_boundary(1)
     for node in set(NODES) - {moved}:

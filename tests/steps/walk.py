@@ -123,8 +123,8 @@ class Walk:
         may_fail = command == "nightly" and not must_save
         if (outcome == "failed" and not may_fail) or (is_last_resort and refusals(run)):
             self.wrong.append(f"`{command}` does not complete: {first_line(run)}")
-        if outcome == "refused" and "`nornir-etcd " not in first_line(run):
-            self.wrong.append(f"`{command}` is refused, and its first line names no command: {first_line(run)}")
+        if outcome == "refused" and "`nornir-etcd " not in run.out.partition("\n\n")[0]:
+            self.wrong.append(f"`{command}` is refused, and names no command: {first_line(run)}")
         if must_save and self._backups() <= backups:
             self.wrong.append(f"a quorum answers, but `nightly` has saved no backup: {first_line(run)}")
         return run

@@ -217,7 +217,7 @@ def member_connections(nr: Nornir, cluster: Cluster, names: Collection[str] | No
     """Return, by member name, a function that opens a connection to the member. `names` selects some members."""
     return {
         member.name: partial(open_separate_client, nr.inventory.hosts[member.name], nr.config, member)
-        for member in cluster.members
+        for member in cluster.hosts  # While all hosts are being replaced, only those that leave may answer.
         if member.name in (nr.inventory.hosts if names is None else names)
     }
 

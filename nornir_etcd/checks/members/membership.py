@@ -289,4 +289,6 @@ def _quorum_finding_without_list(check: Check) -> Finding:
     if not check.state.cluster.declared or (unchecked >= needed and not is_leaderless):
         return check.unknown(_missing_list_reason(check))
     fault = f"no quorum: none of {len(members)} members answers a read, {needed} are needed"
+    if len(members) == 1:
+        fault = "no quorum: the only member does not answer a read"
     return check.critical(fault, quorum_remedy(check.state))

@@ -3,9 +3,9 @@
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.data import exchange, progress
+from nornir_etcd.plan.data.progress import replacement_work
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.plan.unfinished import replacement_work
 from nornir_etcd.unknown import Unknown
 
 

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.unfinished import Unfinished, finish_with
 from nornir_etcd.unknown import NOT_READ, Unknown
 
 RECOVERY_TOKEN_PREFIX = "recover-"  # noqa: S105 - not a password
@@ -129,3 +130,26 @@ def interrupted_hosts(state: ClusterState) -> list[str]:
 def has_quorum_of_old_data(state: ClusterState) -> bool:
     """Whether enough members for a quorum have their data, once no new data is in place."""
     return sum(host.has_data and not host.replaced_cluster for host in state.members) >= state.cluster.quorum
+
+
+def replacement_work(state: ClusterState, replacement: Replacement) -> Unfinished:
+    """Return an unfinished restore or recovery, with the ways out of it."""
+    members = frozenset(member.name for member in state.members)
+    where = f"on {', '.join(replacement.hosts)}"
+    abort = "`nornir-etcd restore --abort`, which starts the old members on their old data"
+    restore = Unfinished("restore", f"a restore is unfinished {where}", finish_with("restore"), "", members, members)
+    if replacement.is_restore and replacement.is_irreversible:
+        return restore._replace(problem=f"{restore.problem}, and the restored cluster may have acknowledged writes")
+    if replacement.is_restore and not replacement.is_called_off:
+        return restore._replace(back=f"or call it off with {abort}")
+    if replacement.is_restore or (not replacement.token and _only_needs_start(state)):
+        problem = f"a restore or recovery has not put everything back {where}"
+        return restore._replace(problem=problem, forward=f"unless it is still running, run {abort}")
+    return Unfinished("recovery", f"a recovery is unfinished {where}", finish_with("recover"), "", members, members)
+
+
+def _only_needs_start(state: ClusterState) -> bool:
+    """Whether members were stopped that still have the data of a cluster which can have a quorum."""
+    if state.member_list is None:
+        return has_quorum_of_old_data(state)
+    return any(member.is_stopped and state.owner_of_data(member) for member in state.members)

@@ -37,7 +37,7 @@ from nornir_etcd.plan.data.disks import (
     source_disks,
     startable_members,
 )
-from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX, replaced_tokens, restored_tokens
+from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX, replaced_tokens, replacement_work, restored_tokens
 from nornir_etcd.plan.deployment.images import pull_steps
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.question import SEE_VERIFY
@@ -46,7 +46,6 @@ from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
-from nornir_etcd.plan.unfinished import replacement_work
 from nornir_etcd.unknown import Unknown
 
 RESTORE_REMEDY = "restore a backup with `nornir-etcd restore`"

@@ -5,6 +5,7 @@ from dataclasses import replace
 from nornir_etcd.checks.deployment import apiserver
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.situation import Situation
+from nornir_etcd.model.unfinished import ROLLOUTS
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import (
     KubeadmConfig,
@@ -16,7 +17,6 @@ from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.instructions.deployment import apiserver_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.plan.unfinished import ROLLOUTS
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_servers
 
 

@@ -2,9 +2,9 @@
 
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
 from nornir_etcd.plan.planner import Planner
-from nornir_etcd.plan.unfinished import ALL_WORK
 
 
 def backup_command(options: BackupOptions) -> Command:

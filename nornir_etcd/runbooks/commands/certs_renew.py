@@ -3,13 +3,13 @@
 from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.plan.instructions.deployment import certificate_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_renewal
-from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 
 

@@ -3,6 +3,7 @@
 from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.preflight import Preflight, check_ready_to_start
+from nornir_etcd.model.unfinished import SHORT_STOPS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig
@@ -11,7 +12,6 @@ from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_rotation
-from nornir_etcd.plan.unfinished import SHORT_STOPS
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 
 

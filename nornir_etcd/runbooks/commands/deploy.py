@@ -3,6 +3,7 @@
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.preflight import Preflight, check_ready_to_start
+from nornir_etcd.model.unfinished import SHORT_STOPS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
@@ -12,7 +13,6 @@ from nornir_etcd.plan.deployment.metrics import with_kubeadm_metrics
 from nornir_etcd.plan.instructions.deployment import flag_instructions
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
-from nornir_etcd.plan.unfinished import SHORT_STOPS
 from nornir_etcd.runbooks.commands.apiservers import offer_all_members
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_metrics
 

@@ -12,12 +12,13 @@ from nornir_etcd.checks.data import database
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus, data, reachability
 from nornir_etcd.engine.command import Command, Locks, has_quorum
-from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.context import RunContext, never_interrupted
 from nornir_etcd.engine.one_cluster import run_command, run_default_sequence
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.offline_tool import find_tool
@@ -28,7 +29,6 @@ from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, plan_m
 from nornir_etcd.plan.data.space import nospace_alarms
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.start.verdict import needed_trial
-from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.report.model import ClusterReport, Finding
 from nornir_etcd.report.usage.text import usage_sentence
 from nornir_etcd.runbooks.commands.live_usage import live_usage_command
@@ -93,11 +93,12 @@ def run_maintenance(
     checks = tuple(partial(_check_after_maintenance, check) for check in command.checks)
     report = run_default_sequence(command._replace(checks=checks), nr, inventory, cluster, run)
     was_full = any(step.action in (Action.COMPACT, Action.DISARM_NOSPACE) for step in report.plan)
-    if not was_full or run.dry_run or run.interrupted():
+    if not was_full or run.dry_run:
         return report
     sources = [(live_usage_command(command.name), "the database now has")]
     if report.backup:
         sources.insert(0, (backup_usage_command(command.name, report.backup.id), "the database was filled by"))
+    run = run._replace(interrupted=never_interrupted)  # The repair is complete, so a signal leaves no work undone.
     for counting, subject in sources:
         counted = run_command(counting, nr, inventory, cluster, run)
         if counted.usage:

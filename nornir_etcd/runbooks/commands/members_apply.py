@@ -2,6 +2,7 @@
 
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
@@ -10,7 +11,6 @@ from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.instructions.members import membership_instructions
 from nornir_etcd.plan.members.planner import Removal, plan_members
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
-from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_servers
 
 

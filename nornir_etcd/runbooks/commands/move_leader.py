@@ -13,11 +13,11 @@ from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState, cluster_state
+from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.members.leaders import Leaders, balance_leaders, plan_leader
 from nornir_etcd.plan.planner import Planner
-from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.util.threads import ThreadPool
 
 SPREAD = "spreads the leaders of the clusters on these hosts"

@@ -17,7 +17,7 @@ from nornir_etcd.backups.store import backup_store
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.checks.nightly import decide_maintenance, decide_renewal, reason_not_to_change
 from nornir_etcd.engine.command import Command, Locks
-from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.context import RunContext, never_interrupted
 from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.engine.one_cluster import run_command
 from nornir_etcd.exceptions import BackupError, BackupNotTested, InventoryError, NornirEtcdError, argument
@@ -112,11 +112,13 @@ def run_nightly_job(
     is_tested = any(
         (step.id, step.status) == (TEST_RESTORE_STEP.id, StepStatus.DONE) for part in saved for step in part.plan
     )
-    verify = Command(command.name, checks=command.checks, describes_backups=not is_tested)
+    verify = Command(command.name, hosts="with running former", checks=command.checks, describes_backups=not is_tested)
     state = night.run_part(verify)
     changes, notes = _maintain_and_renew(night, state, saved)
-    if any(step.started_at for report in changes for step in report.plan) and not run.interrupted():
-        state = night.run_part(verify)
+    if any(step.started_at for report in changes for step in report.plan):
+        state = night.run_part(
+            verify, interrupted=never_interrupted
+        )  # The report must show what the changes have left.
     if "verify" not in parts.parts:
         state = state.model_copy(update={"findings": []})
     return merge_reports([*saved, *changes], state, notes)

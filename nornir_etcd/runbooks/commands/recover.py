@@ -8,6 +8,7 @@ from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.inventory import host_names
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
+from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.observe.disks import observe_raft_logs
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import access_refusal
@@ -18,7 +19,6 @@ from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.instructions.data import recovery_instructions
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
-from nornir_etcd.plan.unfinished import ALL_WORK
 
 
 def recover_command(recovery: Recovery) -> Command:

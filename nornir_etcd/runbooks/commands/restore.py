@@ -27,6 +27,7 @@ from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.lineage import BackupHistory, break_text, split_into_lineages
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.restore_target import read_restore_target
 from nornir_etcd.plan import guards
@@ -38,7 +39,6 @@ from nornir_etcd.plan.data.restore import data_to_restore, plan_restore, unpacke
 from nornir_etcd.plan.data.restore_notes import format_age
 from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
-from nornir_etcd.plan.unfinished import ALL_WORK
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.runbooks.commands.live_usage import progress_callback

@@ -39,6 +39,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.objects import NAMESPACES, ObjectId, metadata
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import no_quorum_refusal
+from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.apiserver import observe_readiness
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.planner import Planner
@@ -51,7 +52,6 @@ from nornir_etcd.plan.undelete.request import (
     parse_exclusions,
     parse_targets,
 )
-from nornir_etcd.plan.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.report.advised_commands import UNDELETE_COMMAND, with_options
 from nornir_etcd.report.commands import WRAP_COLUMNS
 from nornir_etcd.report.model import ClusterReport, ObjectReport, Outcome

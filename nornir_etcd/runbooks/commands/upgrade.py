@@ -13,6 +13,7 @@ from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd.versions import find_bad_release
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.unfinished import SHORT_STOPS
 from nornir_etcd.observe.disks import observe_v2store
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
@@ -25,7 +26,6 @@ from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.deployment import upgrade_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.plan.unfinished import SHORT_STOPS
 from nornir_etcd.plan.upgrade.facts import path_text
 from nornir_etcd.plan.upgrade.planner import (
     evaluate_upgrade,

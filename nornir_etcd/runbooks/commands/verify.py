@@ -9,5 +9,8 @@ from nornir_etcd.report.model import Report
 def verify_command(*, last: Report | None) -> Command:
     """Return the `Command` that describes `verify` with these arguments."""
     return Command(
-        implies={"scrapes": scrapes_in(last.members)} if last else {}, checks=SUBJECTS, describes_backups=True
+        implies={"scrapes": scrapes_in(last.members)} if last else {},
+        hosts="with running former",
+        checks=SUBJECTS,
+        describes_backups=True,
     )

@@ -14,12 +14,12 @@ from nornir_etcd.engine.reading import read_cluster
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import LocksRefused
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.unfinished import ROLLOUTS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.outages import broken_start_refusal
 from nornir_etcd.plan.planner import Planner, plan
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.turns import hand_over_steps, keeps_its_lock, next_host
-from nornir_etcd.plan.unfinished import ROLLOUTS
 from nornir_etcd.report.model import TASK, StepStatus
 from nornir_etcd.runbooks.custom.nodes import find_cordons
 from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession

@@ -86,5 +86,5 @@ def test_without_one_of_its_rules_a_walk_fails(rule, otherwise, first, second):
         for number in range(30):
             walk_through(first, second, f"1 {number}")
 
-    with patch(f"nornir_etcd.plan.data.{rule}", otherwise), pytest.raises(AssertionError, match="renamed|lost|\\.out"):
+    with patch(f"nornir_etcd.plan.data.{rule}", otherwise), pytest.raises(AssertionError, match=r"renamed|lost|\.out"):
         walk_often()

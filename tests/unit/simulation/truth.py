@@ -297,6 +297,7 @@ class Truth(World):
 
         with (
             patch.object(gate, "observe_for_gate", lambda *_, **__: self.observe()),
+            patch.object(waves, "with_stored_version", lambda _nr, _cluster, seen: seen),
             patch.object(waves, "run_host_steps", on_hosts),
             patch.object(gate, "run_host_steps", on_hosts),
             patch.object(waves, "run_controller_step", on_controller),

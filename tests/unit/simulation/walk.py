@@ -227,7 +227,7 @@ class Walk:
         raise AssertionError(f"{words} goes in circles: {planned.steps}")
 
     def _observe(self, command, cluster):
-        """Read the hosts that `engine.one_cluster.nornir_of` chooses."""
+        """Read the hosts that `engine.leaving` chooses."""
         serving = {host.node.name for raft in self.site.serving() for host in self.site.voting(raft)}
         is_leaving = serving and not serving & {member.name for member in cluster.members}
         return self.site.observe(cluster.hosts if is_leaving else command.hosts_in(cluster))
