@@ -171,7 +171,7 @@ def executing_host(context: ApplyContext, step: Step, observation: ClusterObserv
     if step.action.touches != "membership" and step.host in context.nr.inventory.hosts:
         return step.host
     state = cluster_state(context.cluster, observation)
-    voters = [member.name for member in state.on(state.healthy) if member.entry in state.voters]
+    voters = [member.name for member in state.serving_hosts if member.entry in state.voters]
     voter = min(voters, key=lambda name: (name == step.host, name != state.leader, name), default=None)
     # If no voter is healthy, any member will do: its error explains why.
     return voter or context.cluster.members[0].name

@@ -133,6 +133,11 @@ class ClusterState:
         """The members, and the observed hosts that must no longer be members."""
         return (*self.members, *self.leaving)
 
+    @property
+    def serving_hosts(self) -> list[MemberState]:
+        """The healthy members. While all hosts are being replaced and no new one serves, the healthy leaving hosts."""
+        return self.on(self.healthy) or [host for host in self.leaving if is_healthy(host.endpoint)]
+
     @cached_property
     def by_id(self) -> dict[int, MemberState]:
         """The inventory's members that are in etcd's member list, by member ID."""

@@ -103,11 +103,11 @@ def test_an_upgrade_is_rolled_back(workspace: Workspace) -> None:
 
 def test_an_upgrade_to_the_next_minor_version_is_rolled_back(workspace: Workspace) -> None:
     """Only the database shows that the cluster's version was not raised."""
-    write_inventory(workspace, "manifest", etcd_version="3.5.30-0")
+    write_inventory(workspace, "manifest", etcd_version="3.4.23-0")
     workspace.deploy()
     workspace.lab.run("node-1", f"{ETCDCTL} put /kept value")
-    add_image(workspace.lab, "ikubeops", NEVER_READY, workspace.directory, ["3.6.14-neverready"])
-    run = change(workspace, str(PROGRAM), "upgrade", "--to", "3.6.14-neverready", "--skip-rehearsal")
+    add_image(workspace.lab, "ikubeops", NEVER_READY, workspace.directory, ["3.5.30-neverready"])
+    run = change(workspace, str(PROGRAM), "upgrade", "--to", "3.5.30-neverready", "--skip-rehearsal")
     assert_rolled_back(workspace, run, "upgrade-member", "roll-back-member")
 
 

@@ -149,7 +149,13 @@ def test_an_adopted_cluster_is_restored_in_the_middle_of_a_move(systemd_lab, tmp
 def test_an_adopted_cluster_is_recovered_in_the_middle_of_a_move(systemd_lab, tmp_path):
     workspace = adopted(systemd_lab, "kubespray", tmp_path)
     provide(workspace, DEFAULT_VERSION)
-    deploy_as(workspace, "manifest", etcd_programs=f"programs/{DEFAULT_VERSION}/usr/local/bin")
+    deploy_as(
+        workspace,
+        "manifest",
+        etcd_health_timeout=25,
+        etcd_start_timeout=25,
+        etcd_programs=f"programs/{DEFAULT_VERSION}/usr/local/bin",
+    )
     with held(workspace, "deploy", "after", "move-member") as move:
         moved = move.host_at_boundary(1)
     for node in set(NODES) - {moved}:

@@ -20,6 +20,7 @@ from nornir_etcd.model.state import cluster_state, initial_cluster
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
+from nornir_etcd.plan.data.exchange import UnmovedHosts
 
 LEADER_STOP_DELAY_SECONDS = 1.0
 """Seconds by which the leader stops after its followers. This only saves time: any order is safe.
@@ -107,7 +108,8 @@ def _stop_apiserver(task: Task, work: StepWork) -> Result:
 )
 def _stop_member(task: Task, work: StepWork) -> Result:
     """Stop the host's member. If the other deploy mode can start it too, that manifest or unit is archived."""
-    keep_urls(task, work.member)
+    # A host of an adopted cluster joins with a copy of another member's definition. That needs the same deploy mode.
+    keep_urls(task, work.member, always=work.member.paths.foreign and work.desired.find(UnmovedHosts) is not None)
     state = cluster_state(work.cluster, work.observation)
     if state.leader == task.host.name and len(state.members) > 1:
         time.sleep(LEADER_STOP_DELAY_SECONDS)

@@ -17,10 +17,10 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.ssh.push import WriteFile
 
 
-def keep_urls(task: Task, member: MemberState) -> None:
-    """Save a member's current definition as its previous definition, unless both have the same peer URLs."""
+def keep_urls(task: Task, member: MemberState, *, always: bool) -> None:
+    """Save a member's current definition as its previous one: `always`, or else if their peer URLs differ."""
     text = member.definition
-    if text is not None and peer_urls_in(text, member) != peer_urls_in(member.previous_definition, member):
+    if text is not None and (always or peer_urls_in(text, member) != peer_urls_in(member.previous_definition, member)):
         _save_previous_definition(task, member, text)
 
 

@@ -5,7 +5,7 @@ from datetime import timedelta
 from typing import NamedTuple
 
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import ClusterState, is_healthy, list_disagreement, no_quorum_refusal
+from nornir_etcd.model.state import ClusterState, list_disagreement, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.corruption import corruption_evidence
@@ -76,11 +76,9 @@ def snapshot_sender(state: ClusterState, scope: Collection[str]) -> str:
     """
     voters = {info.id for info in state.voters}
     corrupt = corruption_evidence(state)
-    # While all hosts are being replaced, only those that leave may vote.
-    healthy = state.on(state.healthy) or [host for host in state.leaving if is_healthy(host.endpoint)]
     candidates = [
         member.name
-        for member in healthy
+        for member in state.serving_hosts
         if member.name in scope and member.name not in corrupt and member.entry and member.entry.id in voters
     ]
     return min(candidates, key=lambda name: name == state.leader, default="")

@@ -40,6 +40,10 @@ class UnmovedHosts(NamedTuple):
 def in_present_modes(state: ClusterState) -> tuple[Cluster, UnmovedHosts]:
     """Return the expected cluster with the deploy modes that its members have, and the hosts where these differ."""
     modes = {host.name: _other_mode(host) for host in state.hosts if _has_only_other_mode(host)}
+    empty = [host for host in state.members if host.name not in modes and _lacks_own_definition(host)]
+    if modes and all(host.name in modes or host in empty for host in state.members):
+        # An empty host of an adopted cluster gets a copy of another member's definition.
+        modes |= {host.name: next(iter(modes.values())) for host in empty if host.paths.foreign}
 
     def as_found(member: Member) -> Member:
         if member.name not in modes:
@@ -51,9 +55,12 @@ def in_present_modes(state: ClusterState) -> tuple[Cluster, UnmovedHosts]:
     return replace(state.cluster, members=members, leaving=leaving), UnmovedHosts(tuple(modes))
 
 
+def _lacks_own_definition(member: MemberState) -> bool:
+    return member.deploy_mode.can_start and member.lacks_definition and not member.host.has(member.paths.stopped)
+
+
 def _has_only_other_mode(member: MemberState) -> bool:
-    has_own = not member.lacks_definition or member.host.has(member.paths.stopped)
-    return member.deploy_mode.can_start and not has_own and (member.has_other_definition or member.is_stopped)
+    return _lacks_own_definition(member) and (member.has_other_definition or member.is_stopped)
 
 
 def _other_mode(member: MemberState) -> str:
