@@ -68,6 +68,7 @@ FILES = Budgeted(
         "tests/contract/test_restore_data.py": 6,
         "tests/contract/test_yaml_kubectl.py": 2,
         "tests/unit/apply/test_supervise.py": 5,
+        "tests/unit/simulation/test_walk.py": 17,
         "tests/unit/test_deploy_modes_only.py": 7,
         "tests/unit/test_imports.py": 10,
         "tests/unit/test_readme.py": 7,

@@ -1,6 +1,7 @@
 """Turns the expected and the observed state into a plan, with the functions that a command names."""
 
 from collections.abc import Callable, Collection, Iterable
+from dataclasses import replace
 from typing import NamedTuple
 
 from nornir_etcd.model.observation import ClusterObservation
@@ -70,7 +71,7 @@ def plan(planner: Planner, desired: DesiredState, observation: ClusterObservatio
         return Plan(refusals=(waiting.refusal(state.name),), final=True)
     if planner.needs_hosts and (unreadable := _unreadable_refusals(desired, state)):
         return Plan(refusals=(*unreadable, *_suggest_readable_hosts(planner, desired, state, store)))
-    planned = planner.decides(desired, state, store)
+    planned = _explain_lost_quorum(planner.decides(desired, state, store), planner, unfinished)
     planned = gate_plan(planned, state, desired.definitions, accept_downtime=desired.accept_downtime)
     planned = _refuse_if_unable_to_start(planned, desired, state)
     for complete in planner.completes:
@@ -96,6 +97,20 @@ def _work_in_the_way(planner: Planner, unfinished: Iterable[Unfinished], state: 
         if found.work not in planner.independent_of and not (is_degraded and found.work in planner.repairs):
             return found
     return None
+
+
+def _explain_lost_quorum(planned: Plan, planner: Planner, unfinished: Iterable[Unfinished]) -> Plan:
+    """If other work has stopped members, advise to finish it. To start them in another way could lose writes."""
+    cause = next((found for found in unfinished if found.stopped and found.work not in planner.continues), None)
+    if cause is None:
+        return planned
+    refusals = (
+        replace(refusal, problem=f"{refusal.problem}: {cause.problem}", remedy=cause.fault.remedy)
+        if refusal.code == "quorum.none"
+        else refusal
+        for refusal in planned.refusals
+    )
+    return planned._replace(refusals=tuple(refusals))
 
 
 def _unreadable_refusals(desired: DesiredState, state: ClusterState) -> list[Refusal]:

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 MODES = ("manifest", "systemd")
 RESTORE = "restore --confirm example"
 RECOVER = "recover --confirm example"
+HEALTH_TIMEOUT = 60
+"""If five members start at the same moment, etcd's initial corruption check waits 7 s for each of the four peers."""
 
 
 class Cluster(NamedTuple):
@@ -46,9 +48,8 @@ class Cluster(NamedTuple):
         return FIVE[: self.size]
 
     def settings(self, version: str = DEFAULT_VERSION) -> dict[str, object]:
-        if self.mode == "systemd":
-            return as_services(self.stage, version)
-        return {"etcd_deploy_mode": "manifest", "etcd_version": version}
+        mode = as_services(self.stage, version) if self.mode == "systemd" else {"etcd_deploy_mode": "manifest"}
+        return mode | {"etcd_version": version, "etcd_health_timeout": HEALTH_TIMEOUT}
 
     def deploy(self, hosts: Sequence[str] = (), version: str = DEFAULT_VERSION, **data: object) -> None:
         deployed(self.stage, hosts or self.hosts, **self.settings(version), **data)

@@ -94,7 +94,7 @@ def test_a_healthy_cluster_tolerates_the_failures_that_its_size_allows(size: int
         (5, 2, WARNING, Mentions("3 of 5", "one more failure")),
         (3, 2, CRITICAL, Mentions("no quorum", "none of 3", "2")),
         (3, 3, CRITICAL, Mentions("no quorum")),
-        (1, 1, CRITICAL, Mentions("no quorum", "none of 1")),
+        (1, 1, CRITICAL, Mentions("no quorum", "the only member")),
     ],
 )
 def test_the_margin_of_a_cluster_with_members_down(size: int, down: int, severity: Severity, message: Mentions) -> None:

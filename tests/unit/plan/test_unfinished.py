@@ -82,6 +82,13 @@ def test_a_backup_does_not_wait_for_a_restore():
     assert killed(first.restore, "stop-apiserver").type("backup create") == "done"
 
 
+@pytest.mark.parametrize(("begin", "command"), [(first.restore, "restore"), (first.recovery, "recover")])
+def test_a_backup_without_a_quorum_names_the_work_that_has_stopped_the_members(begin, command):
+    walk = killed(begin, "replace-data")
+    assert walk.type("backup create") == "refused"
+    assert walk.refusals == (Refused("quorum.none", "example", f"`nornir-etcd {command}`"),)
+
+
 @pytest.mark.parametrize("mode", first.MODES)
 def test_a_restore_is_called_off_until_its_members_start(mode):
     walk = killed(first.restore, "replace-data", 3, mode)
