@@ -53,6 +53,7 @@ class Applied:
     def changed(self) -> frozenset[str]:
         """The hosts that were changed, except those that were rolled back or only received an image."""
         changing = {action for action in Action if action.touches in {"files", "manifest", "data", "running"}}
+        changing.add(Action.PROMOTE_MEMBER)  # That may be all that is left of an interrupted join.
         steps = [step for step in self.steps if step.action in changing - {Action.ROLL_BACK_MEMBER}]
         done = {step.host for step in steps if step.status is StepStatus.DONE}
         # A step that the gate refuses has failed too, but has never started.

@@ -93,6 +93,10 @@ def test_a_member_whose_step_was_refused_is_not_changed() -> None:
     assert Applied([refused]).changed == set()
 
 
+def test_a_learner_that_was_only_promoted_is_changed() -> None:
+    assert Applied([samples.step("node-4", "promote-member", "it has caught up")]).changed == {"node-4"}
+
+
 def context(interrupted: Callable[[], bool] = never_interrupted) -> ApplyContext:
     """Return a run's context without hosts."""
     return ApplyContext(None, None, Announcer(None, "deploy"), lambda: "", interrupted)  # type: ignore[arg-type]
