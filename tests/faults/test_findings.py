@@ -442,7 +442,7 @@ def test_a_member_of_another_version(cluster: Workspace) -> None:
         ("warning", "version.skew", CLUSTER),
     }, run.out
     assert codes(run) == set()
-    assert causes(run) == {("manifest.drift", "node-2")}, "its image"
+    assert causes(run) == {("cluster.unfinished", CLUSTER)}, "the hosts look as after the first step of an upgrade"
     follow(cluster, run)
 
 

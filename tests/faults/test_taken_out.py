@@ -103,6 +103,8 @@ def test_after_a_power_failure_verify_names_it_and_the_same_command_puts_it_back
         run.kill()
     workspace.lab.start(NODE)
     verified = workspace.verify(code=1)
-    assert Mentions("interrupted", NODE, f"`mv {OUT} {MANIFEST}`") in verified.out.splitlines()
+    problem, remedy, *_ = verified.out.splitlines()
+    assert problem == Mentions("restart", "manifest out", NODE)
+    assert remedy == Mentions("`nornir-etcd deploy`", NODE, f"`mv {OUT} {MANIFEST}`")
     assert [step["action"] for step in completes(workspace, *change(5001))] == ["put-manifest-back"]
     is_back(workspace, 5001)

@@ -119,7 +119,7 @@ def test_the_only_member_is_started_again_after_a_power_failure(fresh_lab: Lab, 
         workspace.await_stop("node-1")
         fresh_lab.kill("node-1")
     fresh_lab.start("node-1")
-    assert "etcd was stopped for a defragmentation" in workspace.verify(code=1).out
+    assert "the defragmentation of node-1 is unfinished" in workspace.verify(code=1).out
     assert work(workspace.run(*command)) == ["finish-defragmentation", "save-backup", STOP]
     assert max(sizes(fresh_lab, etcdctl)) < 4 * MIB
 
@@ -253,8 +253,8 @@ def test_a_service_comes_back_whatever_happens_while_it_is_stopped(systemd_lab: 
         with at_the_tool(workspace, node):
             lab.kill(node)
         lab.start(node)
-        (down,) = workspace.verify(code=1).findings("container.down", "critical")
-        assert "stopped for a defragmentation" in down["message"]
+        (unfinished,) = workspace.verify(code=1).findings("cluster.unfinished", "critical")
+        assert f"the defragmentation of {node} is unfinished" in unfinished["message"]
         night = workspace.run("nightly", "--without", "backup,prove")
         assert [step["action"] for step in night.cluster["plan"]] == ["finish-defragmentation"], night.out
         lab.run(node, "rm -f /run/slow")

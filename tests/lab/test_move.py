@@ -122,6 +122,8 @@ def test_a_move_is_finished_after_a_power_failure_that_left_both_files(kubespray
         run.kill()
     lab.start(host)
     lab.run(host, "until pgrep -x etcd; do sleep 0.2; done", timeout=60)
-    assert Mentions("move", "etcd.service", "not finished") in kubespray.run("verify", "-v").out.splitlines()
+    (unfinished,) = kubespray.verify(code=4).findings("cluster.unfinished", "warning")
+    assert unfinished["message"] == Mentions("move", "etcd.service", "unfinished", host)
+    assert unfinished["remedy"] == Mentions("`nornir-etcd deploy`")
     assert kubespray.deploy("--hosts", host).cluster["outcome"] == "changed"
     assert kubespray.deploy().cluster["outcome"] == "unchanged"

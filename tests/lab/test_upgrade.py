@@ -36,7 +36,7 @@ pytestmark = pytest.mark.lab
 
 LONGEST = 2.0
 """Seconds that a step may keep writes waiting, in the median of all steps: an election and a pause of its clients."""
-MIXED = ("version.skew", "member.version", "container.image", "manifest.drift", "flags.unequal")
+MIXED = ("cluster.unfinished", "version.skew", "member.version", "container.image", "manifest.drift", "flags.unequal")
 """What verify warns of where members run different versions."""
 NODES = ("node-1", "node-2", "node-3")
 
