@@ -122,8 +122,10 @@ def test_a_move_is_finished_after_a_power_failure_that_left_both_files(kubespray
         run.kill()
     lab.start(host)
     lab.run(host, "until pgrep -x etcd; do sleep 0.2; done", timeout=60)
-    (unfinished,) = kubespray.verify(code=4).findings("cluster.unfinished", "warning")
-    assert unfinished["message"] == Mentions("move", "etcd.service", "unfinished", host)
-    assert unfinished["remedy"] == Mentions("`nornir-etcd deploy`")
+    seen = kubespray.verify(code=4)
+    problem, remedy, *_ = seen.out.splitlines()
+    assert problem == Mentions("move", "etcd.service", "unfinished", host)
+    assert remedy == Mentions("`nornir-etcd deploy`")
+    assert [one["message"] for one in seen.findings("container.down", "warning")] == [Mentions("move", "unfinished")]
     assert kubespray.deploy("--hosts", host).cluster["outcome"] == "changed"
     assert kubespray.deploy().cluster["outcome"] == "unchanged"

@@ -68,7 +68,10 @@ def _evaluate_container(check: Check, member: MemberState, container: Container 
     runtime = member.deploy_mode.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
-        return check.warning(f"etcd is started by {member.starting_file}, not by {member.paths.definition}", remedy)
+        problem = f"etcd is started by {member.starting_file}, not by {member.paths.definition}"
+        if member.has_definition:
+            problem = f"the move to {member.deploy_mode.title} is unfinished"
+        return check.warning(problem, remedy)
     runs = container is not None and container.running
     if not runs and (fault := _why_nothing_starts(member, check.state)):
         return check.critical(fault.reason, fault.remedy)
