@@ -44,8 +44,9 @@ class Unfinished(NamedTuple):
 
     def refusal(self, cluster: str) -> Refusal:
         """Return the refusal of a command that must wait for this work."""
-        code = "restore.interrupted" if self.work in REPLACEMENTS else "cluster.unfinished"
-        return self.fault.refusal(code, cluster)
+        if self.work in REPLACEMENTS:
+            return self.fault.refusal("restore.interrupted", cluster)
+        return self.fault.refusal("cluster.unfinished", cluster)
 
 
 def finish_with(command: str) -> str:
