@@ -148,12 +148,17 @@ def _upgrade(state: ClusterState) -> Unfinished | None:
         return None
     problem = f"the {'downgrade' if is_downgrade else 'upgrade'} to {target} is unfinished on {_listed(lagging)}"
     back = f"or go back with `nornir-etcd upgrade --to {releases.tag_of(state, previous)}`"
+    differing = [  # On the other hosts, an edited or missing definition is a fault of its own.
+        member
+        for member in state.members
+        if {running.get(member.name), written[member.name]} - {None, version_or_none(member.settings.etcd_version)}
+    ]
     return Unfinished(
         "upgrade",
         problem,
         finish_with(f"upgrade --to {releases.tag_of(state, target)}"),
         back if not is_downgrade and previous in running.values() else "",
-        _names(list(state.members)),
+        _names(differing),
         _names([member for member in lagging if written[member.name] == target and member.was_replaced]),
     )
 

@@ -87,6 +87,12 @@ def test_a_certificate_that_is_still_valid_explains_no_member_that_does_not_answ
     assert found == [("member.unhealthy",), ("cert.expiring",)]
 
 
+@pytest.mark.parametrize("fault", ["a member was stopped", "a manifest was edited"])
+def test_an_unfinished_upgrade_does_not_explain_a_manifest_that_it_has_not_written(fault: str) -> None:
+    found = problem_codes(faulty((FAULTS[fault], 1), (FAULTS["a member runs another release"], 3)))
+    assert set(found) == {("cluster.unfinished",), ("manifest.drift",)}
+
+
 def test_a_removed_member_is_one_problem_also_while_its_container_is_there() -> None:
     world = deployed()
     world.unlisted = frozenset({"master-1"})
