@@ -157,7 +157,10 @@ def test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_la
         assert not second.steps("replace-manifest"), "new certificates restart nobody"
         writing.wait(40)
         writing.change(identities=[new])
-        third = certs(workspace, "rotate-ca", *OWN, *READY)
+        # With --force, the new CA counts as old enough to be replaced, as it does after a pause of a day.
+        third = certs(workspace, "rotate-ca", *OWN, *READY, "--force")
+        assert not third.steps("add-ca"), "the run that ends a rotation begins no other"
+        assert "the rotation is complete" in third.out
         writing.wait(40)
         verdict = writing.stop()
     nothing_was_lost(verdict, leader_moves(first, second, third))

@@ -35,11 +35,13 @@ class ApiServers(NamedTuple):
         hosts: the hosts with an API server that uses this etcd and can be changed.
         restarts: the steps that restart them with the current CAs, in one wave for each API server.
         unready: one line for each reason why an API server cannot be changed.
+        with_other_cas: those of `hosts` whose API server is known to have started with other CAs than the current ones.
     """
 
     hosts: tuple[str, ...]
     restarts: tuple[tuple[Step, ...], ...]
     unready: tuple[str, ...]
+    with_other_cas: tuple[str, ...]
 
 
 def client_certificate_request(member: Member) -> LeafRequest:
@@ -71,6 +73,7 @@ def plan_apiserver_rotation(state: ClusterState, store: StoreContent, scope: Col
     hosts = []
     restarts = []
     unready = []
+    with_other_cas = []
     for member in state.members:
         apiserver = apiserver_on(member)
         if isinstance(apiserver, Unknown):
@@ -80,15 +83,21 @@ def plan_apiserver_rotation(state: ClusterState, store: StoreContent, scope: Col
                 unready += [f"{member.name}: kube-apiserver: {reason}" for reason in reasons]
                 continue
             hosts.append(member.name)
+            if apiserver.trusted_ca not in {"", _digest_of_cas(store)}:
+                with_other_cas.append(member.name)
             if member.name in scope and (difference := _restart_reason(member, apiserver, store)):
                 restarts.append((Step(member.name, Action.REPLACE_APISERVER, f"the API server: {difference}"),))
-    return ApiServers(tuple(hosts), tuple(restarts), tuple(unready))
+    return ApiServers(tuple(hosts), tuple(restarts), tuple(unready), tuple(with_other_cas))
+
+
+def _digest_of_cas(store: StoreContent) -> str:
+    return hashlib.sha256(store.trusted or b"").hexdigest()
 
 
 def _restart_reason(member: MemberState, apiserver: ApiServer, store: StoreContent) -> str:
     flags = expected_flags(member.paths)
     differing = [f"--{name} will be {path}" for name, path in flags.items() if apiserver.files[name] != path]
-    if apiserver.trusted_ca != hashlib.sha256(store.trusted or b"").hexdigest():
+    if apiserver.trusted_ca != _digest_of_cas(store):
         differing.append("it must restart to trust the current CAs")
     return "; ".join(differing)
 

@@ -26,16 +26,17 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.definition import starts_alike, without_ca_fingerprint
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.rotation import rotation_phase
 from nornir_etcd.model.state import ClusterState, no_quorum_refusal
 from nornir_etcd.pki.certificate import CertificateInfo, describe
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.certificates import ApiServers, plan_apiserver_rotation
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, runtime_refusal
 from nornir_etcd.plan.step import Plan, Step
 
 if TYPE_CHECKING:
     from nornir_etcd.pki.store_content import StoreContent
-    from nornir_etcd.plan.apiserver.certificates import ApiServers
     from nornir_etcd.plan.desired import DesiredState
 
 MANUAL_ROTATION_URL = "https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
@@ -57,6 +58,20 @@ class RotationOptions(NamedTuple):
     clients_trust_new: bool = False
     clients_use_new: bool = False
     force: bool = False
+
+
+class RotationSeen(NamedTuple):
+    """The input of a run that has seen a rotation in progress. It finishes that rotation, and begins no other.
+
+    The new CA may be older than `MIN_CA_AGE_HOURS` by then, and what the operator has confirmed only holds for that CA.
+    """
+
+
+def is_rotating(state: ClusterState, store: StoreContent) -> bool:
+    """Return whether a rotation is in progress, even if only the last restarts of API servers are missing."""
+    if rotation_phase(state.cluster, store, state.observation) != "settled":
+        return True
+    return bool(plan_apiserver_rotation(state, store, ()).with_other_cas)
 
 
 def rotation_refusals(desired: DesiredState, state: ClusterState, store: StoreContent) -> Iterator[Refusal]:
@@ -153,11 +168,7 @@ def _wait_reason(desired: DesiredState, store: StoreContent, clients: ApiServers
     rotation = desired.get(RotationOptions)
     signer = _signing_ca(store)
     if phase == "settled":
-        age = (desired.now - signer.not_before).total_seconds() / 3600
-        if store.trust.signer == CLUSTER or rotation.force or age >= MIN_CA_AGE_HOURS:
-            return ""
-        remedy = f"to replace a CA that is younger than {MIN_CA_AGE_HOURS} hours, pass {argument('force', '=True')}"
-        return f"nothing to rotate: the only CA, '{signer.subject}', was made {age:.1f} hours ago; {remedy}"
+        return _reason_not_to_begin(desired, store)
     if clients.hosts and not clients.unready:
         return ""
     again = "then run the same command again with"
@@ -168,6 +179,18 @@ def _wait_reason(desired: DesiredState, store: StoreContent, clients: ApiServers
         pause = f"paused: give every client of etcd a certificate signed by '{signer.subject}'"
         return f"{pause}, {again} {argument('clients_use_new', '=True')}, to refuse certificates of the former CA"
     return ""
+
+
+def _reason_not_to_begin(desired: DesiredState, store: StoreContent) -> str:
+    """Return why no new rotation begins; empty if one does."""
+    signer = _signing_ca(store)
+    if desired.find(RotationSeen) is not None:
+        return f"the rotation is complete: only '{signer.subject}' is trusted"
+    age = (desired.now - signer.not_before).total_seconds() / 3600
+    if store.trust.signer == CLUSTER or desired.get(RotationOptions).force or age >= MIN_CA_AGE_HOURS:
+        return ""
+    remedy = f"to replace a CA that is younger than {MIN_CA_AGE_HOURS} hours, pass {argument('force', '=True')}"
+    return f"nothing to rotate: the only CA, '{signer.subject}', was made {age:.1f} hours ago; {remedy}"
 
 
 def _signing_ca(store: StoreContent) -> CertificateInfo:

@@ -3,11 +3,12 @@
 from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.preflight import Preflight, check_ready_to_start
+from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.unfinished import SHORT_STOPS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig
-from nornir_etcd.plan.certificates.ca_rotation import RotationOptions
+from nornir_etcd.plan.certificates.ca_rotation import RotationOptions, RotationSeen, is_rotating
 from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import Planner
@@ -20,7 +21,7 @@ def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
     return Command(
         inputs=(rotation, EndpointOptions(), KubeadmConfig(), Removal()),
         deep="never",
-        reads=(read_backups_if_unmanaged,),
+        reads=(read_backups_if_unmanaged, remember_rotation),
         plans=Planner(
             continues={*SHORT_STOPS, "rotation"},
             independent_of={"apiservers"},
@@ -32,3 +33,8 @@ def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
         preflight=Preflight(checks=(check_ready_to_start,)),
         checks=(served.check, authorities.check),
     )
+
+
+def remember_rotation(situation: Situation) -> Situation:
+    """Add `RotationSeen` to the inputs if a rotation is in progress. The run keeps its inputs to its end."""
+    return situation.with_inputs(RotationSeen()) if is_rotating(situation.state, situation.content) else situation

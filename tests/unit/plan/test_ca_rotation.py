@@ -11,8 +11,9 @@ from hypothesis import strategies as st
 from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.definition import trusted_ca
 from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.model.state import cluster_state
 from nornir_etcd.pki.certificate import trust_anchors
-from nornir_etcd.plan.certificates.ca_rotation import RotationOptions
+from nornir_etcd.plan.certificates.ca_rotation import RotationOptions, RotationSeen, is_rotating
 from nornir_etcd.plan.certificates.issue import ca_to_make
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
@@ -318,6 +319,24 @@ def test_api_servers_get_certificates_and_both_cas_before_new_certificates_are_s
     new = more_authorities()[0].pem
     assert all(pair.certificate and trust_anchors(pair.certificate, new) for pair in world.store.apiservers.values())
     assert not next_plan(world, RotationOptions()).steps
+
+
+@pytest.mark.costly
+def test_a_run_that_begins_after_any_step_of_a_rotation_begins_no_other() -> None:
+    world = rotating()
+    with_apiserver(world, 1, 2, 3)
+    in_progress = []
+    while (planned := next_plan(world)).steps:
+        in_progress.append(is_rotating(cluster_state(world.cluster, world.observe()), world.store))
+        carry_out(world, planned, 1)
+        assert len(in_progress) < 100
+    assert world.done[-1].action == "replace-apiserver"
+    begun = [step.action for step in world.done].index("add-ca") + 1
+    assert in_progress == [False] * begun + [True] * (len(world.done) - begun)
+    assert not is_rotating(cluster_state(world.cluster, world.observe()), world.store)
+    world.inputs = (RotationSeen(),)
+    last = next_plan(world, ALL._replace(force=True))
+    assert (last.steps, last.notes) == ((), ("the rotation is complete: only 'etcd CA 0' is trusted",))
 
 
 def test_an_api_server_that_cannot_see_our_files_is_named_and_waited_for() -> None:
