@@ -206,7 +206,9 @@ def test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_co
                 if event is None:
                     assert run.process.returncode == 0, (workspace.directory / "out").read_text()
                     break
-                struck.add((event["event"], event["step"].rpartition("/")[2]))
+                # A step on the controller may finish before the signal arrives, and no later run has that step.
+                passed = [later for later in iter(run.next, None) if later["step"] == event["step"] != ""]
+                struck |= {(one["event"], one["step"].rpartition("/")[2]) for one in (event, *passed)}
             follow(workspace, writing, number)
         else:
             raise AssertionError(f"no run got through: {struck}")
