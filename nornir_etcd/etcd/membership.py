@@ -7,7 +7,7 @@ upgrade (etcd#20967). Before 3.6, etcd ignores them: it takes its members from t
 
 from collections.abc import Callable, Iterable, Sequence
 
-import google_crc32c
+import crc32c
 from google.protobuf.message import DecodeError
 
 from nornir_etcd.etcd.answers import MemberInfo
@@ -53,7 +53,7 @@ def _snapshot_members(content: bytes) -> tuple[int, set[int]]:
     """Return the index of a raft snapshot, and the IDs of its voters and learners."""
     file = wal_message("SnapshotFile").FromString(content)
     metadata = wal_message("RaftSnapshot").FromString(file.data).metadata
-    if file.crc != google_crc32c.value(file.data) or not metadata.conf_state.voters:
+    if file.crc != crc32c.crc32c(file.data) or not metadata.conf_state.voters:
         raise ValueError("not a raft snapshot, or a damaged one")
     return metadata.index, {*metadata.conf_state.voters, *metadata.conf_state.learners}
 

@@ -19,7 +19,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
-import google_crc32c
+import crc32c
 from google.protobuf.message import DecodeError
 
 from nornir_etcd.etcd.wal import (
@@ -213,7 +213,7 @@ def _read_records(files: Sequence[bytes]) -> Iterator[tuple[int, Any]]:
 
 def _parse_content(record: Any, previous_checksum: int) -> Any:
     """Return the content of a record, which must match its checksum."""
-    if record.type != CRC and record.crc != google_crc32c.extend(previous_checksum, record.data):
+    if record.type != CRC and record.crc != crc32c.crc32c(record.data, previous_checksum):
         raise ValueError("a wrong checksum")
     if not METADATA <= record.type <= SNAPSHOT:  # "unexpected block type" in ReadAll
         raise ValueError(f"the unknown type {record.type}")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import google_crc32c
+import crc32c
 
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.membership import current_members
@@ -38,7 +38,7 @@ class Wal:
         return self.add(METADATA, b"\x08\x07\x10\x09")
 
     def add(self, kind: int, data: bytes) -> Wal:
-        self.crc = google_crc32c.extend(self.crc, data)
+        self.crc = crc32c.crc32c(data, self.crc)
         self.files[-1] += frame(wal_message("Record")(type=kind, crc=self.crc, data=data).SerializeToString())
         return self
 
@@ -81,7 +81,7 @@ def wal(node_id: int, cluster_id: int) -> bytes:
 def snapshot_of(*voters: int) -> bytes:
     metadata = {"index": 5, "conf_state": {"voters": voters, "learners": [2]}}
     data = wal_message("RaftSnapshot")(metadata=metadata).SerializeToString()
-    return wal_message("SnapshotFile")(crc=google_crc32c.value(data), data=data).SerializeToString()
+    return wal_message("SnapshotFile")(crc=crc32c.crc32c(data), data=data).SerializeToString()
 
 
 def log_of(*indexes: int) -> bytes:
