@@ -10,10 +10,10 @@ from typing import Any, Final
 from prometheus_client.parser import text_string_to_metric_families
 
 from docs.generator.markdown import blocks, code, codes, table
-from nornir_etcd.report.aborted_metrics import RUN_ABORTED, aborted_metrics
+from nornir_etcd.report.aborted_metrics import aborted_metrics
 from nornir_etcd.report.data.diagnosis import MemberFigures
 from nornir_etcd.report.model import MemberReport, Report
-from nornir_etcd.report.prometheus import to_prometheus
+from nornir_etcd.report.prometheus import RUN_ABORTED, to_prometheus
 from nornir_etcd.report.usage.model import MemberUsage
 from nornir_etcd.report.usage.tally import MAX_LISTED_NAMESPACES, MAX_LISTED_RESOURCES
 

@@ -9,14 +9,16 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import ApplyContext, run_host_steps
 from nornir_etcd.apply.trial_start.run import FRESH_SECONDS, try_starts
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state, quorum_member_list
 from nornir_etcd.observe.apiserver import observe_readiness
 from nornir_etcd.observe.gate import observe_for_gate
+from nornir_etcd.observe.snapshots import with_snapshot_hashes
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.reliance import api_availability_doubt, apiservers_failing_without
-from nornir_etcd.plan.corruption import corrupt_alarms
+from nornir_etcd.plan.corruption import corrupt_alarms, needs_snapshots
 from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.deployment.images import image_difference, image_remedy
@@ -94,8 +96,22 @@ def needs_new_observation(wave: Sequence[Step], observation: ClusterObservation)
 def observe_again(context: ApplyContext, *, deep: bool = False) -> tuple[ClusterObservation, ClusterState]:
     """Observe the cluster for the gate. Return the observation, and the cluster state that follows from it."""
     observation = observe_for_gate(context.nr, context.cluster, deep=deep)
+    if needs_snapshots(cluster_state(context.cluster, observation)):
+        compared = with_snapshot_hashes(context.nr, context.cluster, observation)
+        observation = _with_hashes_of(compared, observe_for_gate(context.nr, context.cluster, deep=deep))
     context.announce("observed")
     return observation, cluster_state(context.cluster, observation)
+
+
+def _with_hashes_of(compared: ClusterObservation, latest: ClusterObservation) -> ClusterObservation:
+    """Return a new observation with the hashes of the same members, whose snapshots may have taken minutes."""
+    endpoints = dict(latest.endpoints)
+    for name, endpoint in latest.endpoints.items():
+        before = known_status(compared.endpoints[name])
+        now = known_status(endpoint)
+        if before and now and before.member_id == now.member_id:
+            endpoints[name] = endpoint._replace(hash=compared.endpoints[name].hash)
+    return replace(latest, endpoints=endpoints)
 
 
 def _observe_before_step(context: ApplyContext, step: Step, earlier: ClusterObservation) -> ClusterObservation:

@@ -18,7 +18,7 @@ from nornir_etcd.model.kubeadm_config import (
     with_image_tag,
     with_metrics_address,
 )
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown

@@ -1,7 +1,7 @@
 """Carries out the steps of one wave in parallel, and records a report for each step."""
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, NamedTuple
@@ -17,7 +17,7 @@ from nornir_etcd.etcd_client.route import disconnect
 from nornir_etcd.exceptions import EtcdError, NornirEtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.state import cluster_state
+from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Step
@@ -41,6 +41,8 @@ class ApplyContext(NamedTuple):
             changes nothing more.
         ssh: whether the hosts may be read.
         lost_for_repair: like `lost`, but for a rollback, which may have to do without a quorum; None to ask `lost`.
+        announce_restart: tells verifications which hosts' members are about to be down, and for how many more seconds
+            than a start may take.
     """
 
     nr: Nornir
@@ -51,6 +53,7 @@ class ApplyContext(NamedTuple):
     pause: Callable[[str], bool] | None = None
     ssh: bool = True
     lost_for_repair: Callable[[], str] | None = None
+    announce_restart: Callable[[ClusterState, Collection[str], float], None] = lambda *_: None
 
     @property
     def cluster(self) -> Cluster:

@@ -44,7 +44,7 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.disks import with_stored_version
-from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.actions import DEFRAGMENTS, Action
 from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, restart_waves, return_waves
 from nornir_etcd.plan.data.progress import interrupted_hosts, unfinished_replacement
@@ -179,6 +179,7 @@ def _run_wave(
     if applied.failed:  # The leadership could not be transferred, so the leader is not stopped.
         _record_not_started(context, wave, applied, StepStatus.SKIPPED)
     elif wave[0].host:
+        _announce_restarts(context, wave, observation)
         run_host_steps(context, wave, observation, applied)
         if applied.failed and wave[0].action in ACTIONS_WITH_ROLLBACK:
             _roll_back_restore(context, applied, observation)
@@ -191,6 +192,16 @@ def _run_wave(
             run_controller_step(context, step, observation, applied)
     context.announce("wave-finished")
     return observation
+
+
+def _announce_restarts(context: ApplyContext, wave: Sequence[Step], observation: ClusterObservation) -> None:
+    hosts = [step.host for step in wave if step.action.disturbance in {"restart", "offline", "pause", "readdress"}]
+    if hosts:
+        state = cluster_state(context.cluster, observation)
+        settings = context.cluster.member(hosts[0]).settings
+        context.announce_restart(
+            state, hosts, settings.etcd_maintenance_timeout if wave[0].action in DEFRAGMENTS else 0
+        )
 
 
 def _pause_prompt(context: ApplyContext, plan: Plan, wave: Sequence[Step]) -> str:

@@ -52,7 +52,11 @@ class SourceFile(NamedTuple):
 
 
 def save_archive(
-    store: Store, manifest: BackupManifest, sources: Iterable[SourceFile], recipients: Sequence[str]
+    store: Store,
+    manifest: BackupManifest,
+    sources: Iterable[SourceFile],
+    recipients: Sequence[str],
+    complete: Callable[[BackupManifest], BackupManifest] = lambda manifest: manifest,
 ) -> BackupManifest:
     """Store a backup. The manifest is written last, so the backup is either complete or not listed.
 
@@ -61,6 +65,7 @@ def save_archive(
         manifest: the backup's manifest, still without its files and archive.
         sources: the files to back up, in order.
         recipients: the public keys for which the archive is encrypted; empty for no encryption.
+        complete: adds to the manifest what is only known once the sources have been read.
 
     Returns:
         The manifest that was stored.
@@ -72,7 +77,14 @@ def save_archive(
     path = manifest.backup.archive(encrypted=bool(recipients))
     files: list[File] = []
     manifest = manifest.model_copy(update={"recipients": tuple(recipients), "files": (), "archive": None})
-    with store.writing(path) as stream, closing(_compress(_tar_chunks(manifest, sources, files))) as chunks:
+
+    def tar_chunks() -> Iterator[bytes]:
+        nonlocal manifest
+        yield from _source_chunks(manifest, sources, files)
+        manifest = complete(manifest).model_copy(update={"files": tuple(files)})
+        yield _tar_end(manifest)
+
+    with store.writing(path) as stream, closing(_compress(tar_chunks())) as chunks:
         target = _HashedOutput(stream)
         if recipients:
             encryption.encrypt(chunks, target, recipients)
@@ -80,7 +92,7 @@ def save_archive(
             for chunk in chunks:
                 target.write(chunk)
     archive = File(name=PurePosixPath(path).name, size=target.size, sha256=target.sha256)
-    manifest = manifest.model_copy(update={"files": tuple(files), "archive": archive})
+    manifest = manifest.model_copy(update={"archive": archive})
     manifest_path = manifest.backup.manifest
     content = manifest.to_bytes()
     try:
@@ -197,8 +209,8 @@ def _read_archive(store: Store, manifest: BackupManifest, report_progress: Calla
         )
 
 
-def _tar_chunks(manifest: BackupManifest, sources: Iterable[SourceFile], files: list[File]) -> Iterator[bytes]:
-    """Yield the chunks of a tar with the sources and a copy of the manifest. Append each source's entry to `files`."""
+def _source_chunks(manifest: BackupManifest, sources: Iterable[SourceFile], files: list[File]) -> Iterator[bytes]:
+    """Yield the chunks of a tar with the sources. Append each source's entry to `files`."""
     for source in sources:
         checksum = Checksum()
         yield tar_header(source.name, source.mode, source.size, manifest.created_at)
@@ -215,8 +227,12 @@ def _tar_chunks(manifest: BackupManifest, sources: Iterable[SourceFile], files: 
             raise BackupError(source.name, found=problem, remedy=remedy)
         files.append(File(name=source.name, size=source.size, sha256=checksum.sha256, mode=source.mode))
         yield tar_padding(source.size)
-    copy = manifest.model_copy(update={"files": tuple(files)}).to_bytes()
-    yield (
+
+
+def _tar_end(manifest: BackupManifest) -> bytes:
+    """Return the end of a tar, with a copy of the manifest as its last file."""
+    copy = manifest.to_bytes()
+    return (
         tar_header(MANIFEST_COPY_NAME, 0o600, len(copy), manifest.created_at)
         + copy
         + tar_padding(len(copy))

@@ -1,62 +1,60 @@
-"""Lists the backups in a store, and decides which to keep. The list comes from the file names; there is no index."""
+"""Lists the backups in a store, and reads and writes their records. The list comes from the file names."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
-from datetime import datetime, timedelta, timezone
-from typing import NamedTuple
+from collections.abc import Collection, Iterable, Iterator, Reversible
+from contextlib import contextmanager, suppress
+from datetime import datetime, timezone
+from typing import TypeVar
 
-from pydantic import ValidationError
+from pydantic import BaseModel, ValidationError
 
-from nornir_etcd.backups.files import ABANDONED_SECONDS
 from nornir_etcd.backups.store import Store
 from nornir_etcd.etcd.versions import version_or_none
-from nornir_etcd.exceptions import BackupDamaged, BackupError
-from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest, RestoreTestResult, normalise_text_file
-from nornir_etcd.model.lineage import BackupHistory, ClusterStartRecord, NewestBackups, split_into_lineages
-from nornir_etcd.settings.defaults import Settings
+from nornir_etcd.exceptions import BackupDamaged, BackupError, BackupNotTested
+from nornir_etcd.model.backup_manifest import (
+    NEWEST,
+    Backup,
+    BackupManifest,
+    RestoreTestFailure,
+    RestoreTestResult,
+    normalise_text_file,
+)
+from nornir_etcd.model.backup_order import MAX_CLOCK_SKEW, in_saved_order, is_in_future
+from nornir_etcd.model.lineage import BackupHistory, ClusterStartRecord, NewestBackups
+from nornir_etcd.model.night import NightRecord
 from nornir_etcd.settings.problems import short_repr
 
-_MAX_CLOCK_SKEW = timedelta(minutes=5)
-"""Maximum time by which the clock of another controller may be ahead of this machine's clock."""
+_Record = TypeVar("_Record", bound=BaseModel)
+_NIGHT = "nightly.last"
 _START_EXTENSION = ".start"
 """File extension of a `ClusterStartRecord`, which is named after its cluster ID. Earlier releases ignore such files."""
 
 
-class RetentionPolicy(NamedTuple):
-    """How many backups to keep: the `last` newest, and the newest backup of each of the last hours, days and weeks."""
-
-    last: int
-    hourly: int
-    daily: int
-    weekly: int
-
-    @classmethod
-    def from_settings(cls, settings: Settings) -> RetentionPolicy:
-        """Return the retention policy that the `etcd_backup_keep_*` settings define."""
-        return cls(*(getattr(settings, f"etcd_backup_keep_{name}") for name in cls._fields))
-
-
-_PERIODS: tuple[Callable[[datetime], object], ...] = (
-    lambda time: time,
-    lambda time: time.replace(minute=0, second=0, microsecond=0),
-    lambda time: time.date(),
-    lambda time: time.isocalendar()[:2],
-)
-"""For each field of `RetentionPolicy`, the function that maps a time to its period, such as its hour or its day."""
-
-
 def list_complete_backups(store: Store, cluster: str) -> tuple[Backup, ...]:
-    """Return the complete backups of a cluster, the oldest first.
+    """Return the complete backups of a cluster, sorted by their dates. To find the newest, use `read_saved_order`.
 
     Raises:
         BackupError: the store does not work.
     """
-    return _backups_with(".json", _backups_by_file(cluster, store.names(cluster)))
+    return _complete_backups(cluster, store.names(cluster))
 
 
-def named_backup(complete: Sequence[Backup], name: str) -> Backup | None:
+def read_saved_order(store: Store, cluster: str) -> dict[Backup, BackupManifest | None]:
+    """Return a cluster's complete backups in the order in which they were saved, each with its manifest if it is sound.
+
+    Raises:
+        BackupError: the store does not work.
+    """
+    complete = list_complete_backups(store, cluster)
+    manifests = {}
+    for backup in complete:
+        with suppress(BackupDamaged):  # `backup check` reports a damaged manifest.
+            manifests[backup] = read_backup_manifest(store, backup)
+    return {backup: manifests.get(backup) for backup in in_saved_order(complete, manifests, datetime.now(timezone.utc))}
+
+
+def named_backup(complete: Reversible[Backup], name: str) -> Backup | None:
     """Return the backup with this ID, or the newest for `NEWEST`; None if there is none. `complete` is oldest first."""
     return next((backup for backup in reversed(complete) if name in {backup.id, NEWEST}), None)
 
@@ -93,9 +91,42 @@ def read_test_restore_result(store: Store, backup: Backup) -> RestoreTestResult 
     Raises:
         BackupError: the store does not work.
     """
+    return read_record(store, backup.proof, RestoreTestResult)
+
+
+def read_test_restores(
+    store: Store, backup: Backup, names: Collection[str]
+) -> RestoreTestResult | RestoreTestFailure | None:
+    """Return whether a backup has passed or failed, or None if it was not tested. `names` are its folder's files."""
+    success = read_test_restore_result(store, backup) if f"{backup.id}.proof" in names else None
+    failure = read_record(store, backup.failure, RestoreTestFailure) if f"{backup.id}.failed" in names else None
+    return failure if failure and failure.overrules(success) else success
+
+
+def read_record(store: Store, path: str, kind: type[_Record]) -> _Record | None:
+    """Return a small record; None if it is missing or damaged. Raise BackupError if the store does not work."""
     with suppress(BackupDamaged, ValidationError):
-        return RestoreTestResult.model_validate_json(normalise_text_file(store.read(backup.proof)))
+        return kind.model_validate_json(normalise_text_file(store.read(path)))
     return None
+
+
+def save_record(store: Store, path: str, record: BaseModel) -> None:
+    """Store a small record, replacing any earlier one. Raise BackupError if the store does not work."""
+    store.put(path, record.model_dump_json(indent=1).encode() + b"\n")
+
+
+@contextmanager
+def recording_failure(store: Store, backup: Backup, kind: type[BackupError]) -> Iterator[None]:
+    """Record in the store if a backup fails in the block with an error of this kind, so that `verify` reports it."""
+    try:
+        yield
+    except kind as error:
+        if not isinstance(error, BackupNotTested):
+            is_damage = isinstance(error, BackupDamaged)
+            failure = RestoreTestFailure(at=datetime.now(timezone.utc), error=str(error), is_damage=is_damage)
+            with suppress(BackupError):  # The error about the backup matters more.
+                save_record(store, backup.failure, failure)
+        raise
 
 
 def save_test_restore_result(store: Store, backup: Backup, restore_result: RestoreTestResult) -> None:
@@ -104,7 +135,7 @@ def save_test_restore_result(store: Store, backup: Backup, restore_result: Resto
     Raises:
         BackupError: the store does not work.
     """
-    store.put(backup.proof, restore_result.model_dump_json(indent=1).encode() + b"\n")
+    save_record(store, backup.proof, restore_result)
 
 
 def save_start_record(store: Store, cluster: str, start: ClusterStartRecord) -> None:
@@ -113,7 +144,7 @@ def save_start_record(store: Store, cluster: str, start: ClusterStartRecord) -> 
     Raises:
         BackupError: the store does not work.
     """
-    store.put(f"{cluster}/{start.cluster_id}{_START_EXTENSION}", start.model_dump_json(indent=1).encode() + b"\n")
+    save_record(store, f"{cluster}/{start.cluster_id}{_START_EXTENSION}", start)
 
 
 def read_backup_history(store: Store, cluster: str, peer_urls: Iterable[str] | None = None) -> BackupHistory:
@@ -124,7 +155,7 @@ def read_backup_history(store: Store, cluster: str, peer_urls: Iterable[str] | N
         cluster: the name of the cluster.
         peer_urls: the peer URLs of the cluster that will be compared with the backups. The search then continues past
             backups of another cluster with the same name, and skips backups dated in the future. If None, the lineage
-            ends with the last backup in the store.
+            ends with the backup that was saved last.
 
     Raises:
         BackupError: the store does not work.
@@ -135,24 +166,20 @@ def read_backup_history(store: Store, cluster: str, peer_urls: Iterable[str] | N
 def _read_history(store: Store, cluster: str, names: Collection[str], peer_urls: Iterable[str] | None) -> BackupHistory:
     cluster_urls = None if peer_urls is None else frozenset(peer_urls)
     manifests: list[BackupManifest] = []
-    complete = _backups_with(".json", _backups_by_file(cluster, names))
-    for backup in reversed(complete if cluster_urls is None else _without_future_backups(complete)):
+    complete = _without_future_backups(_complete_backups(cluster, names))
+    for backup in reversed(tuple(read_saved_order(store, cluster)) if cluster_urls is None else complete):
         with suppress(BackupDamaged):  # `backup check` reports a damaged manifest.
             manifest = read_backup_manifest(store, backup)
             manifests.insert(0, manifest)
             if manifest.line is not None and (not cluster_urls or cluster_urls & manifest.peer_urls):
                 break
-    return BackupHistory(tuple(manifests), _read_start_records(store, cluster, names))
+    return BackupHistory(tuple(manifests), read_start_records(store, cluster, names))
 
 
-def _read_start_records(store: Store, cluster: str, names: Iterable[str]) -> dict[str, ClusterStartRecord]:
-    starts = {}
-    for name in names:
-        if name.endswith(_START_EXTENSION):
-            with suppress(BackupDamaged, ValidationError):
-                start = ClusterStartRecord.model_validate_json(normalise_text_file(store.read(f"{cluster}/{name}")))
-                starts[start.cluster_id] = start
-    return starts
+def read_start_records(store: Store, cluster: str, names: Iterable[str]) -> dict[str, ClusterStartRecord]:
+    """Return the start records among the files in a cluster's folder, by cluster ID."""
+    paths = (f"{cluster}/{name}" for name in names if name.endswith(_START_EXTENSION))
+    return {start.cluster_id: start for path in paths if (start := read_record(store, path, ClusterStartRecord))}
 
 
 def _without_future_backups(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
@@ -160,8 +187,8 @@ def _without_future_backups(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
 
     Future dates appear when a clock is set back. Such backups must not hide the backups that were saved afterwards.
     """
-    latest = datetime.now(timezone.utc) + _MAX_CLOCK_SKEW
-    return tuple(backup for backup in complete if backup.time <= latest) or complete[:1]
+    now = datetime.now(timezone.utc)
+    return tuple(backup for backup in complete if not is_in_future(backup.time, now)) or complete[:1]
 
 
 def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> NewestBackups:
@@ -173,114 +200,37 @@ def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = (
         BackupError: the store does not work.
     """
     names = store.names(cluster)
-    files = _backups_by_file(cluster, names)
-    complete = _without_future_backups(_backups_with(".json", files))
-    tested = [backup for backup in _backups_with(".proof", files) if backup in complete]
+    now = datetime.now(timezone.utc)
+    archives = {name.partition(".")[0] for name in names if ".tar.zst" in name}
+    stored = tuple(backup for backup in _complete_backups(cluster, names) if backup.id in archives)
+    complete = _without_future_backups(stored)
     ages = NewestBackups(
-        complete[-1].time if complete else None, read_test_restore_result(store, tested[-1]) if tested else None
+        complete[-1].time if complete else None,
+        in_future=tuple(backup for backup in stored if is_in_future(backup.time, now)),
+        night=read_record(store, night_path(cluster), NightRecord) if _NIGHT in names else None,
     )
+    for backup in reversed(complete):
+        result = read_test_restores(store, backup, names)
+        if isinstance(result, RestoreTestResult):
+            is_misdated = result.at.timestamp() > (now + MAX_CLOCK_SKEW).timestamp()
+            ages = ages._replace(proof=result.model_copy(update={"at": backup.time}) if is_misdated else result)
+            break
+        if result and not ages.failed:
+            ages = ages._replace(failed=(backup, result))
     with suppress(BackupError):  # `backup check` reports a damaged manifest
         ages = ages._replace(history=_read_history(store, cluster, names, peer_urls))
     for manifest in ages.history.manifests[-1:]:
-        if manifest.backup == complete[-1] and manifest.archive:
+        if manifest.backup in complete[-1:] and manifest.archive:
             return ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size)
     return ages
 
 
-def prune_backups(store: Store, cluster: str, keep: RetentionPolicy, *, dry_run: bool = False) -> Iterator[str]:
-    """Remove expired backups, and the files that interrupted runs left behind.
-
-    The retention policy applies to each lineage separately, so the backups after an open break in the lineage do not
-    displace the backups before the break.
-
-    Args:
-        store: the store that has the backups.
-        cluster: the name of the cluster.
-        keep: how many backups to keep.
-        dry_run: only yield the paths, and remove nothing.
-
-    Yields:
-        The path of each file after it was removed.
-
-    Raises:
-        BackupError: the store does not work.
-    """
-    names = store.names(cluster)
-    files = _backups_by_file(cluster, names)
-    complete = _backups_with(".json", files)
-    cutoff = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED_SECONDS)
-    removed = {backup for backup in files.values() if backup not in complete and backup.time < cutoff}
-    tested = _backups_with(".proof", files)
-    if expired_backups(complete, tested, keep):
-        history = BackupHistory(
-            tuple(_intact_backup_manifests(store, complete)), _read_start_records(store, cluster, names)
-        )
-        removed.update(backup for lineage in _lineages(history) for backup in expired_backups(lineage, tested, keep))
-        removed -= {manifest.backup for manifest in history.evidence}
-    # Manifests are removed first: a backup without a manifest is not listed, and the next run removes its other files.
-    for name in sorted(files, key=lambda name: (not name.endswith(".json"), name)):
-        if files[name] in removed:
-            if not dry_run:
-                store.remove(f"{cluster}/{name}")
-            yield f"{cluster}/{name}"
+def night_path(cluster: str) -> str:
+    """Return the path of a cluster's `NightRecord` in a store."""
+    return f"{cluster}/{_NIGHT}"
 
 
-def expired_backups(
-    complete: Collection[Backup], tested: Collection[Backup], keep: RetentionPolicy
-) -> tuple[Backup, ...]:
-    """Return the backups to remove, the oldest first.
-
-    Hours, days and weeks without a backup do not count. While fewer periods have a backup than the policy asks for, the
-    oldest backup stays too. These are the rules of `restic forget --keep-...` (ApplyPolicy in snapshot_policy.go).
-
-    Args:
-        complete: all complete backups of a cluster. The newest is never removed.
-        tested: the backups that passed a test restore. The newest of them is never removed either.
-        keep: how many backups to keep.
-    """
-    newest_first = sorted(complete, key=lambda backup: backup.time, reverse=True)
-    kept = {*newest_first[:1], *[backup for backup in newest_first if backup in tested][:1]}
-    for period_of, count in zip(_PERIODS, keep, strict=True):
-        periods: list[object] = []
-        for backup in newest_first:
-            period = period_of(backup.time.astimezone(timezone.utc))
-            if len(periods) < count and (period not in periods[-1:] or backup is newest_first[-1]):
-                periods.append(period)
-                kept.add(backup)
-    return tuple(backup for backup in reversed(newest_first) if backup not in kept)
-
-
-def _intact_backup_manifests(store: Store, complete: Iterable[Backup]) -> Iterator[BackupManifest]:
-    for backup in complete:
-        with suppress(BackupDamaged):  # A backup with a damaged manifest may belong to any lineage, so it is kept.
-            yield read_backup_manifest(store, backup)
-
-
-def _lineages(history: BackupHistory) -> Iterator[list[Backup]]:
-    """Yield the backups of each lineage. Different clusters with the same name in one store have separate lineages."""
-    origins: list[tuple[frozenset[str], list[BackupManifest]]] = []
-    for manifest in history.manifests:
-        identifiers = manifest.identifiers
-        siblings = [manifest]
-        for origin in [origin for origin in origins if origin[0] & identifiers]:
-            origins.remove(origin)
-            identifiers = identifiers | origin[0]
-            siblings = origin[1] + siblings
-        origins.append((identifiers, siblings))
-    for _, siblings in origins:
-        by_id = {manifest.backup.id: manifest.backup for manifest in siblings}
-        for lineage in split_into_lineages(by_id, history.breaks_of(siblings[-1])):
-            yield [by_id[backup_id] for backup_id in lineage]
-
-
-def _backups_by_file(cluster: str, names: Iterable[str]) -> dict[str, Backup]:
-    """Return the backup that each file belongs to, by file name. Files that belong to no backup are skipped."""
-    return {name: backup for name in names if (backup := Backup.of(cluster, name))}
-
-
-def _backups_with(extension: str, files: Mapping[str, Backup]) -> tuple[Backup, ...]:
-    """Return the complete backups that have a file with this extension, the oldest first."""
-    backups_of_files = sorted(set(files.values()))
-    return tuple(
-        backup for backup in backups_of_files if {f"{backup.id}.json", f"{backup.id}{extension}"} <= files.keys()
-    )
+def _complete_backups(cluster: str, names: Iterable[str]) -> tuple[Backup, ...]:
+    """Return the backups whose manifests are among these files, sorted by their dates."""
+    backups = ((name, Backup.of(cluster, name)) for name in names)
+    return tuple(sorted(backup for name, backup in backups if backup and name == f"{backup.id}.json"))

@@ -6,12 +6,12 @@ import sqlite3
 import struct
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
-from typing import Any, NamedTuple
+from typing import Any
 
 from nornir_etcd.backups.database_file import DatabaseFile, fill_index
 from nornir_etcd.backups.snapshot import Snapshot
 from nornir_etcd.etcd.database import IS_BRANCH, bucket_root, compact_revision
-from nornir_etcd.etcd.revisions import decode_varint, is_bump, read_leaf_pages
+from nornir_etcd.etcd.revisions import is_bump, parse_key_value, read_leaf_pages
 
 _COLUMNS = ("key", "revision", "step", "created", "has_lease", "page", "start", "size")
 _NAMES_QUERY = """
@@ -32,21 +32,8 @@ _VERSIONS_QUERY = """
 """
 _REVISION = struct.Struct(">QxQ")
 """The bbolt key of a change: its revision and its position in the transaction. A `t` follows for a deletion."""
-_KEY_TAG = 0x0A
-_CREATE_REVISION_TAG = 0x10
-_VALUE_TAG = 0x2A
-_LEASE_TAG = 0x30
-"""The protobuf tags of an mvccpb.KeyValue (api/mvccpb/kv.proto). The other fields of that message are numbers."""
 _IN_ROOT = 0
 """The page number recorded for a value in the root of the bucket. A small bucket has no page of its own."""
-
-
-class _ParsedKeyValue(NamedTuple):
-    key: bytearray
-    created: int
-    has_lease: bool
-    start: int  # The offset of the value.
-    size: int
 
 
 class StoredValues:
@@ -152,33 +139,8 @@ class StoredValues:
                     if not size and is_bump(pages, position + offset, key_size, self._meta.page_size):
                         self._bumped_revision = max(self._bumped_revision, revision)
                         continue
-                    key, created, has_lease, start, length = _parse_key_value(pages, position + offset + key_size, size)
+                    key, created, has_lease, start, length = parse_key_value(pages, position + offset + key_size, size)
                     created = created if key_size == _REVISION.size else 0
                     yield key, revision, step, created, int(has_lease), page, start - begin, length
         except (struct.error, IndexError) as error:
             raise ValueError("a damaged database of etcd: a page points outside of the file") from error
-
-
-def _parse_key_value(pages: bytearray, position: int, size: int) -> _ParsedKeyValue:
-    """Parse the mvccpb.KeyValue at a position. The result has the offset and size of the value instead of a copy."""
-    end = position + size
-    key = bytearray()
-    created = lease = length = 0
-    start = position
-    while position < end:
-        tag = pages[position]
-        number, position = decode_varint(pages, position + 1)
-        if tag == _KEY_TAG:
-            key = pages[position : position + number]
-            position += number
-        elif tag == _VALUE_TAG:
-            start = position
-            length = number
-            position += number
-        elif tag == _CREATE_REVISION_TAG:
-            created = number
-        elif tag == _LEASE_TAG:
-            lease = number
-    if not key or position != end or end > len(pages):
-        raise ValueError("a damaged database of etcd: a revision is incomplete")
-    return _ParsedKeyValue(key, created, bool(lease), start, length)

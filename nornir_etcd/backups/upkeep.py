@@ -7,12 +7,18 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from nornir_etcd.backups import catalogue
+from nornir_etcd.backups import catalogue, retention
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError
 
 if TYPE_CHECKING:
-    from nornir_etcd.model.backup_manifest import Backup, BackupManifest, LineageBreak, RestoreTestResult
+    from nornir_etcd.model.backup_manifest import (
+        Backup,
+        BackupManifest,
+        LineageBreak,
+        RestoreTestFailure,
+        RestoreTestResult,
+    )
     from nornir_etcd.model.cluster import Cluster
     from nornir_etcd.settings.defaults import Settings
 
@@ -53,7 +59,7 @@ class BackupListing(NamedTuple):
         errors: the reasons why stores or backups are missing from the list.
     """
 
-    backups: list[tuple[BackupManifest, RestoreTestResult | None]]
+    backups: list[tuple[BackupManifest, RestoreTestResult | RestoreTestFailure | None]]
     breaks: dict[str, tuple[LineageBreak, ...]]
     errors: list[NornirEtcdError]
 
@@ -81,12 +87,13 @@ def list_backups(stores: Sequence[ClusterStore]) -> BackupListing:
     listing = BackupListing([], {}, [])
     for cluster, store, _ in _with_other_clusters(stores):
         with _collecting_errors(listing.errors):
-            for backup in catalogue.list_complete_backups(store, cluster):
+            names = store.names(cluster)
+            for backup, manifest in catalogue.read_saved_order(store, cluster).items():
                 with _collecting_errors(listing.errors):
                     listing.backups.append(
                         (
-                            catalogue.read_backup_manifest(store, backup),
-                            catalogue.read_test_restore_result(store, backup),
+                            manifest or catalogue.read_backup_manifest(store, backup),  # That raises its damage.
+                            catalogue.read_test_restores(store, backup, names),
                         )
                     )
             listing.breaks[cluster] = catalogue.read_backup_history(store, cluster).breaks
@@ -125,7 +132,7 @@ def select_backups(stored: ClusterStore, backup_id: str = "", *, every: bool = F
         BackupDamaged: the cluster has no backup.
         BackupError: the store does not work.
     """
-    complete = catalogue.list_complete_backups(stored.store, stored.cluster)
+    complete = tuple(catalogue.read_saved_order(stored.store, stored.cluster))
     if not complete:
         raise BackupDamaged(f"{stored.cluster}: no backup in {stored.store.place}")
     if backup_id:
@@ -152,10 +159,11 @@ def verify_backup(stored: ClusterStore, backup: Backup, begin: BeginTransfer) ->
     """
     from nornir_etcd.backups.archive import verify_archive  # noqa: PLC0415 - it loads pyrage and zstd
 
-    manifest = catalogue.read_backup_manifest(stored.store, backup)
-    size = manifest.archive.size if manifest.archive else 0
     identity = Path(path) if (path := stored.settings.etcd_backup_identity) else None
-    return VerifiedBackup(size, with_files=verify_archive(stored.store, manifest, identity, begin(size)))
+    with catalogue.recording_failure(stored.store, backup, BackupDamaged):
+        manifest = catalogue.read_backup_manifest(stored.store, backup)
+        size = manifest.archive.size if manifest.archive else 0
+        return VerifiedBackup(size, with_files=verify_archive(stored.store, manifest, identity, begin(size)))
 
 
 def verify_snapshot(
@@ -186,6 +194,6 @@ def prune_store(stored: ClusterStore, *, dry_run: bool = False) -> Iterator[str]
     """
     if not dry_run:
         stored.store.remove_abandoned(stored.cluster)
-    keep = catalogue.RetentionPolicy.from_settings(stored.settings)
-    for path in catalogue.prune_backups(stored.store, stored.cluster, keep, dry_run=dry_run):
+    keep = retention.RetentionPolicy.from_settings(stored.settings)
+    for path in retention.prune_backups(stored.store, stored.cluster, keep, dry_run=dry_run):
         yield f"{stored.store.place}/{path}"

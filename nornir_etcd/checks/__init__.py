@@ -8,15 +8,15 @@ critical and has a remedy. If the member's host is down, the finding is unknown,
 host.
 
 Begin with `kinds`, which shows how a check is declared and run. The checks are in the subpackages, one module for each
-topic. `causes`, `absence`, `unfinished`, `waivers`, `onset` and `advice` add to their findings, and `selection` filters
-them.
+topic. `unchecked`, `causes`, `absence`, `restarting`, `unfinished`, `waivers`, `onset` and `advice` add to their
+findings, and `selection` filters them.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.checks import plugins, preflight, unfinished, waivers
+from nornir_etcd.checks import plugins, preflight, restarting, unfinished, waivers
 from nornir_etcd.checks.certificates import authorities, exposure, served, transport
 from nornir_etcd.checks.data import backups, database, encryption
 from nornir_etcd.checks.deployment import apiserver, benchmark, drift, process, start, versions
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 SUBJECTS = (
     unfinished.check,
+    restarting.check,
     reachability.check,
     clock_and_space.check,
     boot.check,

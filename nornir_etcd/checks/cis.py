@@ -1,12 +1,21 @@
 """Maps the etcd recommendations of the CIS Kubernetes Benchmark to the checks that cover them."""
 
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from functools import partial
 from typing import NamedTuple
+
+from nornir_etcd.etcd.transport import Port
+from nornir_etcd.report.data.cluster import ControlReport
+from nornir_etcd.report.model import Finding, Severity
 
 VERSION = "2.0.1"
 """The version of the benchmark.
 
 It has the same recommendations as 1.12 (aquasecurity/kube-bench#2126), which kube-bench has in cfg/cis-1.12.
 """
+FAILS = "cis"
+"""The evidence key with the numbers that a finding fails. Without it, a finding fails all numbers of its check."""
 
 
 class Recommendation(NamedTuple):
@@ -45,7 +54,54 @@ def numbers_of(code: str) -> list[str]:
     return [number for number, recommendation in RECOMMENDATIONS.items() if code in recommendation.codes]
 
 
+def numbers_for(pattern: str) -> list[str]:
+    """Return the numbers that `cis`, a section such as `cis.2`, or a number such as `cis.2.1` stands for."""
+    return [number for number in RECOMMENDATIONS if f"cis.{number}.".startswith(f"{pattern}.")]
+
+
 def codes_for(pattern: str) -> list[str]:
-    """Return the codes that `cis`, a section such as `cis.2`, or a number such as `cis.2.1` stands for."""
-    selected = [entry for number, entry in RECOMMENDATIONS.items() if f"cis.{number}.".startswith(f"{pattern}.")]
-    return list(dict.fromkeys(code for entry in selected for code in entry.codes))
+    """Return the codes of the checks that cover the numbers of a pattern."""
+    return list(dict.fromkeys(code for number in numbers_for(pattern) for code in RECOMMENDATIONS[number].codes))
+
+
+def failing(numbers: Iterable[str]) -> dict[str, str]:
+    """Return the evidence with which a finding names the recommendations that it fails."""
+    failed = set(numbers)
+    return {FAILS: " ".join(number for number in RECOMMENDATIONS if number in failed)}
+
+
+def tls_numbers(port: Port, *, is_plain: bool, is_auto: bool) -> list[str]:
+    """Return the numbers that a port fails which needs no certificate, and may have no TLS or a self-signed one."""
+    encrypted, certified, signed = ("2.1", "2.2", "2.3") if port == "client" else ("2.4", "2.5", "2.6")
+    return [number for number, fails in ((encrypted, is_plain), (certified, True), (signed, is_auto)) if fails]
+
+
+def controls(numbers: Iterable[str], findings: Sequence[Finding], left_out: Collection[str]) -> list[ControlReport]:
+    """Return the result of each recommendation. `left_out` has the codes of the checks that need SSH, without it."""
+    return [_control(number, findings, left_out) for number in numbers]
+
+
+def _control(number: str, findings: Sequence[Finding], left_out: Collection[str]) -> ControlReport:
+    subject, codes = RECOMMENDATIONS[number]
+    row = partial(ControlReport, number=number, subject=subject, codes=list(codes))
+    covering = [finding for finding in findings if finding.code in codes]
+    unknown = [finding for finding in covering if finding.severity is Severity.UNKNOWN]
+    problems = [finding for finding in covering if finding.severity not in {Severity.OK, Severity.UNKNOWN}]
+    failed = [finding for finding in problems if number in finding.evidence.get(FAILS, number).split()]
+    if counting := [finding for finding in failed if not finding.waiver]:
+        return row(result="fail", detail=_detail(counting))
+    if unknown:
+        return row(result="unknown", detail=_detail(unknown))
+    if set(codes) & set(left_out):
+        return row(result="unknown", detail="it needs SSH")
+    if failed:
+        reasons = dict.fromkeys(finding.waiver.words for finding in failed if finding.waiver)
+        return row(result="waived", detail="; ".join([_detail(failed), *reasons]))
+    return row(result="pass") if covering else row(result="not checked", detail="nothing was found that it applies to")
+
+
+def _detail(findings: Sequence[Finding]) -> str:
+    subjects = defaultdict[str, list[str]](list)
+    for finding in findings:
+        subjects[finding.message].append(finding.subject)
+    return "; ".join(f"{', '.join(names)}: {message}" for message, names in subjects.items())

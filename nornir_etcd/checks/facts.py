@@ -19,6 +19,8 @@ from nornir_etcd.unknown import Maybe, Unknown
 if TYPE_CHECKING:
     from nornir_etcd.model.encryption import EncryptionState
     from nornir_etcd.model.lineage import NewestBackups
+    from nornir_etcd.model.night import NightRecord
+    from nornir_etcd.model.running import RunningChange
 
 
 class Concern(NamedTuple):
@@ -41,6 +43,8 @@ class ClusterFacts:
     client: bytes | None = None  # PEM of the controller's client certificate for etcd
     concern: Concern = field(default_factory=Concern)  # the planned changes (preflight)
     backups: Maybe[NewestBackups] | None = None  # the newest backups in the store; None if the store was not read
+    night: NightRecord | None = None  # the last run of `nightly`; None if none is known
+    running: RunningChange | None = None  # the change that another run is making now, if that was read
     uneditable: Mapping[str, Fault] = field(default_factory=dict)  # why deploy cannot edit a definition, by host name
     left_out: Collection[str] = ()  # codes of the checks that do not run, because the hosts were not read
     is_maintained: bool = False  # whether this run has just done all the maintenance that it can

@@ -4,8 +4,11 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import NamedTuple
 
+from nornir_etcd.checks.data import backups
+from nornir_etcd.checks.members.data import COMPARED_AT_NIGHT, HASH_CODE
 from nornir_etcd.checks.security import without_security
 from nornir_etcd.checks.unfinished import WORK
+from nornir_etcd.model.night import Comparison
 from nornir_etcd.model.unfinished import SHORT_STOPS
 from nornir_etcd.report.model import ClusterReport, Severity
 from nornir_etcd.report.problems import problems
@@ -49,13 +52,16 @@ def decide_renewal(state: ClusterReport, problem: str, settings: Settings, now: 
 def reason_not_to_change(state: ClusterReport, parts: Sequence[ClusterReport]) -> str:
     """Return why the nightly job should not change a cluster, or an empty string if it may.
 
-    Warnings, waived findings, open ports and missing encryption keys do not count.
+    Warnings, waived findings, open ports and missing encryption keys do not count. Nor do findings about backups: the
+    parts show whether this night's backup has failed.
 
     Args:
         state: the report of the cluster's verification.
         parts: the reports of the job's earlier parts.
     """
-    state = without_security(state)
+    of_backups = {kind.code for kind in backups.check.kinds}
+    findings = [finding for finding in without_security(state).findings if finding.code not in of_backups]
+    state = state.model_copy(update={"findings": findings})
     if state.stopped or state.exit_code:
         codes = next((problem.codes for problem in problems(state) if problem.counts), ())
         return f"the cluster is not well{f' ({codes[0]})' if codes else ''}"
@@ -77,3 +83,23 @@ def _expires_within(state: ClusterReport, days: int, now: datetime) -> bool:
 def _has_stopped_member(state: ClusterReport) -> bool:
     """Return whether a verification has found a member that an unfinished defragmentation or restart has stopped."""
     return any(finding.evidence.get(WORK) in SHORT_STOPS for finding in state.findings)
+
+
+def comparison_in(state: ClusterReport, now: datetime) -> Comparison | None:
+    """Return the result of a verification's own comparison of the members' data; None if it has none."""
+    for finding in state.findings:
+        is_own = finding.code == HASH_CODE and COMPARED_AT_NIGHT not in finding.evidence
+        if is_own and finding.severity in {Severity.OK, Severity.CRITICAL}:
+            problem = finding.message if finding.severity is Severity.CRITICAL else ""
+            member_ids = tuple(member.member_id for member in state.members if member.member_id)
+            return Comparison(at=now, member_ids=member_ids, problem=problem, remedy=finding.remedy)
+    return None
+
+
+def with_comparison_of(earlier: ClusterReport, state: ClusterReport) -> ClusterReport:
+    """Return a verification with an earlier one's comparison of the members' data, if it has made none itself."""
+    compared = next((finding for finding in earlier.findings if finding.code == HASH_CODE), None)
+    findings = [
+        compared if compared and COMPARED_AT_NIGHT in finding.evidence else finding for finding in state.findings
+    ]
+    return state.model_copy(update={"findings": findings})

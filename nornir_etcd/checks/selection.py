@@ -32,12 +32,14 @@ class Selection(NamedTuple):
         skip: patterns for codes to skip.
         min_severity: the lowest severity to report.
         left_out: codes of checks that are skipped because hosts are not read.
+        controls: the numbers of the CIS benchmark that were selected.
     """
 
     check: tuple[str, ...] = ()
     skip: tuple[str, ...] = ()
     min_severity: MinSeverity | None = None
     left_out: tuple[str, ...] = ()
+    controls: tuple[str, ...] = ()
 
     def selects(self, code: str) -> bool:
         """Return whether findings of this code are selected."""
@@ -68,8 +70,11 @@ def unmatched_pattern(pattern: str, kinds: Iterable[Kind]) -> str:
 
 def _expand_cis_numbers(patterns: Sequence[str], kinds: Sequence[Kind]) -> list[str]:
     """Return the patterns with CIS numbers replaced by check codes, unless they match a user's own `cis.*` codes."""
-    matching = {pattern for pattern in patterns if any(matches(pattern, kind.code) for kind in kinds)}
-    return [code for pattern in patterns for code in (pattern not in matching and cis.codes_for(pattern)) or [pattern]]
+    return [code for pattern in patterns for code in (_is_free(pattern, kinds) and cis.codes_for(pattern)) or [pattern]]
+
+
+def _is_free(pattern: str, kinds: Sequence[Kind]) -> bool:
+    return not any(matches(pattern, kind.code) for kind in kinds)
 
 
 def select(
@@ -92,6 +97,7 @@ def select(
     Raises:
         InventoryError: a pattern matches nothing, or no check is left.
     """
+    numbers = [number for pattern in check if _is_free(pattern, kinds) for number in cis.numbers_for(pattern)]
     check = _expand_cis_numbers(check, kinds)
     skip = _expand_cis_numbers(skip, kinds)
     problems = [
@@ -111,4 +117,9 @@ def select(
     if len(selected) == len(skipped):
         without = f" without SSH ({', '.join(skipped)} need it)" if skipped else ""
         raise InventoryError(f"the selection matches no check{without}; `nornir-etcd checks` prints them all")
-    return selection._replace(left_out=skipped)
+    controls = [
+        number
+        for number, recommendation in cis.RECOMMENDATIONS.items()
+        if number in numbers and all(map(selection.selects, recommendation.codes))
+    ]
+    return selection._replace(left_out=skipped, controls=tuple(controls))

@@ -4,19 +4,23 @@ Each of those findings has a remedy that is right without that work. After a kil
 "restore" would both be advised, and following one and then the other loses writes.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 
 from nornir_etcd.checks.causes import RANKS
 from nornir_etcd.checks.deployment.process import explain_crash
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import BOTH, EXCEPTION, Check, Checks, declared
 from nornir_etcd.checks.waivers import waive
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.unfinished import REPLACEMENTS, Unfinished, Work
 from nornir_etcd.report.model import Cause, Finding, Severity
+from nornir_etcd.util.escape import printable
 
 ROTATION_CODE = "ca.rotation"
 WORK = "work"
 """The evidence key under which the finding has the kind of work."""
+WAIT_REMEDY = "wait until that run has ended"
 
 _OUTAGE = frozenset(
     {"container.down", "container.restarts", "manifest.drift", "member.next_start", "host.boot"}
@@ -62,6 +66,8 @@ def _check_unfinished(check: Check) -> Finding:
         return check.ok("no work is unfinished")
     check = check.showing(**{WORK: unfinished.work})
     fault = unfinished.fault
+    if running := check.facts.running:
+        fault = Fault(f"{fault.problem}; {printable(running.holder, ' ')} is at work", WAIT_REMEDY)
     if unfinished.work == "apiservers":  # For advice, reports show only the remedy.
         return check.advice(fault.reason, str(fault))
     return check.finding(
@@ -87,12 +93,14 @@ def with_unfinished(findings: Sequence[Finding], facts: ClusterFacts) -> list[Fi
         root = next((finding for finding in (*linked, *check(facts)) if finding.code == code), None)
         if root is not None:
             roots[code] = root
-            linked = _link(linked, root, unfinished, facts)
+            linked = link_effects(linked, root, partial(is_effect, unfinished=unfinished, facts=facts), facts)
     return linked
 
 
-def _link(findings: list[Finding], root: Finding, unfinished: Unfinished, facts: ClusterFacts) -> list[Finding]:
-    """Return the findings with `root` first, as the cause of those that `unfinished` explains."""
+def link_effects(
+    findings: list[Finding], root: Finding, explains: Callable[[Finding], bool], facts: ClusterFacts
+) -> list[Finding]:
+    """Return the findings with `root` first, as the cause of those that it explains, and as severe as the worst."""
     by_key = {(finding.code, finding.subject): finding for finding in findings}
     accepted = waive(findings, facts.state.cluster, facts.now.date())
     waived = {(finding.code, finding.subject) for finding in accepted if finding.waiver}
@@ -101,7 +109,7 @@ def _link(findings: list[Finding], root: Finding, unfinished: Unfinished, facts:
         if (finding.code, finding.subject) in waived:
             return False
         cause = by_key.get((finding.cause.code, finding.cause.subject)) if finding.cause else None
-        return follows(cause) if cause else _is_effect(finding, unfinished, facts)
+        return follows(cause) if cause else explains(finding)
 
     effects = list(filter(follows, findings))
     if not effects:
@@ -118,7 +126,7 @@ def _link(findings: list[Finding], root: Finding, unfinished: Unfinished, facts:
     return [root.model_copy(update={"severity": worst}), *others]
 
 
-def _is_effect(finding: Finding, unfinished: Unfinished, facts: ClusterFacts) -> bool:
+def is_effect(finding: Finding, unfinished: Unfinished, facts: ClusterFacts) -> bool:
     """Return whether unfinished work explains a finding that has no other cause."""
     state = facts.state
     subject = finding.subject

@@ -49,7 +49,7 @@ def upgrade_findings(facts: ClusterFacts, unfinished: Collection[str], *, starte
     agreement = consensus.check(replace(facts, state=state))
     for findings in (membership.check(facts), agreement, database.check(facts), data.check(facts)):
         for finding in findings:
-            if finding.code not in REQUIRED_CODES or finding.severity is Severity.OK:
+            if finding.code not in REQUIRED_CODES or finding.severity in {Severity.OK, Severity.ADVICE}:
                 continue
             may_be_side_effect = finding.code in CLUSTER_WIDE_CODES and finding.severity is not Severity.CRITICAL
             if finding.subject not in unfinished and not (may_be_side_effect and (unfinished or started)):

@@ -9,7 +9,7 @@ from nornir_etcd.cli.streams import stdout_error
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.aborted import abort_reason
 from nornir_etcd.report.model import Report
-from nornir_etcd.report.news import change_lines, news
+from nornir_etcd.report.news import REPEATING_RUNBOOKS, change_lines, news
 from nornir_etcd.report.outputs import check_outputs, save_report
 from nornir_etcd.util import textfile
 
@@ -44,14 +44,14 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
 
 
 def record_failure(path: Path, report: Report) -> bool:
-    """Save the report of an aborted run. Return False if the last run was aborted with the same error."""
+    """Save the report of an aborted run. Return False if its error is no news, because the last run had it too."""
     try:
         check_report_path(path)
         before = read_last_report(path)
         save_report(report, path, as_json=True)
     except (NornirEtcdError, OSError):  # If the error cannot be saved, each run reports it.
         return True
-    return before is None or abort_reason(before) != abort_reason(report)
+    return before is None or abort_reason(before) != abort_reason(report) or report.runbook in REPEATING_RUNBOOKS
 
 
 def read_last_report(path: Path) -> Report | None:

@@ -14,6 +14,7 @@ from nornir_etcd.backups.local import is_local
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import Backup
+from nornir_etcd.model.backup_order import is_in_future
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.report.figures import duration
@@ -127,7 +128,8 @@ def backup_line(report: BackupReport, now: datetime) -> str:
     def age(moment: datetime) -> str:
         return duration(max(0.0, (now - moment).total_seconds()))
 
-    line = f"newest backup: saved {age(report.newest_at)} ago"
+    saved = "dated in the future" if is_in_future(report.newest_at, now) else f"saved {age(report.newest_at)} ago"
+    line = f"newest backup: {saved}"
     if report.proven_at is None or report.restore_seconds is None:
         return f"{line}; no test restore yet"
     return f"{line}; last test restore: {age(report.proven_at)} ago, took {duration(report.restore_seconds)}"

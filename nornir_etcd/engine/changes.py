@@ -199,7 +199,9 @@ class ChangeRunner:
         return self.command.deep != "never"
 
     def _context(self, situation: Situation) -> ApplyContext:
-        return apply_context_for(situation, self.locks.lost)._replace(lost_for_repair=self.locks.lost_for_repair)
+        return apply_context_for(situation, self.locks.lost)._replace(
+            lost_for_repair=self.locks.lost_for_repair, announce_restart=self.locks.announce_restart
+        )
 
     def _apply_rounds(self, before: Situation) -> Generator[Turn, None, ClusterProgress]:
         """Plan and apply until there are no differences, a step fails or the operator stops the run."""

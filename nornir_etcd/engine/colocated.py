@@ -17,9 +17,9 @@ from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.apiserver import observe_readiness
-from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.gate import observe_for_gate
 from nornir_etcd.observe.other_etcds import observe_other_etcds
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.start import starts_to_try
 from nornir_etcd.settings.addresses import is_loopback

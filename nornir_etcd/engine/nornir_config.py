@@ -8,7 +8,7 @@ from typing import Any
 
 from nornir import InitNornir
 from nornir.core import Nornir
-from nornir.core.configuration import Config, InventoryConfig
+from nornir.core.configuration import Config, InventoryConfig, LoggingConfig
 from nornir.core.inventory import Defaults, Host
 
 from nornir_etcd.engine import log
@@ -73,7 +73,7 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
         if config.plugin == "SimpleInventory":
             check_files(config.options, folder, warn)
         with change_directory(folder):
-            nr = InitNornir(**sections)
+            nr = InitNornir(**_without_unwritable_log(sections))
     except (InventoryError, UserWarning):
         raise  # These already have a clear message. A warning is raised if the program treats warnings as errors.
     except Exception as error:  # A Nornir plugin may raise anything when it starts.
@@ -85,6 +85,17 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
     if (absolute := folder.resolve()) != Path.cwd():  # Otherwise, paths stay short for messages and reports.
         _anchor_paths(nr, absolute)
     return nr
+
+
+def _without_unwritable_log(sections: dict[str, Any]) -> dict[str, Any]:
+    """Return the sections without a log file that may not be written, because `verify` needs no writable workspace."""
+    section = sections.get("logging", {})
+    logging_config = LoggingConfig(**section)
+    path = Path(logging_config.log_file or ".")
+    existing = path if path.exists() else path.parent
+    if logging_config.log_file and existing.exists() and not os.access(existing, os.W_OK):
+        return sections | {"logging": section | {"log_file": ""}}
+    return sections
 
 
 def _missing_config_hint(path: Path) -> str:

@@ -15,8 +15,9 @@ from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.engine.leaving import leaving_hosts_to_read
+from nornir_etcd.engine.nights import read_night
 from nornir_etcd.engine.outcome import cluster_report
-from nornir_etcd.engine.reading import read_cluster, read_encryption_state
+from nornir_etcd.engine.reading import read_cluster, read_encryption_state, read_running_change
 from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
@@ -69,11 +70,12 @@ def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext)
 
         progress = ChangeRunner(command, command.plans).run(nr, cluster, run)
     else:
-        ages = (
-            start_reading_backups(cluster, run.stores) if backups.check in command.checks and cluster.declared else None
-        )
+        checks_backups = backups.check in command.checks and cluster.declared
+        night = read_night(nr, cluster) if checks_backups else None
+        ages = start_reading_backups(cluster, run.stores, needed=bool(night)) if checks_backups else None
         situation = read_cluster(command, nr, cluster, run, deep=command.deep != "never")
-        progress = ClusterProgress(read_encryption_state(command, replace(situation, backups=ages and ages())))
+        situation = replace(situation, backups=ages and ages(), night=night)
+        progress = ClusterProgress(read_encryption_state(command, read_running_change(command, situation)))
     return cluster_report(command, progress)
 
 

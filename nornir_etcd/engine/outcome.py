@@ -4,14 +4,17 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 
-from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
+from nornir_etcd.checks import KINDS, SUBJECTS, cis, plugins, waivers
 from nornir_etcd.checks.absence import with_absence
 from nornir_etcd.checks.causes import RANKS, with_causes
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.kinds import Checks
 from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset
+from nornir_etcd.checks.restarting import with_restarts
 from nornir_etcd.checks.security import without_security
+from nornir_etcd.checks.unchecked import unchecked_findings
 from nornir_etcd.checks.unfinished import with_unfinished
 from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.backup_ages import backup_lines, backup_report, start_reading_backups
@@ -72,6 +75,7 @@ def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport
         # Without an inventory, the peer ports are unknown.
         mesh=mesh(cluster, observation) if cluster.declared else [],
         setbacks=list(progress.incidents),
+        controls=cis.controls(situation.run.selection.controls, selected, situation.run.selection.left_out),
     )
     report = report.model_copy(update={"renewal_due_at": _renewal_due_at(report, situation, now)})
     return with_harm(report, progress.harm)
@@ -112,6 +116,9 @@ def _read_backups_if_empty(situation: Situation) -> Situation:
 
 def _final_findings(command: Command, situation: Situation) -> list[Finding]:
     findings = [finding for check in command.checks for finding in check(situation.evidence)]
+    if situation.run.selection.check:
+        kinds = [kind for check in command.checks if isinstance(check, Checks) for kind in check.kinds]
+        findings += unchecked_findings(findings, kinds, situation.evidence)
     situation.announce("verified")
     return findings
 
@@ -140,7 +147,7 @@ def _selected_findings(
         findings = backups.with_restore_advice(findings, situation.evidence)
     if absence:
         findings = with_absence(findings, absence, situation.state)
-    findings = with_unfinished(findings, situation.evidence)
+    findings = with_unfinished(with_restarts(findings, situation.evidence), situation.evidence)
     expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
     findings = [*waivers.waive(findings, cluster, now.date()), *expired]
     # A finding that was not selected is still shown if it is the cause of another finding.

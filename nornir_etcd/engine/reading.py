@@ -4,20 +4,26 @@ from dataclasses import replace
 
 from nornir.core import Nornir
 
+from nornir_etcd.checks import restarting
 from nornir_etcd.checks.certificates import exposure
 from nornir_etcd.checks.data import encryption
+from nornir_etcd.checks.members.data import HASH_CODE
 from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.comparison import compare_snapshots
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.situation import Situation, desired_state
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
+from nornir_etcd.observe.compaction import with_compact_revisions
 from nornir_etcd.observe.containers import observe_crash_logs
 from nornir_etcd.observe.encryption import observe_encryption
 from nornir_etcd.observe.exposure import observe_exposures
 from nornir_etcd.observe.logs import observe_milestones
 from nornir_etcd.observe.peers import observe_unlisted
+from nornir_etcd.observe.running import observe_running_change
+from nornir_etcd.plan.corruption import needs_snapshots
 from nornir_etcd.plan.data.exchange import in_present_modes
 from nornir_etcd.signers.store import store_of
 
@@ -56,6 +62,8 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
             inputs = (*inputs, unmoved)
     desired = desired_state(nr, cluster, run, store, observation).with_inputs(*inputs)
     situation = Situation(nr, run, store, observation, desired, cluster, deep, notes=before.notes if before else ())
+    if needs_snapshots(situation.state):
+        situation = compare_snapshots(situation)
     situation.announce("observed")
     for read in command.reads:
         situation = read(situation)
@@ -80,6 +88,13 @@ def read_encryption_state(command: Command, situation: Situation) -> Situation:
     return replace(situation, encryption=observe_encryption(situation.nr, situation.state, counts))
 
 
+def read_running_change(command: Command, situation: Situation) -> Situation:
+    """Add which members another run is restarting, if the command checks for that."""
+    if restarting.check not in command.checks:
+        return situation
+    return replace(situation, running=observe_running_change(situation.nr, situation.state))
+
+
 def _observe_for_command(
     command: Command, nr: Nornir, cluster: Cluster, run: RunContext, *, deep: bool
 ) -> ClusterObservation:
@@ -92,11 +107,14 @@ def _observe_for_command(
         cluster,
         host_details=True,
         deep=deep,
+        hashes=not only_reads or run.selection.selects(HASH_CODE),
         ssh=ssh,
         measure=only_reads,
         earlier=run.options.scrapes,
         sockets=exposes,
     )
+    if deep:
+        observation = with_compact_revisions(nr, cluster_state(cluster, observation))
     if reads_unlisted:
         observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
     if (deep or reads_unlisted) and any(host.has_crashed for host in observation.hosts.values()):

@@ -23,8 +23,10 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.in_place import newest_tag, settings_as_found, settings_for_release
 from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.night import NightRecord
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.running import RunningChange
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.pki.store_content import StoreContent
@@ -53,6 +55,8 @@ class Situation:
         notes: notes for the operator from the command's `reads` and `asks`.
         keeps_releases: whether the checks accept the previous release on a member that is not upgraded yet.
         backups: the newest backups; None if the store was not read.
+        night: the workspace's record of the last `nightly` run; None if there is none, or it was not read.
+        running: the change that another run is making; None if there is none, or it was not read.
         encryption: the API servers' keys and a sample of values; None if they were not read.
     """
 
@@ -67,6 +71,8 @@ class Situation:
     notes: tuple[str, ...] = ()
     keeps_releases: bool = False
     backups: Maybe[NewestBackups] | None = None
+    night: NightRecord | None = None
+    running: RunningChange | None = None
     encryption: EncryptionState | None = None
 
     @property
@@ -122,11 +128,19 @@ class Situation:
             authority,
             client,
             backups=self.backups,
+            night=self._last_night(),
+            running=self.running,
             uneditable=uneditable,
             left_out=skipped_codes,
             has_selection=bool(self.run.selection.check),
             encryption=self.encryption,
         )
+
+    def _last_night(self) -> NightRecord | None:
+        """Return the record of the `nightly` run that this is part of, or else the newest one."""
+        in_store = self.backups.night if isinstance(self.backups, NewestBackups) else None
+        newest = max(filter(None, (self.night, in_store)), key=lambda record: record.at, default=None)
+        return self.desired.find(NightRecord) or newest
 
     def _accepted_definitions(self, cluster: Cluster) -> tuple[Mapping[str, str], Mapping[str, Fault]]:
         """Return the definitions with which the checks compare the hosts, and why some cannot be edited."""

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from nornir_etcd.etcd.urls import normal_url
-from nornir_etcd.unknown import NOT_READ, Maybe
+from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 
 @dataclass(frozen=True)
@@ -76,6 +76,15 @@ class HashKv(NamedTuple):
     hash: int
     revision: int  # The revision up to which the hash was computed.
     compact_revision: int
+    is_kept: bool = False  # Whether the member computed it during a past compaction, and has only remembered it.
+
+
+class NotScanned(Unknown):
+    """The reason for a missing hash if the member was not asked for it, because its clients would have to wait."""
+
+
+class DamagedDatabase(Unknown):
+    """The reason for a missing hash if the member's snapshot arrived whole, but its pages do not form a tree."""
 
 
 IGNORED_SLOWEST_SAMPLES = 3

@@ -31,13 +31,14 @@ Read = Callable[[int, int], bytes]
 _MAGIC: Final = 0xED0CDAED
 IS_BRANCH: Final = 1
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)  # bbolt uses the page size of the machine that created the file.
+META_BYTES: Final = 2 * max(_PAGE_SIZES)
+"""The bytes at the start of a file that have both meta pages, whatever the size of a page."""
 _MAX_TREE_DEPTH: Final = 16
 MAX_PAGE_BYTES: Final = 256 * 2**20
 """The maximum size of a page including its overflow pages, which are read into memory together.
 
 A page has only a few values, and by default a value has at most 1.5 MiB.
 """
-_COMPACTION_KEYS: Final = (b"scheduledCompactRev", b"finishedCompactRev")
 _DAMAGED: Final = "a damaged database of etcd"
 
 
@@ -158,8 +159,14 @@ def compact_revision(read: Read) -> int:
     A compaction counts as soon as it is scheduled: etcd refuses older revisions from then on, may have removed some of
     them, and resumes the work when it starts (server/storage/mvcc/kvstore.go). --mark-compacted only schedules one.
     """
+    return max(compactions(read))
+
+
+def compactions(read: Read) -> tuple[int, int]:
+    """Return the revisions of the last scheduled and the last finished compaction; 0 for none."""
     meta = dict(read_bucket(read, b"meta"))
-    return max(int.from_bytes(meta.get(name, b"")[:8], "big") for name in _COMPACTION_KEYS)
+    scheduled, finished = (meta.get(name, b"")[:8] for name in (b"scheduledCompactRev", b"finishedCompactRev"))
+    return int.from_bytes(scheduled, "big"), int.from_bytes(finished, "big")
 
 
 def current_revision(read: Read) -> int:
@@ -175,12 +182,18 @@ def bucket_root(read: Read, name: bytes) -> tuple[Meta, bytes]:
     Raises:
         ValueError, struct.error: the file is not a database, or is damaged.
     """
+    meta, number, inline_page = find_bucket(read, name)
+    return meta, read_page(read, meta, number) if number else inline_page
+
+
+def find_bucket(read: Read, name: bytes) -> tuple[Meta, int, bytes]:
+    """Return the meta page, and the number of a bucket's root page, or else 0 and the page that is stored inline."""
     meta = read_meta(read)
     buckets = dict(_walk_tree(read, meta, read_page(read, meta, meta.root), _MAX_TREE_DEPTH, set()))
     if name not in buckets:
-        return meta, b""
-    root, _ = meta.layout.bucket.unpack_from(buckets[name])
-    return meta, read_page(read, meta, root) if root else buckets[name][meta.layout.bucket.size :]
+        return meta, 0, b""
+    number, _ = meta.layout.bucket.unpack_from(buckets[name])
+    return meta, number, buckets[name][meta.layout.bucket.size :]
 
 
 def read_bucket(read: Read, name: bytes, *, reverse: bool = False) -> Iterator[tuple[bytes, bytes]]:

@@ -8,7 +8,7 @@ A restore adds an entry without a value: see `is_bump`.
 import struct
 from collections.abc import Callable, Iterator
 from itertools import groupby
-from typing import Final
+from typing import Final, NamedTuple
 
 from nornir_etcd.etcd.database import IS_BRANCH, Meta, Read, bucket_root, check_page_size, read_bucket, read_page
 from nornir_etcd.etcd.encryption import ENCRYPTED, HEAD_BYTES, header_of
@@ -22,13 +22,15 @@ bytearray, because sqlite3 takes that several times as fast as bytes.
 """
 
 _WINDOW_BYTES: Final = 1024 * 1024
-_IS_LEAF: Final = 2
+IS_LEAF: Final = 2
 _REVISION = struct.Struct(">Q9xBB")  # The revision, then the value's first two bytes unless a `t` follows.
-_REVISION_BYTES: Final = 17
+REVISION_BYTES: Final = 17
 _FIRST_IN_TRANSACTION: Final = b"_" + bytes(8)
 _KEY_FIELD: Final = 0x0A  # The protobuf tag of field 1, which has a length.
 _CONTINUATION_BIT: Final = 0x80  # In a varint, this bit means that another byte follows.
 _VALUE_FIELD: Final = 0x2A  # The protobuf tag of field 5, which has a length.
+_CREATE_REVISION_FIELD: Final = 0x10
+_LEASE_FIELD: Final = 0x30
 _MAX_FOLDERS: Final = 50_000
 _MAX_OVERHEAD_BYTES: Final = 48
 """The maximum overhead before the value in an mvccpb.KeyValue: two tags with lengths, and three with numbers."""
@@ -63,17 +65,17 @@ def read_revisions(read: Read, length: int, sample: Callable[[bytes, bytes], Non
                 revision, field, key_length = revision_at(pages, start)
                 value = start + key_size
                 if (
-                    key_size == _REVISION_BYTES
+                    key_size == REVISION_BYTES
                     and field == _KEY_FIELD
                     and 0 < key_length < _CONTINUATION_BIT
                     and key_length < size
                 ):
                     key = pages[value + 2 : value + 2 + key_length]
-                elif key_size in {_REVISION_BYTES, _REVISION_BYTES + 1}:
+                elif key_size in {REVISION_BYTES, REVISION_BYTES + 1}:
                     key = _parse_key(pages[value : value + size])
                 else:
                     raise ValueError(f"{_DAMAGED}: a revision has {key_size} bytes")
-                if key_size == _REVISION_BYTES and (folder := bytes(key.rpartition(b"/")[0])) not in sampled:
+                if key_size == REVISION_BYTES and (folder := bytes(key.rpartition(b"/")[0])) not in sampled:
                     if len(sampled) == _MAX_FOLDERS:
                         sampled.clear()
                     sampled.add(folder)
@@ -82,7 +84,7 @@ def read_revisions(read: Read, length: int, sample: Callable[[bytes, bytes], Non
                 after_key = value + len(key)
                 may_be_encrypted = pages.find(ENCRYPTED, after_key, after_key + search_bytes) >= 0
                 header = header_of(_value_head(pages, value, size, HEAD_BYTES)) if may_be_encrypted else ""
-                yield key, revision, size if key_size == _REVISION_BYTES else -size, header
+                yield key, revision, size if key_size == REVISION_BYTES else -size, header
     except (struct.error, IndexError) as error:
         raise ValueError(f"{_DAMAGED}: a page points outside of the file") from error
 
@@ -124,7 +126,7 @@ def is_bump(pages: bytearray, start: int, key_size: int, page_size: int) -> bool
     """
     end = start + key_size
     is_value_next = end % page_size != 0 and end < len(pages) and pages[end] == _KEY_FIELD
-    return key_size == _REVISION_BYTES and pages[start + 8 : end] == _FIRST_IN_TRANSACTION and not is_value_next
+    return key_size == REVISION_BYTES and pages[start + 8 : end] == _FIRST_IN_TRANSACTION and not is_value_next
 
 
 def _parse_key(value: bytearray) -> bytearray:
@@ -135,6 +137,41 @@ def _parse_key(value: bytearray) -> bytearray:
     if value[0] != _KEY_FIELD or not length or start + length > len(value):
         raise ValueError(f"{_DAMAGED}: a revision has no key")
     return value[start : start + length]
+
+
+class KeyValue(NamedTuple):
+    """The fields of an mvccpb.KeyValue (api/mvccpb/kv.proto), with the position of the value instead of a copy."""
+
+    key: bytearray
+    created: int
+    has_lease: bool
+    start: int
+    size: int
+
+
+def parse_key_value(pages: bytearray, position: int, size: int) -> KeyValue:
+    """Parse the mvccpb.KeyValue at a position. Raise ValueError or IndexError if it is damaged."""
+    end = position + size
+    key = bytearray()
+    created = lease = length = 0
+    start = position
+    while position < end:
+        field = pages[position]
+        number, position = decode_varint(pages, position + 1)
+        if field == _KEY_FIELD:
+            key = pages[position : position + number]
+            position += number
+        elif field == _VALUE_FIELD:
+            start = position
+            length = number
+            position += number
+        elif field == _CREATE_REVISION_FIELD:
+            created = number
+        elif field == _LEASE_FIELD:
+            lease = number
+    if not key or position != end or end > len(pages):
+        raise ValueError(f"{_DAMAGED}: a revision is incomplete")
+    return KeyValue(key, created, bool(lease), start, length)
 
 
 def _value_head(pages: bytearray, position: int, size: int, max_bytes: int) -> bytes:
@@ -150,7 +187,7 @@ def _value_head(pages: bytearray, position: int, size: int, max_bytes: int) -> b
     return b""
 
 
-def decode_varint(data: bytearray, start: int) -> tuple[int, int]:
+def decode_varint(data: bytearray | memoryview, start: int) -> tuple[int, int]:
     """Decode the protobuf varint at `start`, and return its value and the position after it."""
     if data[start] < _CONTINUATION_BIT:
         return data[start], start + 1
@@ -176,14 +213,14 @@ def read_leaf_pages(read: Read, meta: Meta, root: bytes, length: int) -> Iterato
     pages = bytearray()
     window_start = 0
     number = 0
-    while (number := is_leaf.find(_IS_LEAF, number + 1)) > 0:
+    while (number := is_leaf.find(IS_LEAF, number + 1)) > 0:
         start = number * page_size - window_start
         if start >= len(pages):
             pages = bytearray(read(window_start + start, _WINDOW_BYTES))
             window_start = window_start + start
             start = 0
         stored_number, flags, count, overflow_pages = head.unpack_from(pages, start)
-        if stored_number != number or flags != _IS_LEAF or number + overflow_pages >= len(is_leaf):
+        if stored_number != number or flags != IS_LEAF or number + overflow_pages >= len(is_leaf):
             raise ValueError(f"{_DAMAGED}: page {number} is no leaf")
         if overflow_pages:
             check_page_size(meta, number, overflow_pages)
@@ -193,7 +230,7 @@ def read_leaf_pages(read: Read, meta: Meta, root: bytes, length: int) -> Iterato
 
 
 def _find_leaf_pages(read: Read, meta: Meta, root: bytes, pages: int) -> bytearray:
-    """Return one byte for each page of the file, which is `_IS_LEAF` for the leaf pages of a bucket.
+    """Return one byte for each page of the file, which is `IS_LEAF` for the leaf pages of a bucket.
 
     All leaves have the same depth, so only the branch pages have to be read.
     """
@@ -213,7 +250,7 @@ def _find_leaf_pages(read: Read, meta: Meta, root: bytes, pages: int) -> bytearr
             for *_, child in branch.iter_unpack(page[head.size : head.size + count * branch.size]):
                 if marks[child] or not child:
                     raise ValueError(f"{_DAMAGED}: page {child} is used twice")
-                kind = kind or (head.unpack(read(child * meta.page_size, head.size))[1] & IS_BRANCH) or _IS_LEAF
+                kind = kind or (head.unpack(read(child * meta.page_size, head.size))[1] & IS_BRANCH) or IS_LEAF
                 marks[child] = kind
                 if kind == IS_BRANCH:
                     level.append(child)

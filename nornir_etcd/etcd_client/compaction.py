@@ -1,13 +1,15 @@
-"""Checks the key in which Kubernetes API servers record their last compaction of etcd."""
+"""Reads the key in which Kubernetes API servers record their compactions, and the hashes that etcd keeps of those."""
 
 from __future__ import annotations
 
 import time
 from typing import TYPE_CHECKING
 
+from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.lease import read_key
-from nornir_etcd.etcd_client.rpc import call_etcd
+from nornir_etcd.etcd_client.revisions import is_compacted
+from nornir_etcd.etcd_client.rpc import call_etcd, hash_kv
 from nornir_etcd.exceptions import EtcdRefused
 
 if TYPE_CHECKING:
@@ -20,6 +22,8 @@ The first value is 0, and no compaction follows it (staging/src/k8s.io/apiserver
 """
 SECONDS_TO_COMPACT = 1.0
 """The time that an API server is given between writing `COMPACTED_KEY` and compacting."""
+MAX_RECORDS = 3
+"""The versions of `COMPACTED_KEY` to read: one whose compaction is about to begin, the last one, and the one before."""
 
 
 def is_compacted_by_apiserver(client: MultiEndpointEtcd3Client, compacted: int, *, timeout: float) -> bool:
@@ -34,18 +38,54 @@ def is_compacted_by_apiserver(client: MultiEndpointEtcd3Client, compacted: int, 
         EtcdError: a call failed; the subclass shows why.
     """
     record = read_key(client, COMPACTED_KEY, timeout=timeout)
-    if record is None or not record.value.isdigit() or len(record.value) > len(str(2**63)):
+    if record is None or (revision := _recorded_revision(record.value)) is None:
         return False
-    revision = int(record.value)
     if revision <= compacted:
         return True
     if revision > record.mod_revision:  # An API server cannot have seen a revision later than its own write.
         return False
     time.sleep(SECONDS_TO_COMPACT)
+    return is_compacted(client, revision - 1, timeout=timeout)
+
+
+def read_kept_hash(client: MultiEndpointEtcd3Client, revision: int, *, timeout: float) -> HashKv | None:
+    """Return the hash that a member has kept from its compaction at a revision; None if it has none. It never scans.
+
+    From 3.5.5 on, a member remembers the hashes of its last ten compactions until it stops (hashStorage in
+    server/storage/mvcc/hash.go). It refuses any other compacted revision, but scans for one that it can still read.
+
+    Raises:
+        EtcdError: a call failed; the subclass shows why.
+    """
+    if not is_compacted(client, revision, timeout=timeout):
+        return None
     try:
-        call_etcd(client, "KV/Range", timeout, key=COMPACTED_KEY, revision=revision - 1)
+        return hash_kv(client, revision=revision, timeout=timeout)._replace(is_kept=True)
     except EtcdRefused as error:
         if is_refusal(error, COMPACTED):
-            return True
+            return None
         raise
-    return False
+
+
+def find_past_compaction(client: MultiEndpointEtcd3Client, *, timeout: float) -> int | None:
+    """Return the newest revision in the history of `COMPACTED_KEY` that can no longer be read; None if there is none.
+
+    This is usually the previous value, because the revision of the last compaction itself can still be read.
+
+    Raises:
+        EtcdError: a call failed; EtcdRefused if that history is compacted, or the client may not read the key.
+    """
+    read_at = 0
+    for _ in range(MAX_RECORDS):
+        records = call_etcd(client, "KV/Range", timeout, key=COMPACTED_KEY, revision=read_at, serializable=True).kvs
+        revision = _recorded_revision(records[0].value) if records else None
+        if not revision or revision > records[0].mod_revision:
+            return None
+        if is_compacted(client, revision, timeout=timeout):
+            return revision
+        read_at = records[0].mod_revision - 1
+    return None
+
+
+def _recorded_revision(value: bytes) -> int | None:
+    return int(value) if value.isdigit() and len(value) <= len(str(2**63)) else None

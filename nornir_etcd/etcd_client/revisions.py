@@ -20,6 +20,17 @@ def newest_revision(client: MultiEndpointEtcd3Client, *, timeout: float) -> int:
     return int(call_etcd(client, "KV/Range", timeout, key=_ANY_KEY, count_only=True).header.revision)
 
 
+def is_compacted(client: MultiEndpointEtcd3Client, revision: int, *, timeout: float) -> bool:
+    """Return whether this member refuses to read at a revision, because it is compacted. This needs no quorum."""
+    try:
+        call_etcd(client, "KV/Range", timeout, key=_ANY_KEY, revision=revision, count_only=True, serializable=True)
+    except EtcdRefused as error:
+        if is_refusal(error, COMPACTED):
+            return True
+        raise
+    return False
+
+
 def oldest_revision(client: MultiEndpointEtcd3Client, *, timeout: float) -> int:
     """Return the revision of the last compaction, or 1 if there was none.
 
@@ -30,13 +41,7 @@ def oldest_revision(client: MultiEndpointEtcd3Client, *, timeout: float) -> int:
     """
 
     def is_readable(revision: int) -> bool:
-        try:
-            call_etcd(client, "KV/Range", timeout, key=_ANY_KEY, revision=revision, count_only=True)
-        except EtcdRefused as error:
-            if is_refusal(error, COMPACTED):
-                return False
-            raise
-        return True
+        return not is_compacted(client, revision, timeout=timeout)
 
     newest = newest_revision(client, timeout=timeout)
     distance = 1

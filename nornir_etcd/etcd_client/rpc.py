@@ -114,7 +114,9 @@ def alarms(client: MultiEndpointEtcd3Client, *, timeout: float) -> tuple[Alarm, 
 
 
 def hash_kv(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) -> HashKv:
-    """Ask one member for a hash of all its keys up to a revision. The member reads its whole database for this.
+    """Ask one member for a hash of all its keys up to a revision. The member serves no write meanwhile.
+
+    It reads its whole database for this. `observe.hashes` has the rules for asking a member that has clients.
 
     Args:
         client: the client of the connection plugin `etcd`.
@@ -134,7 +136,7 @@ def hash_kv(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) 
 
 
 def count_keys(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) -> int:
-    """Count all keys that exist at a revision. The member only reads its index for this.
+    """Count all keys that exist at a revision. The member reads its index, and writes wait for that.
 
     Args:
         client: the etcd client; if authentication is on, its user must be allowed to read all keys.

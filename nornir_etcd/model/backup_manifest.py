@@ -12,7 +12,7 @@ from contextlib import suppress
 from datetime import datetime, timezone
 from typing import Literal, NamedTuple
 
-from pydantic import BaseModel, ConfigDict, Field, field_validator
+from pydantic import AwareDatetime, BaseModel, ConfigDict, Field, field_validator
 
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.exceptions import BackupDamaged, InventoryError
@@ -40,7 +40,7 @@ _DAMAGED_REMEDY = "the file is damaged: use another backup"
 class Backup(NamedTuple):
     """A reference to a backup in a store, from which the names of its files follow.
 
-    A backup is complete once its manifest exists. The names of a cluster's backups sort by time.
+    A backup is complete once its manifest exists. The names of a cluster's backups sort by their dates.
 
     Attributes:
         cluster: the cluster's deploy_name, which is also its folder in the store.
@@ -65,6 +65,11 @@ class Backup(NamedTuple):
         """The path of the result of the backup's last test restore. The file only exists if that succeeded."""
         return f"{self.cluster}/{self.id}.proof"
 
+    @property
+    def failure(self) -> str:
+        """The path of the record of the last time that the backup could not be restored, if there was one."""
+        return f"{self.cluster}/{self.id}.failed"
+
     def archive(self, *, encrypted: bool) -> str:
         """Return the archive's path in the store. `age -d FILE | tar --zstd -x` unpacks it."""
         return f"{self.cluster}/{self.id}.tar.zst{'.age' if encrypted else ''}"
@@ -79,7 +84,9 @@ class Backup(NamedTuple):
         return None
 
 
-class _StoredRecord(BaseModel):
+class StoredRecord(BaseModel):
+    """A record in a store. Fields that a later release adds are ignored."""
+
     model_config = ConfigDict(extra="ignore", frozen=True)
 
     @field_validator("*")
@@ -90,7 +97,7 @@ class _StoredRecord(BaseModel):
         return value
 
 
-class File(_StoredRecord):
+class File(StoredRecord):
     """A file in the archive, or the archive itself."""
 
     name: str
@@ -99,7 +106,7 @@ class File(_StoredRecord):
     mode: int = 0o600
 
 
-class BackedUpMember(_StoredRecord):
+class BackedUpMember(StoredRecord):
     """A member of the cluster when the backup was made."""
 
     name: str
@@ -109,7 +116,7 @@ class BackedUpMember(_StoredRecord):
     is_learner: bool = False
 
 
-class LineageBreak(_StoredRecord):
+class LineageBreak(StoredRecord):
     """A break in the lineage of backups: the cluster's data does not descend from the previous backup.
 
     A restore or recovery by nornir-etcd does not count as a break.
@@ -129,7 +136,7 @@ class KeyMark(NamedTuple):
     value: str = ""  # a digest of the value, but only if the value cannot be guessed
 
 
-class KeySample(_StoredRecord):
+class KeySample(StoredRecord):
     """The fingerprints of some keys in a cluster, by which the cluster's data can be recognised later."""
 
     first: tuple[KeyMark, ...] = ()  # the cluster's first keys, in the order of their names
@@ -142,7 +149,7 @@ class KeySample(_StoredRecord):
         return (*self.first, self.namespace) if self.namespace else self.first
 
 
-class LineageRecord(_StoredRecord):
+class LineageRecord(StoredRecord):
     """A backup's record of its lineage: the open breaks, and the values that the next backup is compared with.
 
     `model.lineage` explains how it is used.
@@ -153,7 +160,7 @@ class LineageRecord(_StoredRecord):
     sample: KeySample  # the sample of keys at the backup's revision
 
 
-class BackupManifest(_StoredRecord):
+class BackupManifest(StoredRecord):
     """The description of a backup: its cluster, its revisions, its checksums and its files.
 
     The database has every write up to `revision`, and none after `last_revision`. A restored cluster is the same if it
@@ -179,6 +186,8 @@ class BackupManifest(_StoredRecord):
     recipients: tuple[str, ...] = ()  # the public keys for which the archive is encrypted
     files: tuple[File, ...] = ()  # the files in the archive, in their order
     archive: File | None = None  # the archive, named without its folder; None in the copy inside the archive
+    releases: tuple[str, ...] = ()  # the releases that the members ran; empty if only `etcd_version` is known
+    misdated: tuple[str, ...] = ()  # the IDs of the backups that were saved before this one, but have later dates
     line: LineageRecord | None = None  # the lineage; None if an earlier release of nornir-etcd saved the backup
 
     @property
@@ -246,10 +255,22 @@ def _with_sha256(body: bytes) -> bytes:
     return body + f',\n "~sha256": "{hashlib.sha256(body).hexdigest()}"\n}}\n'.encode()
 
 
-class RestoreTestResult(_StoredRecord):
+class RestoreTestResult(StoredRecord):
     """The result of a successful test restore: the restored backup had the expected revision, keys and hash."""
 
     at: datetime
     seconds: float  # the time from reading the first byte until the keys were verified
     host: str = ""  # the host of the test restore; empty for the controller
     encryption: tuple[EncryptionCount, ...] | None = None  # the restored values by encryption key; None if not counted
+
+
+class RestoreTestFailure(StoredRecord):
+    """The record of a backup that has failed its test restore, or was found to be damaged."""
+
+    at: AwareDatetime
+    error: str
+    is_damage: bool  # whether the backup itself is at fault. Otherwise it may be the machine of the test.
+
+    def overrules(self, success: RestoreTestResult | None) -> bool:
+        """Return whether the backup counts as failed, even if it has also passed a test."""
+        return success is None or (self.is_damage and self.at.timestamp() > success.at.timestamp())

@@ -31,8 +31,16 @@ from typing import TYPE_CHECKING, NamedTuple
 from pydantic import BaseModel, ConfigDict
 
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, version_or_none
-from nornir_etcd.model.backup_manifest import BackupManifest, KeySample, LineageBreak, RestoreTestResult
+from nornir_etcd.model.backup_manifest import (
+    Backup,
+    BackupManifest,
+    KeySample,
+    LineageBreak,
+    RestoreTestFailure,
+    RestoreTestResult,
+)
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.night import NightRecord
 
 if TYPE_CHECKING:
     from nornir_etcd.model.state import ClusterState
@@ -194,6 +202,9 @@ class NewestBackups(NamedTuple):
         path: the path or URL of the newest backup's archive; empty if its manifest cannot be read.
         size: the size of that archive in bytes.
         history: the manifests and start records from which the lineage follows.
+        failed: the newest backup that could not be restored, with the record of that, unless a newer one has passed.
+        in_future: the backups that are dated in the future. They only count as the newest if there are no others.
+        night: the store's record of the last run of `nightly`.
     """
 
     begun: datetime | None = None
@@ -201,6 +212,9 @@ class NewestBackups(NamedTuple):
     path: str = ""
     size: int | None = None
     history: BackupHistory = BackupHistory()
+    failed: tuple[Backup, RestoreTestFailure] | None = None
+    in_future: tuple[Backup, ...] = ()
+    night: NightRecord | None = None
 
 
 def break_reason(previous: BackupManifest, present: CurrentData) -> str:
@@ -260,10 +274,14 @@ def samples_contradict(backed_up: KeySample, revision: int, present: KeySample) 
 
 
 def split_into_lineages(ids: Iterable[str], breaks: Collection[LineageBreak]) -> list[list[str]]:
-    """Split backup IDs into lineages at the breaks, oldest first. A lineage without backups is skipped."""
+    """Split backup IDs into lineages at the breaks. Both are oldest first. A lineage without backups is skipped."""
+    ordered = list(ids)
     lineages: dict[int, list[str]] = {}
-    for backup_id in sorted(ids):
-        lineages.setdefault(sum(gap.after < backup_id for gap in breaks), []).append(backup_id)
+    for position, backup_id in enumerate(ordered):
+        # A backup whose date is wrong counts as no later than those that follow it.
+        date = min(ordered[position:])
+        passed = (gap.after in ordered[:position] if gap.after in ordered else gap.after < date for gap in breaks)
+        lineages.setdefault(sum(passed), []).append(backup_id)
     return list(lineages.values())
 
 

@@ -49,6 +49,7 @@ class EndpointObservation(NamedTuple):
     hash: Maybe[HashKv] = NOT_READ
     metrics: Maybe[Metrics] = NOT_READ
     probes: Maybe[Probes] = NOT_READ
+    compact_revision: Maybe[int] = NOT_READ  # only read if maintenance may be due; 0 if it was never compacted
     cluster_version: Maybe[str] = NOT_READ  # the field `etcdcluster` of /version
     auth: Maybe[bool] = NOT_READ  # whether authentication by user and role is on
     blind: Unknown | None = None  # why the controller cannot connect; the member may still serve others

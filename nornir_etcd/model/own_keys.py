@@ -4,7 +4,8 @@ from nornir_etcd.etcd.raft_log import KeyRange, RaftEntry, RaftLog, Write
 
 LOCK_KEY = b"nornir-etcd/lock"
 DIAGNOSE_KEY = b"nornir-etcd/diagnose"
-OWN_KEYS = frozenset({LOCK_KEY, DIAGNOSE_KEY})
+RESTARTING_KEY = b"nornir-etcd/restarting"
+OWN_KEYS = frozenset({LOCK_KEY, DIAGNOSE_KEY, RESTARTING_KEY})
 
 
 def is_by_client(write: Write) -> bool:

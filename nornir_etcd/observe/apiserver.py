@@ -15,8 +15,8 @@ from nornir_etcd.exceptions import ConnectionLost, EtcdError, RemoteError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.curl import CurlRequest, get_on_host
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.data.compaction import compacted_revision
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown

@@ -7,15 +7,13 @@ whatever the first answers leave in doubt is read again:
 1. A member that the controller cannot reach is queried through its host's SSH session.
 2. A host is read again if a member may have started just after the first reading.
 3. A host that cannot reach a healthy peer also probes the addresses of that peer's other URLs.
-4. The members hash their data again if a compaction has made their hashes incomparable.
-5. The whole observation is repeated if a member that has just started may be too busy to answer, or about to crash.
+4. The whole observation is repeated if a member that has just started may be too busy to answer, or about to crash.
 
 For example, the script on master-3 finds an empty data directory. A moment later, etcd starts there and answers the
 status query. Together, this looks like a running member that has lost its data. Step 2 reads the host again, and now
 finds the data. A healthy cluster that the controller can reach needs none of these steps.
 """
 
-import logging
 import time
 from collections.abc import Callable, Collection, Mapping
 from contextlib import ExitStack, closing
@@ -24,7 +22,7 @@ from typing import Any
 
 from nornir.core import Nornir
 
-from nornir_etcd.etcd.answers import HashKv, Scrape
+from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd.http_ports import NoHttp
 from nornir_etcd.etcd_client.http_route import forget_flags, remember_flags
 from nornir_etcd.etcd_client.route import KeptSession, switch_to_tunnel
@@ -37,12 +35,14 @@ from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, discard_replaced_answers, is_healthy
 from nornir_etcd.observe.crash_loop import CRASH_SECONDS, may_be_between_crashes
-from nornir_etcd.observe.examination import observe_deeper, observe_hash, revision_to_hash_again, unexamined_endpoint
+from nornir_etcd.observe.examination import observe_deeper, unexamined_endpoint
+from nornir_etcd.observe.hashes import with_hashes
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_endpoint, silent_endpoint, wants_tunnel
 from nornir_etcd.observe.metrics import observe_metrics
 from nornir_etcd.observe.new_writes import read_new_writes
 from nornir_etcd.observe.overload import overloaded_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.unknown import NOT_ASKED, Unknown
 from nornir_etcd.util.threads import ThreadPool
 
@@ -53,8 +53,6 @@ KeptSessions = Mapping[str, KeptSession]
 BLOCKED = Unknown("the port refuses the controller, but etcd listens on it; open the firewall, or set etcd_via: auto")
 MAX_REPEATS = 2
 """Maximum repeats of an observation for a member that has just started. Each can take about `etcd_timeout`."""
-MAX_HASH_REPEATS = 2
-"""The first repeat may be at each member's newest revision. If a client writes just then, a second one is needed."""
 
 
 def observe(  # noqa: PLR0913 - one keyword for each part
@@ -64,6 +62,7 @@ def observe(  # noqa: PLR0913 - one keyword for each part
     host_details: bool = False,
     ssh: bool = True,
     deep: bool = False,
+    hashes: bool = True,
     measure: bool = False,
     earlier: Mapping[str, Scrape] | None = None,
     sockets: bool = False,
@@ -77,8 +76,9 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         cluster: the cluster.
         host_details: also read the host details that preflight checks.
         ssh: whether to read the hosts. If not, their state is unknown, and members are only queried directly.
-        deep: also read a hash of the members' keys at one revision, /metrics, the probes, the cluster's version, and
-            whether authentication is on. With `host_details`, also test whether the members accept each other.
+        deep: also read /metrics, the probes, the cluster's version, and whether authentication is on. With
+            `host_details`, also test whether the members accept each other.
+        hashes: with `deep`, also read those hashes of the members' keys that no client has to wait for.
         measure: with `deep`, also measure the members' disk latency between two scrapes of their metrics.
         earlier: the scrapes of an earlier run, by host name. The measurement starts from them.
         sockets: also list all sockets on which the members listen.
@@ -86,7 +86,10 @@ def observe(  # noqa: PLR0913 - one keyword for each part
     read_hosts = partial(
         _observe_hosts, nr, cluster, ssh=ssh, host_details=host_details, handshakes=deep, sockets=sockets
     )
-    observe_once = partial(_observe_once, nr, cluster, read_hosts, ssh=ssh, deep=deep, measure=measure, earlier=earlier)
+    add_hashes = partial(with_hashes, nr, cluster) if hashes else dict
+    observe_once = partial(
+        _observe_once, nr, cluster, read_hosts, add_hashes, ssh=ssh, deep=deep, measure=measure, earlier=earlier
+    )
     observation = observe_once()
     for _ in range(MAX_REPEATS):
         if any(map(may_be_between_crashes, cluster_state(cluster, observation).members)):
@@ -101,6 +104,7 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
     nr: Nornir,
     cluster: Cluster,
     read_hosts: Callable[..., Hosts],
+    add_hashes: Callable[[Endpoints], Endpoints],
     *,
     ssh: bool,
     deep: bool,
@@ -130,7 +134,7 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
                     first_scrapes  # The second scrapes follow after the hosts are read, so that some time passes.
                 )
             elif deep and all(map(_is_clearly_healthy, direct.values())):
-                examined = _query_deeper(nr, cluster, direct, scrapes if measure else None, kept)
+                examined = add_hashes(_query_deeper(nr, cluster, direct, scrapes if measure else None, kept))
         hosts = reading.result()
         if ssh:
             endpoints |= _query_through_ssh(nr, cluster, hosts, endpoints, kept)
@@ -144,8 +148,7 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
             unanswered = {name: endpoint for name, endpoint in examined.items() if isinstance(endpoint.probes, NoHttp)}
             endpoints = examined | _query_deeper(nr, cluster, unanswered, scrapes if measure else None, kept)
         elif deep:
-            endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept)
-    endpoints |= _make_hashes_comparable(nr, cluster, endpoints)
+            endpoints = add_hashes(_query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept))
     replacing = [name for name, host in hosts.items() if not isinstance(host.data, Unknown) and host.data.is_replacing]
     new_writes = run_on_hosts(nr, read_new_writes, hosts=replacing, cluster=cluster)
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints, new_writes=new_writes)
@@ -154,7 +157,7 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
 def _is_clearly_healthy(endpoint: EndpointObservation) -> bool:
     """Return whether a member is healthy and its peer port is open, so that the deep queries can start early.
 
-    Any other member may be queried again after its host is read, and its database would then be hashed twice.
+    Any other member may be queried again after its host is read, and the deep queries would then run twice.
     """
     return is_healthy(endpoint) and endpoint.peer_port is True
 
@@ -200,36 +203,6 @@ def _refusing_peers(host: HostObservation) -> set[str]:
     """Return the addresses of the peers that refused this host's connection to their peer port."""
     ports = {} if isinstance(host.host_details, Unknown) else host.host_details.peers
     return {peer for peer, port in ports.items() if port == "refused"}
-
-
-def run_on_hosts(
-    nr: Nornir,
-    task: Callable[..., Any],
-    on_error: Callable[[str, Unknown], Any] = lambda _, reason: reason,
-    hosts: Collection[str] | None = None,
-    **arguments: Any,
-) -> dict[str, Any]:
-    """Run a task on hosts, even if another task has failed there.
-
-    Args:
-        nr: Nornir with the hosts; if there are none, nothing runs.
-        task: a Nornir task.
-        on_error: returns the result for a host on which the task raised an error, from the host's name and the reason.
-            By default, this is the reason.
-        hosts: the names of the hosts; None for all.
-        arguments: arguments of the task.
-
-    Returns:
-        The results, by host name.
-    """
-    chosen = nr if hosts is None else nr.filter(filter_func=lambda host: host.name in hosts)
-    if not chosen.inventory.hosts:
-        return {}
-    results = chosen.run(task=task, on_failed=True, severity_level=logging.DEBUG, **arguments)
-    return {
-        name: on_error(name, Unknown(f"{name}: {result[0].exception}")) if result[0].failed else result[0].result
-        for name, result in results.items()
-    }
 
 
 def _observe_hosts(nr: Nornir, cluster: Cluster, names: Collection[str], *, ssh: bool, **parts: Any) -> Hosts:
@@ -308,9 +281,7 @@ def _take_first_scrapes(
 def _query_deeper(
     nr: Nornir, cluster: Cluster, endpoints: Endpoints, earlier: dict[str, Scrape] | None, kept: KeptSessions
 ) -> Endpoints:
-    """Run the deep queries on these members in parallel. Hashes are for the newest revision that all of them have."""
-    statuses = [endpoint.status for endpoint in endpoints.values()]
-    revisions = {status.revision for status in statuses if not isinstance(status, Unknown)} - {0}
+    """Run the deep queries on these members in parallel."""
     return run_on_hosts(
         nr,
         observe_deeper,
@@ -318,25 +289,6 @@ def _query_deeper(
         endpoints,
         cluster=cluster,
         endpoints=endpoints,
-        revision=min(revisions, default=None),
         earlier=earlier,
         kept=kept,
     )
-
-
-def _make_hashes_comparable(nr: Nornir, cluster: Cluster, endpoints: Endpoints) -> Endpoints:
-    """Return the members that have a hash, with new hashes if only those can be compared.
-
-    Otherwise the first hashes stay, because two of them may already show that members have different data.
-    """
-    first = {name: endpoint for name, endpoint in endpoints.items() if isinstance(endpoint.hash, HashKv)}
-    latest = first
-    for _ in range(MAX_HASH_REPEATS):
-        revision = revision_to_hash_again(latest.values())
-        if revision is None:
-            return latest
-        hashes = run_on_hosts(nr, observe_hash, hosts=first, cluster=cluster, endpoints=first, revision=revision)
-        if any(isinstance(answer, Unknown) for answer in hashes.values()):
-            return first
-        latest = {name: endpoint._replace(hash=hashes[name]) for name, endpoint in first.items()}
-    return latest if revision_to_hash_again(latest.values()) is None else first

@@ -13,7 +13,7 @@ from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.model.paths import layout
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.ssh.result import CompletedScript, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.timeout import add_timeout_remedy

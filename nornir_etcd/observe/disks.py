@@ -21,7 +21,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import REPLACED_INFIX, layout
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX
 from nornir_etcd.plan.deployment.releases import running_releases
 from nornir_etcd.ssh.download import read_file, read_part

@@ -23,7 +23,7 @@ from nornir_etcd.model.encryption_config import MAX_BYTES, EncryptionConfig, Enc
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.apiserver.reliance import apiserver_on
 from nornir_etcd.plan.apiserver.storage import storing_servers
 from nornir_etcd.ssh.result import last_lines

@@ -1,26 +1,22 @@
-"""Runs the deep queries on a member, which are slow or rarely needed: hash, metrics, probes and authentication."""
+"""Runs the deep queries on a member, which are slow or rarely needed: metrics, probes and authentication."""
 
 import json
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from contextlib import closing, suppress
 from http import HTTPStatus
 
 from nornir.core.task import Task
 
-from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
-from nornir_etcd.etcd.durations import seconds_to_read
+from nornir_etcd.etcd.answers import Probes, Scrape
 from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
 from nornir_etcd.etcd.metrics import cluster_version_in
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client import rpc
-from nornir_etcd.etcd_client.access import check_root_access
-from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.http_route import known_flags, request_over_http
 from nornir_etcd.etcd_client.https import HttpAnswer, HttpSession, is_not_http, is_not_whitelisted
 from nornir_etcd.etcd_client.route import KeptSession, Route
 from nornir_etcd.exceptions import (
     EtcdError,
-    EtcdRefused,
     EtcdTimeout,
     NornirEtcdError,
 )
@@ -38,12 +34,11 @@ NO_ANSWER = 0
 REFUSED = Unknown("not asked: the client port refuses connections")
 
 
-def observe_deeper(  # noqa: PLR0913 - what the first queries have left
+def observe_deeper(
     task: Task,
     cluster: Cluster,
     *,
     endpoints: Mapping[str, EndpointObservation],
-    revision: int | None,
     earlier: Mapping[str, Scrape] | None,
     kept: Mapping[str, KeptSession],
 ) -> EndpointObservation:
@@ -53,7 +48,6 @@ def observe_deeper(  # noqa: PLR0913 - what the first queries have left
         task: the Nornir task.
         cluster: the host's cluster.
         endpoints: the previous observations, by host name.
-        revision: hash the keys up to this revision, which all members have; None if there is none.
         earlier: earlier scrapes of the metrics, by host name; None if the disk is not measured.
         kept: the HTTPS connections of the previous observations, by host name.
 
@@ -63,13 +57,12 @@ def observe_deeper(  # noqa: PLR0913 - what the first queries have left
     host = task.host
     member = cluster.member(host.name)
     route = Route(host, task.nornir.config, member, existing_tunnel(host), kept.get(host.name))
-    return examine(endpoints[host.name], route, revision, (earlier or {}).get(host.name), measure=earlier is not None)
+    return examine(endpoints[host.name], route, (earlier or {}).get(host.name), measure=earlier is not None)
 
 
 def examine(
     endpoint: EndpointObservation,
     route: Route,
-    revision: int | None,
     first: Scrape | None = None,
     *,
     measure: bool = False,
@@ -79,34 +72,23 @@ def examine(
     Args:
         endpoint: the previous observation.
         route: the route to the member.
-        revision: hash the keys up to this revision; None if no revision is common to all members.
         first: an earlier scrape of its metrics.
         measure: whether to measure the disk between two scrapes.
     """
     if endpoint.blind is not None or endpoint.client_port is not True or endpoint.replaced_cluster:
         causes = (endpoint.blind, endpoint.replaced_cluster and endpoint.status, endpoint.client_port, REFUSED)
         return unexamined_endpoint(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
-    is_hash_pending = False
     # This is a second attempt, now that the member's flags are known. The gRPC queries need not be repeated.
     if isinstance(endpoint.probes, NoHttp):
         endpoint, last_scrape = _query_probes(endpoint, route)
     else:
-        # A hash holds up the member's next commit, and reads wait behind that. So a long one must follow all else.
-        is_hash_pending = _seconds_to_hash(endpoint) >= route.timeout
-        with ThreadPool(max_workers=2) as pool:
-            hashing = None if is_hash_pending else pool.submit(_add_hash, endpoint, route, revision)
+        with ThreadPool(max_workers=1) as pool:
             auth = pool.submit(_query_auth_enabled, endpoint, route)
             endpoint, last_scrape = _query_probes(endpoint, route)
-        hashed = hashing.result() if hashing else endpoint
-        endpoint = endpoint._replace(hash=hashed.hash, refusal=hashed.refusal, auth=auth.result())
+        endpoint = endpoint._replace(auth=auth.result())
     # The disk is measured after the queries, because that may have to wait for another scrape.
     metrics = read_or_unknown(lambda: measure_metrics(route, last_scrape, first, measure=measure))
-    endpoint = endpoint._replace(metrics=metrics)
-    return _add_hash(endpoint, route, revision) if is_hash_pending else endpoint
-
-
-def _seconds_to_hash(endpoint: EndpointObservation) -> int:
-    return 0 if isinstance(endpoint.status, Unknown) else seconds_to_read(endpoint.status.db_size)
+    return endpoint._replace(metrics=metrics)
 
 
 def _query_probes(endpoint: EndpointObservation, route: Route) -> tuple[EndpointObservation, Maybe[Scrape]]:
@@ -144,65 +126,6 @@ def _query_auth_enabled(endpoint: EndpointObservation, route: Route) -> Maybe[bo
     if isinstance(endpoint.read_seconds, Unknown):
         return endpoint.read_seconds
     return read_or_unknown(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout))
-
-
-def _add_hash(endpoint: EndpointObservation, route: Route, revision: int | None) -> EndpointObservation:
-    """Ask the member for its hash, and return the observation with the hash or the reason why there is none."""
-    if revision is None:
-        return endpoint._replace(hash=Unknown("no member reports a revision at which to compare the hashes"))
-    timeout = route.timeout + _seconds_to_hash(endpoint)
-    is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)
-    hash_kv = read_or_unknown(lambda: _query_hash(route, revision, timeout, is_full=is_full))
-    if isinstance(hash_kv, Unknown) and endpoint.refusal is None and not isinstance(endpoint.read_seconds, Unknown):
-        # The hash needs the role root, which even a user who may read all keys can lack.
-        endpoint = endpoint._replace(
-            refusal=check_root_access(route.client(), route.certificate, timeout=route.timeout)
-        )
-    return endpoint._replace(hash=hash_kv)
-
-
-def _query_hash(route: Route, revision: int, timeout: float, *, is_full: bool) -> HashKv:
-    """Return the hash at a revision, or at the member's newest revision if the given one was just compacted.
-
-    For the compacted revision, older releases refuse the request, and 3.5.30 repeats the hash and the compact revision
-    from before the compaction. A full database stays at that revision during its repair, and the repair needs a hash of
-    the current data.
-    """
-    if is_full and (newest := rpc.hash_kv(route.client(), revision=0, timeout=timeout)).revision == revision:
-        return newest
-    try:
-        return rpc.hash_kv(route.client(), revision=revision, timeout=timeout)
-    except EtcdRefused as error:
-        if not is_refusal(error, COMPACTED):
-            raise
-    return rpc.hash_kv(route.client(), revision=0, timeout=timeout)
-
-
-def revision_to_hash_again(endpoints: Collection[EndpointObservation]) -> int | None:
-    """Return the revision at which members whose hashes cannot be compared should hash again; 0 means their newest.
-
-    Hashes cannot be compared if a compaction ran between them. The same happens at the compacted revision itself:
-    members repeat the hash from that compaction, unless they have restarted since (hashStorage.HashByRev in
-    server/storage/mvcc/hash.go). A request for revision 0 avoids that, and suits a cluster without later writes.
-
-    Returns:
-        None if the hashes can be compared, or if a member has failed a linearizable read, and so may stay behind.
-    """
-    hashes = [endpoint.hash for endpoint in endpoints if isinstance(endpoint.hash, HashKv)]
-    is_comparable = len({(answer.revision, answer.compact_revision) for answer in hashes}) <= 1
-    if is_comparable or any(isinstance(endpoint.read_seconds, Unknown) for endpoint in endpoints):
-        return None
-    compacted = max(answer.compact_revision for answer in hashes)
-    return min((answer.revision for answer in hashes if answer.revision > compacted), default=0)
-
-
-def observe_hash(
-    task: Task, cluster: Cluster, *, endpoints: Mapping[str, EndpointObservation], revision: int
-) -> Maybe[HashKv]:
-    """Ask an observed member for its hash at a revision, or at its newest one for 0."""
-    route = Route(task.host, task.nornir.config, cluster.member(task.host.name), existing_tunnel(task.host))
-    timeout = route.timeout + _seconds_to_hash(endpoints[task.host.name])
-    return read_or_unknown(lambda: rpc.hash_kv(route.client(), revision=revision, timeout=timeout))
 
 
 def unexamined_endpoint(endpoint: EndpointObservation, reason: Unknown) -> EndpointObservation:

@@ -21,7 +21,7 @@ from nornir_etcd.model.exposure import (
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.targets import known_targets
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Maybe, Unknown

@@ -14,8 +14,9 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import is_healthy
-from nornir_etcd.observe.cluster import observe, run_on_hosts
+from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.metrics import scrape
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.observe.peers import observe_unlisted
 from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
@@ -33,7 +34,7 @@ def observe_for_gate(nr: Nornir, cluster: Cluster, *, deep: bool = False, ssh: b
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster.
-        deep: also compare the members' data. A hash reads the whole database.
+        deep: also read the metrics, the probes and the hashes.
         ssh: whether to read the hosts.
     """
     observation = observe(nr, cluster, host_details=True, deep=deep, ssh=ssh)

@@ -7,9 +7,9 @@ from nornir_etcd.etcd.log_entries import ALARM_RAISED, PEER_ACTIVE, PEER_INACTIV
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
-from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.containers import MAX_LOG_LINES, run_log_script, truncated_lines
 from nornir_etcd.observe.host import observe_host
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.shell_scripts import load_scripts
 

@@ -56,7 +56,7 @@ def observe_endpoint(
         task: the Nornir task.
         cluster: the host's cluster.
         tunnel: whether a new tunnel may be opened.
-        deep: also run the queries of `examine`, except the hash: only `observe` knows a revision that all members have.
+        deep: also run the queries of `examine`.
         kept: where to leave the HTTPS connection for later queries, by host name. The caller closes it.
 
     Returns:
@@ -72,7 +72,7 @@ def observe_endpoint(
     if route.tunnel is not None:
         endpoint = query_member(route)
     if deep:
-        endpoint = examine(endpoint, route, None)
+        endpoint = examine(endpoint, route)
     return Result(task.host, result=endpoint, severity_level=logging.DEBUG)
 
 

@@ -1,6 +1,7 @@
 """Decides which members certainly have corrupt data, and which signs of corruption are inconclusive.
 
-There are three signs: an alarm, a hash that differs from the majority, and the log of a member that refuses to start.
+The signs are an alarm, a hash that differs from the majority, a damaged snapshot, and the log of a member that refuses
+to start.
 """
 
 from collections import defaultdict
@@ -13,7 +14,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.state import ClusterState, answers_as_listed
-from nornir_etcd.plan.hashes import hash_disagreement
+from nornir_etcd.plan.hashes import agreeing_majority, are_current, damaged_databases, hash_disagreement
 from nornir_etcd.unknown import Unknown
 
 FIRST_SERIES_WITH_MAJORITY_CHECK = (3, 6)
@@ -53,6 +54,16 @@ def corruption_evidence(state: ClusterState) -> dict[str, str]:
 def corruption_doubts(state: ClusterState) -> list[str]:
     """Return signs of possible corruption, if it is uncertain whether data is corrupt or whose; one line each."""
     return [f"{sign.host or state.name}: {sign.text}" for sign in _signs(state) if not sign.certain]
+
+
+def needs_snapshots(state: ClusterState) -> bool:
+    """Return whether there is a sign of corruption, and only the members' snapshots can show whose data is corrupt.
+
+    Kept hashes that differ prove nothing yet. The difference may have been compacted since, and before 3.5.10, a member
+    keeps a wrong hash after a restart during a compaction (etcd#15919).
+    """
+    has_sign = hash_disagreement(state) or corrupt_alarms(state.observation.endpoints.values())
+    return bool(has_sign) and not are_current(state)
 
 
 def _signs(state: ClusterState) -> Iterator[CorruptionSign]:
@@ -129,6 +140,8 @@ def _periodic_check_doubt(member: MemberState) -> str:
 
 
 def _signs_from_hashes(state: ClusterState) -> Iterator[CorruptionSign]:
+    for name, damage in damaged_databases(state).items():
+        yield CorruptionSign(name, damage, certain=bool(agreeing_majority(state)))
     differing = hash_disagreement(state)
     if differing is None:
         return
@@ -136,7 +149,7 @@ def _signs_from_hashes(state: ClusterState) -> Iterator[CorruptionSign]:
     for name in differing.minority:
         text = f"its hash ({differing.hashes[name]:08x}) differs at the same revision from that of {agreeing}"
         if answers_as_listed(state.member(name), state.member_list):
-            yield CorruptionSign(name, f"{text}, a majority of all voters", certain=True)
+            yield CorruptionSign(name, f"{text}, a majority of all voters", certain=are_current(state))
         else:
             yield CorruptionSign(name, f"{text}; another member answers at its address")
     if not differing.majority:

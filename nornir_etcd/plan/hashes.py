@@ -1,4 +1,4 @@
-"""Compares the hashes of the members' data, which a deep observation has read with HashKV.
+"""Compares the hashes of the members' data, which come from HashKV or from their snapshots.
 
 Only hashes at the same revision and the same compact revision can be compared
 (https://etcd.io/docs/v3.5/op-guide/data_corruption/). Equal data then has equal hashes in all releases: etcd leaves out
@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from nornir_etcd.etcd.answers import HashKv
+from nornir_etcd.etcd.answers import DamagedDatabase, HashKv, NotScanned
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, answers_as_listed
 
@@ -36,10 +36,38 @@ def comparable_hashes(state: ClusterState) -> list[dict[str, int]]:
     return list(groups.values())
 
 
+def are_current(state: ClusterState) -> bool:
+    """Return whether the hashes describe the present data: none is left out, or kept from a past compaction."""
+    answers = [member.endpoint.hash for member in state.members]
+    return not is_left_out(state) and not any(isinstance(answer, HashKv) and answer.is_kept for answer in answers)
+
+
+def is_left_out(state: ClusterState) -> bool:
+    """Return whether a member was not asked for its hash, because its database is too large to scan."""
+    return any(isinstance(member.endpoint.hash, NotScanned) for member in state.members)
+
+
+def damaged_databases(state: ClusterState) -> dict[str, str]:
+    """Return what is wrong with each snapshot that is not a sound database, by host."""
+    answers = {member.name: member.endpoint.hash for member in state.members}
+    return {name: answer.reason for name, answer in answers.items() if isinstance(answer, DamagedDatabase)}
+
+
+def agreeing_majority(state: ClusterState) -> frozenset[str]:
+    """Return the hosts with the hash that more than half of all voters have; empty if there is none."""
+    return next(filter(None, (_majority(hashes, state) for hashes in comparable_hashes(state))), frozenset())
+
+
+def _majority(hashes: Mapping[str, int], state: ClusterState) -> frozenset[str]:
+    votes = Counter(hashes[member.name] for member in state.on(hashes) if _is_voter(member, state))
+    voters = len(state.voters) or len(state.members)
+    return frozenset(name for name, number in hashes.items() if 2 * votes[number] > voters)
+
+
 def hashes_agree(state: ClusterState) -> bool:
     """Return whether all voters certainly have the same data, by the hashes from a deep observation."""
     voters = {info.id for info in state.voters}
-    for hashes in comparable_hashes(state):
+    for hashes in comparable_hashes(state) if are_current(state) else ():
         statuses = (member.status for member in state.on(hashes))
         if voters <= {status.member_id for status in statuses if status}:
             return len(set(hashes.values())) == 1
@@ -54,10 +82,7 @@ def hash_disagreement(state: ClusterState) -> Disagreement | None:
     """
     for hashes in comparable_hashes(state):
         if len(set(hashes.values())) > 1:
-            votes = Counter(hashes[member.name] for member in state.on(hashes) if _is_voter(member, state))
-            voters = len(state.voters) or len(state.members)
-            majority_hashes = {number for number, count in votes.items() if 2 * count > voters}
-            return Disagreement(hashes, frozenset(name for name in hashes if hashes[name] in majority_hashes))
+            return Disagreement(hashes, _majority(hashes, state))
     return None
 
 

@@ -78,6 +78,10 @@ def _cluster_blocks(cluster: ClusterData, now: datetime) -> Iterator[str]:
         yield markdown_table(["finding", "what", "what to do", "check"], map(_problem_row, shown))
     if ok := dict.fromkeys(finding.code for finding in cluster.findings if finding.severity is Severity.OK):
         yield f"ok: {', '.join(map(escape, ok))}"
+    if cluster.controls:
+        yield "### CIS Kubernetes Benchmark"
+        rows = ((row.number, row.subject, row.result, row.detail, ", ".join(row.codes)) for row in cluster.controls)
+        yield text_table(["number", "recommendation", "result", "detail", "check"], rows)
     yield from _diagnosis_blocks(cluster, "" if shown or lines else cause)
     if is_only_diagnosis(cluster):
         return

@@ -10,22 +10,27 @@ from nornir_etcd.report.model import TASK, ClusterReport, Report, StepReport, St
 from nornir_etcd.report.parts import TEST_RESTORE_STEP
 from nornir_etcd.util.escape import escape_controls
 
+REPEATING_RUNBOOKS = ("nightly", "backup create")
+"""The runbooks whose failures are news in every run. Each of them is one more backup that is missing."""
+
 
 def news(before: Report | None, after: Report) -> list[str]:
     """Return lines with the headline, the run's changes and each problem that differs; none if nothing is new.
 
     Different measurements are not news. Neither is a saved backup, or a new leader or version that the run only
-    observed.
+    observed. But each night in which `nightly` fails or skips its test restore is news, because work is missing again.
 
     Args:
         before: the report of the last run; None if there was none, so that every problem is new.
         after: the report of this run.
     """
-    lines = [*change_lines(after), *_untested_backup_notes(before, after)]
+    lines = [*change_lines(after), *_backup_problems(before, after)]
     if before is None:
         lines += ["there is no earlier report, so all problems are new"] if after.causes or after.exit_code else []
     elif changes := list(_problem_changes(before, after)):
         lines += [f"since {moment(before.started_at)}:", *(f"  {change}" for change in changes)]
+    if repeated := _repeated_failures(before, after):
+        lines += ["failed again:", *(f"  {line}" for line in repeated)]
     return [after.headline, *lines] if lines else []
 
 
@@ -48,17 +53,35 @@ def change_lines(report: Report) -> Iterator[str]:
             yield from (f"  {escape_controls(' '.join(line.split()))}" for line in lines)
 
 
-def _untested_backup_notes(before: Report | None, after: Report) -> Iterator[str]:
-    """Yield the notes of each cluster whose backup could not be test-restored, unless the last run reported that."""
-    reported = {cluster.name for cluster in before.clusters if _has_skipped_test_restore(cluster)} if before else set()
+def _backup_problems(before: Report | None, after: Report) -> Iterator[str]:
+    """Yield what has failed besides a saved backup, unless the last run had such a problem too."""
+    reported = (
+        {cluster.name for cluster in before.clusters if cluster.backup and cluster.backup.problems} if before else ()
+    )
     for cluster in after.clusters:
         # `change_lines` already yields the notes of a changed cluster.
-        if _has_skipped_test_restore(cluster) and cluster.name not in reported and not cluster.changed:
-            yield from (escape_controls(note) for note in cluster.notes)
+        if cluster.backup and cluster.name not in reported and not cluster.changed:
+            yield from map(escape_controls, cluster.backup.problems)
 
 
-def _has_skipped_test_restore(cluster: ClusterReport) -> bool:
-    return any(step.action == TEST_RESTORE_STEP.action and step.status is StepStatus.SKIPPED for step in cluster.plan)
+def _repeated_failures(before: Report | None, after: Report) -> list[str]:
+    """Return a line for each failure of a run that saves backups, if the last run has failed in the same way."""
+    if before is None or after.runbook not in REPEATING_RUNBOOKS:
+        return []
+    earlier = {(cluster.name, key) for cluster in before.clusters for key in _missed_work(cluster)}
+    return [
+        escape_controls(" ".join(text.split()))
+        for cluster in after.clusters
+        for key, text in _missed_work(cluster).items()
+        if (cluster.name, key) in earlier
+    ]
+
+
+def _missed_work(cluster: ClusterReport) -> dict[str, str]:
+    is_skipped = any(
+        (step.action, step.status) == (TEST_RESTORE_STEP.action, StepStatus.SKIPPED) for step in cluster.plan
+    )
+    return _failures(cluster) | ({"skipped": f"{cluster.name}: the test restore was skipped"} if is_skipped else {})
 
 
 def _problem_changes(before: Report, after: Report) -> Iterator[str]:
@@ -74,4 +97,4 @@ def _problem_changes(before: Report, after: Report) -> Iterator[str]:
 def _failures(cluster: ClusterReport) -> dict[str, str]:
     """Return the errors of failed steps and the refusals, under keys that stay the same from run to run."""
     errors = {step.title: step.error for step in cluster.plan if step.error}
-    return errors | {re.sub(FIGURE, "", refusal): refusal for refusal in cluster.refusals}
+    return errors | {re.sub(FIGURE, "", line): line for line in (*cluster.refusals, cluster.error) if line}

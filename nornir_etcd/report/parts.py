@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from nornir_etcd.report.data.step import TEST_RESTORE_ACTION
 from nornir_etcd.report.diagnosis.text import is_diagnosed
-from nornir_etcd.report.model import ClusterReport, Finding, Outcome, StepReport, StepStatus
+from nornir_etcd.report.model import BackupReport, ClusterReport, Finding, Outcome, StepReport, StepStatus
 
 TEST_RESTORE_STEP = StepReport(
     id="controller/prove-backup",
@@ -37,10 +37,19 @@ def merge_reports(parts: Sequence[ClusterReport], state: ClusterReport, notes: S
         "setbacks": list(dict.fromkeys(incident for report in reports for incident in report.setbacks)),
         "usage": next((report.usage for report in parts if report.usage), None),
         "objects": [row for rows in objects for row in rows] if objects else None,
-        "backup": state.backup or next((report.backup for report in parts if report.backup), None),
+        "backup": _newest_backup(parts, state),
         "restored_backup": next((report.restored_backup for report in reversed(parts) if report.restored_backup), ""),
     }
     return state.model_copy(update=update)
+
+
+def _newest_backup(parts: Sequence[ClusterReport], state: ClusterReport) -> BackupReport | None:
+    saved = next((report.backup for report in parts if report.backup), None)
+    return (
+        state.backup.model_copy(update={"problems": saved.problems})
+        if state.backup and saved
+        else state.backup or saved
+    )
 
 
 def _overall_outcome(reports: Sequence[ClusterReport]) -> Outcome:

@@ -22,6 +22,7 @@ from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.diagnosis.metrics import diagnosis_samples
 from nornir_etcd.report.diagnosis.text import is_diagnosis_run
+from nornir_etcd.report.exit_codes import USAGE
 from nornir_etcd.report.figures import epoch
 from nornir_etcd.report.summary import WORST_FIRST, healthy, summary_line, unreached
 from nornir_etcd.report.usage.model import UsageReport
@@ -38,6 +39,9 @@ VERIFICATIONS = ("verify", "nightly")
 RUNBOOK_LABEL = "runbook"
 RUN_INFO = "nornir_etcd_run_info"
 RUN_TIME = "nornir_etcd_run_timestamp_seconds"
+RUN_ABORTED = "nornir_etcd_run_aborted"
+RUN_RESULTS = {"nornir_etcd_run_success": 0, "nornir_etcd_exit_code": USAGE}
+"""The metrics with a run's result, each with its value for an aborted run."""
 
 
 class SeriesOwner(NamedTuple):
@@ -147,7 +151,8 @@ def _finding_samples(name: str, kind: str, findings: Iterable[Finding]) -> Itera
     """Yield a sample for each code and subject, with the worst severity of its findings. Consequences are skipped."""
     worst: dict[tuple[str, str], Severity] = {}
     for finding in findings:
-        if finding.cause is None:
+        is_left_to_the_night = finding.severity is Severity.ADVICE and finding.code == "cluster.hash"
+        if finding.cause is None and not is_left_to_the_night:  # The value 0 would claim that it is ok.
             key = finding.code, finding.subject
             worst[key] = min(worst.get(key, Severity.OK), finding.severity, key=WORST_FIRST.index)
     for (code, subject), severity in worst.items():

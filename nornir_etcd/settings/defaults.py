@@ -240,7 +240,7 @@ class Settings(BaseModel):
     """Also keep the newest backup of each week (Monday to Sunday), for this many of the last weeks that have one. 0:
     this rule keeps none."""
     etcd_backup_warning_hours: Annotated[int, BeforeValidator(values.duration(0, 100000, "hours"))] = 0
-    """`verify` warns if the newest backup is older than this. 0: it does not warn."""
+    """`verify` warns if the newest backup is older than this. 0: 26 hours once `nightly` has run, else no limit."""
     etcd_rehearsal_host: Name | None = None
     """Inventory name of the host on which `backup check --rehearse` restores backups. Default: the controller if it
     has etcd's binaries, otherwise a member's host."""

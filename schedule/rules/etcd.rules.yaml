@@ -233,11 +233,20 @@ groups:
     rules:
       # A command's .prom file stays until the command runs again. A later verification supersedes its findings.
       # The series of a verification have no label runbook, unless verify and nightly write to different files.
+      # In a shared file, each job keeps the result of the other one, with that label.
       - record: nornir_etcd:outdated_run
         expr: |
           nornir_etcd_run_timestamp_seconds
             < on (instance, cluster) group_left
           max by (instance, cluster) (nornir_etcd_run_timestamp_seconds{runbook=~"|verify|nightly"})
+
+      # The last run of nightly. Its series get their label runbook when the hourly job replaces the file.
+      - record: nornir_etcd:nightly_run
+        expr: |
+          nornir_etcd_run_timestamp_seconds{runbook="nightly"}
+          or on (instance, cluster) (
+            nornir_etcd_run_timestamp_seconds{runbook=""} and on (instance, cluster) nornir_etcd_run_info{runbook="nightly"}
+          )
 
       - alert: nornirEtcdCertificateExpiring
         expr: |
@@ -376,7 +385,7 @@ groups:
             An upgrade is running or was interrupted. To continue it, run the same nornir-etcd upgrade command again.
 
       - alert: nornirEtcdBackupOld
-        # Only backups write this metric. Without it there is no alert.
+        # Without any backup there is no such metric. After a run of nightly, that is a critical finding.
         expr: time() - max without (runbook) (nornir_etcd_backup_timestamp_seconds) > 26 * 3600
         labels:
           severity: warning
@@ -396,6 +405,28 @@ groups:
           description: >-
             etcd cluster {{ $labels.cluster }}: the last successful test restore was {{ $value | humanizeDuration }} ago.
           runbook: Run nornir-etcd backup check --rehearse at least once a month.
+
+      - alert: nornirEtcdNightlyFailed
+        expr: |
+          max without (runbook) (nornir_etcd_run_success == 0 and on (instance, cluster, runbook) nornir_etcd:nightly_run)
+        labels:
+          severity: critical
+        annotations:
+          summary: The nightly job of an etcd cluster has failed.
+          description: >-
+            etcd cluster {{ $labels.cluster }}: the backup, its test restore, the maintenance or a renewal has failed.
+          runbook: nornir-etcd report show last-nightly.json has the error. Remove its cause, and start the job again.
+
+      - alert: nornirEtcdNightlyMissing
+        expr: time() - max without (runbook) (nornir_etcd:nightly_run) > 26 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: The nightly job of an etcd cluster has not run for more than a day.
+          description: "etcd cluster {{ $labels.cluster }}: its last run ended {{ $value | humanizeDuration }} ago."
+          runbook: >-
+            Check journalctl -u nornir-etcd-nightly and systemctl list-timers. If you have removed the job, delete its
+            .prom file.
 
       - alert: nornirEtcdNotVerified
         # Three hourly runs are missing. The file and its metrics stay as they were after the last run.
@@ -426,6 +457,7 @@ groups:
           max without (runbook) (
             nornir_etcd_run_success{runbook=~"|verify|nightly"} == 0
             unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+            unless on (instance, cluster, runbook) nornir_etcd:nightly_run
           )
         for: 75m
         labels:
@@ -436,7 +468,6 @@ groups:
           runbook: Run nornir-etcd verify. Its report shows why the cluster could not be checked.
 
       - alert: nornirEtcdRunAborted
-        # This fires at once, because the hourly job replaces the file of an aborted nightly job.
         expr: nornir_etcd_run_aborted == 1
         labels:
           severity: warning

@@ -14,12 +14,11 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from etcd3 import etcdrpc
 
-from nornir_etcd.apply.data.database import MAX_ATTEMPTS, stream_database
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.catalogue import list_complete_backups
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd_client import rpc
-from nornir_etcd.exceptions import BackupError, EtcdRefused, EtcdTimeout, EtcdUnreachable
+from nornir_etcd.exceptions import EtcdRefused, EtcdTimeout, EtcdUnreachable
 from nornir_etcd.model.backup_manifest import DATABASE
 from nornir_etcd.tasks import save_backup
 from tests.contract.backups import TIMEOUT, client_of, cluster_of, restore, saved
@@ -33,7 +32,6 @@ from tests.unit.program import run as run_program
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from etcd3 import MultiEndpointEtcd3Client
     from nornir.core.task import MultiResult
 
 pytestmark = pytest.mark.contract
@@ -124,44 +122,6 @@ def test_a_backup_under_writes_restores_every_acknowledged_write_with_the_hash_i
             assert manifest.revision <= rpc.member_status(client, timeout=TIMEOUT).revision <= manifest.last_revision
             values = {meta.key.decode(): value.decode() for value, meta in client.get_prefix("key")}
             assert {f"key{number}": f"value{number}" for number in range(before)}.items() <= values.items()
-
-
-def _compacting(client: MultiEndpointEtcd3Client, times: int) -> Callable[..., Any]:
-    """Compact after each of the first hashes, as an API server may do at that moment."""
-    real = rpc.hash_kv
-    left = [times]
-
-    def hash_kv(*args: Any, **keywords: Any) -> Any:
-        found = real(*args, **keywords)
-        if left[0]:
-            left[0] -= 1
-            client.put("more", VALUE)
-            client.compact(rpc.member_status(client, timeout=TIMEOUT).revision)
-        return found
-
-    return hash_kv
-
-
-@pytest.mark.parametrize("name", RELEASES)
-def test_a_compaction_between_hash_and_copy_begins_the_backup_again(
-    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    with cluster_of(tmp_path / "one", programs(name, tmp_path)) as one:
-        fill(one)
-        with client_of(one) as client:
-            monkeypatch.setattr(rpc, "hash_kv", _compacting(client, MAX_ATTEMPTS - 1))
-            with stream_database(
-                client, timeout=TIMEOUT, patience=TIMEOUT, report_progress=lambda *_: None
-            ) as database:
-                assert database.hashed.compact_revision == rpc.member_status(client, timeout=TIMEOUT).revision
-                assert sum(map(len, database.chunks)) == database.size
-            monkeypatch.undo()
-            monkeypatch.setattr(rpc, "hash_kv", _compacting(client, MAX_ATTEMPTS))
-            with (
-                pytest.raises(BackupError, match=r"compaction.*hash"),
-                stream_database(client, timeout=TIMEOUT, patience=TIMEOUT, report_progress=lambda *_: None),
-            ):
-                pass
 
 
 def test_a_dry_run_writes_nothing(large: EtcdCluster, tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ import pytest
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.model.observation import EndpointObservation
-from nornir_etcd.observe.examination import revision_to_hash_again
+from nornir_etcd.observe.hashes import revision_to_hash_again
 from nornir_etcd.unknown import Unknown
 from tests.contract.clients import client_of, put
 from tests.contract.etcd_cluster import EtcdCluster

@@ -21,13 +21,12 @@ import pytest
 from nornir_etcd.backups import s3
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive, verify_archive
 from nornir_etcd.backups.catalogue import (
-    RetentionPolicy,
     list_complete_backups,
-    prune_backups,
     read_backup_history,
     read_backup_manifest,
     save_start_record,
 )
+from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import DATABASE
 from nornir_etcd.model.lineage import CurrentData

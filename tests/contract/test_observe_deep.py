@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import signal
 import socket
-import threading
 import time
 from contextlib import closing
 from types import SimpleNamespace
@@ -23,8 +22,7 @@ from nornir_etcd.observe import metrics
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.unknown import NOT_READ, Unknown
-from tests.contract.clients import client_of, put
-from tests.contract.etcd_cluster import EtcdCluster, suspend
+from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
 from tests.contract.readings import observed, wait_version
 from tests.mentions import Mentions
@@ -262,28 +260,3 @@ def test_a_kept_connection_that_has_ended_meanwhile_is_replaced(
     assert len(dialled) == 4
     assert isinstance(seen.endpoints["m2"].metrics, Metrics)
     assert seen.endpoints["m2"].probes == seen.endpoints["m1"].probes
-
-
-def test_a_long_hash_fails_no_other_query(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A member answers no reads while it hashes. Suspending it stands in for a database of gigabytes."""
-    with EtcdCluster(tmp_path) as single, client_of(single) as client:
-        for number in range(12):
-            put(client, b"%d" % number, bytes(10**6))
-        wait_version(single)
-        process = single.nodes[0].process
-        assert process is not None
-
-        def slow_hash(*arguments: Any, **options: Any) -> HashKv:
-            suspend(process)
-            threading.Timer(2, process.send_signal, [signal.SIGCONT]).start()
-            return hash_kv(*arguments, **options)
-
-        time.sleep(0.3)  # The status shows the size after the next commit.
-        monkeypatch.setattr("nornir_etcd.etcd_client.rpc.hash_kv", slow_hash)
-        nr, cluster = nornir(single, etcd_timeout=1)
-        with nr:
-            (endpoint,) = observe(nr, cluster, ssh=False, deep=True).endpoints.values()
-    assert isinstance(endpoint.probes, Probes)
-    assert set(endpoint.probes.answers.values()) == {200}
-    assert endpoint.auth is False
-    assert isinstance(endpoint.hash, HashKv)

@@ -7,6 +7,7 @@ FINDINGS = "faults/test_findings.py"
 ADVICE = "faults/test_advice.py"
 TYPED = {
     "backup.age": f"{ADVICE}::test_a_backup_that_is_due_is_made_by_the_command_that_is_named",
+    "backup.proven": "lab/test_timers.py::test_a_damaged_backup_stays_critical_until_a_newer_one_passes",
     "backup.line": "lab/test_backup_line.py::test_the_advice_brings_the_data_back_after_an_empty_backup",
     "ca.expiring": f"{FINDINGS}::test_a_ca_that_soon_expires",
     "ca.rotation": f"{CERTS}::test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_command",
@@ -54,6 +55,8 @@ BY_HAND = {
     "cluster.term": NETWORK,
     "container.restarts": "the former container's log has the cause; the warning ends after a day",
     "container.second": "people decide which of two files is to start etcd",
+    "backup.clock": "people set clocks",
+    "member.restarting": "it ends by itself",
     "encryption.backup": "people decide where a former key is kept; the next proven backup ends the warning",
     "encryption.keys": "the API servers' keys belong to Kubernetes, and only people have a lost one",
     "encryption.unloaded": "only people know whether the changed keys are the intended ones",

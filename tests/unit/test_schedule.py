@@ -14,8 +14,7 @@ import pytest
 from cronsim import CronSim
 
 from nornir_etcd.checks import KINDS
-from nornir_etcd.report.aborted_metrics import RUN_ABORTED
-from nornir_etcd.report.prometheus import to_prometheus
+from nornir_etcd.report.prometheus import RUN_ABORTED, to_prometheus
 from tests.unit.program import PROGRAM, ROOT, run
 from tests.unit.report import samples
 from tests.unit.schedules import (

@@ -1,9 +1,9 @@
 """Saves a backup of a cluster: a member's database and, in an encrypted backup, the files to rebuild its hosts."""
 
 import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
-from dataclasses import asdict, replace
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime, timezone
 from pathlib import PurePosixPath
 from typing import NamedTuple
@@ -13,24 +13,19 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.database import DatabaseStream, stream_database
 from nornir_etcd.apply.data.host_files import PrivateFile, read_controller_files, read_files_of_hosts
-from nornir_etcd.apply.data.lineage import find_lineage_breaks
+from nornir_etcd.apply.data.lineage import KUBE_SYSTEM, find_lineage_breaks, key_sample_of
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.catalogue import (
-    RetentionPolicy,
-    list_complete_backups,
-    prune_backups,
-    read_backup_history,
-    read_backup_manifest,
-)
+from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, read_backup_manifest
 from nornir_etcd.backups.folder import NO_SPACE_REMEDY, RESERVE_BYTES
+from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.backups.store import Store, backup_store
+from nornir_etcd.etcd.digest import DigestBuilder
 from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.etcd_client.route import etcd_client
-from nornir_etcd.exceptions import BackupError, EtcdError
+from nornir_etcd.exceptions import BackupError, EtcdError, argument
 from nornir_etcd.model.backup_manifest import (
     DATABASE,
     BackedUpMember,
-    Backup,
     BackupManifest,
     LineageBreak,
     LineageRecord,
@@ -39,7 +34,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.lineage import BackupHistory, break_remedy, break_text
-from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.paths import KEY_MODE
 from nornir_etcd.observe.metrics import observe_metrics
@@ -63,6 +58,7 @@ class SavedBackup(NamedTuple):
         notes: remarks such as what the backup lacks, one line each.
         removed: files of older backups that were removed after it was saved, as paths in the store.
         has_mutual_tls: whether the cluster uses mutual TLS, which `restore` requires.
+        problems: those of the notes that are about something that has failed.
     """
 
     manifest: BackupManifest
@@ -70,6 +66,7 @@ class SavedBackup(NamedTuple):
     notes: tuple[str, ...] = ()
     removed: tuple[str, ...] = ()
     has_mutual_tls: bool = True
+    problems: tuple[str, ...] = ()
 
     @property
     def id(self) -> str:
@@ -89,7 +86,9 @@ class SavedBackup(NamedTuple):
     @property
     def report(self) -> BackupReport:
         """The backup's entry for a report."""
-        return BackupReport(newest_at=self.manifest.created_at, id=self.id, path=self.path, size=self.size)
+        return BackupReport(
+            newest_at=self.manifest.created_at, id=self.id, path=self.path, size=self.size, problems=list(self.problems)
+        )
 
     @property
     def diff(self) -> str:
@@ -164,36 +163,88 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     history = _read_history(store, cluster)
     try:
         client = etcd_client(task.host, task.nornir.config, member)
-        breaks = (
-            () if isinstance(history, Unknown) else find_lineage_breaks(client, history, cluster, member, observation)
-        )
         state = _sender_state(task, cluster, observation)
-        created_at = _await_unused_time(store, cluster.name)
+        created_at, misdated = _await_unused_time(store, cluster.name)
         timeout = settings.etcd_snapshot_timeout
         request_timeout = settings.etcd_timeout
         with stream_database(client, timeout=timeout, patience=request_timeout, report_progress=tell) as database:
+            snapshot = _Snapshot(cluster, member.name, database, history, observation, accept_new_line)
             manifest = _backup_manifest(created_at, cluster, state, database)
-            # If the history is unreadable, no lineage is recorded. It is then evaluated when the store is read.
-            if accept_new_line or not isinstance(history, Unknown):
-                still_open = () if accept_new_line else breaks
-                lineage = LineageRecord(
-                    breaks=still_open, raft_index=database.status.raft_index, sample=database.sample
-                )
-                manifest = manifest.model_copy(update={"line": lineage})
-            sources = [SourceFile(DATABASE, KEY_MODE, database.size, database.chunks)]
+            manifest = manifest.model_copy(update={"misdated": misdated, "releases": _running_releases(observation)})
+            sources = [SourceFile(DATABASE, KEY_MODE, database.size, snapshot.chunks())]
             sources += [SourceFile(file.name, file.mode, len(file.content), [file.content]) for file in files]
-            manifest = save_archive(store, manifest, sources, settings.etcd_backup_recipients)
+            manifest = save_archive(store, manifest, sources, settings.etcd_backup_recipients, snapshot.describe)
     except EtcdError as error:
         if (tunnel := existing_tunnel(task.host)) and (trouble := tunnel.last_error()):
             raise trouble from error
         raise
-    removed, problems = _prune(store, manifest.backup, RetentionPolicy.from_settings(settings))
+    removed, problems = _prune(store, cluster.name, RetentionPolicy.from_settings(settings))
     if isinstance(history, Unknown):
         notes.append(f"{cluster.name}: it is unknown whether this backup continues the ones before: {history.reason}")
-    elif breaks:
-        notes.insert(0, _break_note(cluster, breaks, is_accepted=accept_new_line))
-    saved = SavedBackup(manifest, store.place, (*notes, *problems), removed, cluster.has_mutual_tls)
+    elif snapshot.breaks:
+        notes.insert(0, _break_note(cluster, snapshot.breaks, is_accepted=accept_new_line))
+    if misdated:
+        problem = f"backup {misdated[-1]} is dated later than this one, although it is older"
+        notes.append(f"{cluster.name}: {problem}; check the clock of this machine, and of the one that saved it")
+    saved = SavedBackup(manifest, store.place, (*notes, *problems), removed, cluster.has_mutual_tls, problems)
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
+
+
+@dataclass
+class _Snapshot:
+    """Derives the facts about a backup's data from its snapshot, while that is stored.
+
+    The member is not asked for them, because it would serve no write while it hashes or counts its keys.
+    """
+
+    cluster: Cluster
+    host: str
+    database: DatabaseStream
+    history: Maybe[BackupHistory]
+    observation: ClusterObservation | None
+    accept_new_line: bool
+    breaks: tuple[LineageBreak, ...] = ()
+    _builder: DigestBuilder = field(default_factory=lambda: DigestBuilder(KUBE_SYSTEM))
+
+    def chunks(self) -> Iterator[bytes]:
+        for chunk in self.database.chunks:
+            with self._converting_errors():
+                self._builder.update(chunk)
+            yield chunk
+
+    def describe(self, manifest: BackupManifest) -> BackupManifest:
+        """Return the manifest with the revision, the hash and the lineage of the whole snapshot."""
+        with self._converting_errors():
+            digest = self._builder.finish()
+        hashed = digest.hash_kv(digest.revision, digest.compact_revision)
+        facts: dict[str, object] = {
+            "revision": digest.revision,
+            "last_revision": digest.revision,
+            "compact_revision": hashed.compact_revision,
+            "keys": digest.count_keys(digest.revision),
+            "hash_kv": hashed.hash,
+        }
+        sample = key_sample_of(digest)
+        if not isinstance(self.history, Unknown):
+            self.breaks = find_lineage_breaks(self.history, self.cluster, self.database, digest, self.observation)
+        # If the history is unreadable, no lineage is recorded. It is then evaluated when the store is read.
+        if self.accept_new_line or not isinstance(self.history, Unknown):
+            still_open = () if self.accept_new_line else self.breaks
+            facts["line"] = LineageRecord(breaks=still_open, raft_index=self.database.status.raft_index, sample=sample)
+        return manifest.model_copy(update=facts)
+
+    @contextmanager
+    def _converting_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except ValueError as error:
+            remedy = f"check its disk, and save the backup from another member with {argument('hosts')}"
+            raise BackupError("its snapshot", host=self.host, found=str(error), remedy=remedy) from error
+
+
+def _running_releases(observation: ClusterObservation | None) -> tuple[str, ...]:
+    statuses = map(known_status, observation.endpoints.values()) if observation else ()
+    return tuple(sorted({status.version for status in statuses if status}))
 
 
 def _sender_state(task: Task, cluster: Cluster, observation: ClusterObservation | None) -> MemberState:
@@ -265,25 +316,24 @@ def estimate_archive_size(database: int, previous: BackupManifest | None) -> int
     return round((database - growth) * ratio + growth * min(ratio, GOOD_COMPRESSION))
 
 
-def _await_unused_time(store: Store, cluster: str) -> datetime:
-    """Return the current time in whole seconds, which names a backup. Wait if a backup already has that name."""
-    used = {backup.time for backup in list_complete_backups(store, cluster)}
+def _await_unused_time(store: Store, cluster: str) -> tuple[datetime, tuple[str, ...]]:
+    """Return the current time in whole seconds, which names a backup, and the IDs of the backups with later dates.
+
+    Wait if a backup already has that name.
+    """
+    used = {backup.time: backup.id for backup in list_complete_backups(store, cluster)}
     while (now := datetime.now(tz=timezone.utc).replace(microsecond=0)) in used:
         time.sleep(0.1)
-    return now
+    return now, tuple(backup_id for begun, backup_id in used.items() if begun > now)
 
 
-def _prune(store: Store, new: Backup, keep: RetentionPolicy) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _prune(store: Store, cluster: str, keep: RetentionPolicy) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Remove expired backups. Return the removed paths and notes about failures, which do not fail the new backup."""
     removed: list[str] = []
-    problem = f"{new.cluster}: older backups were not removed"
     try:
-        newest = list_complete_backups(store, new.cluster)[-1]
-        if newest != new:  # After a clock was set back, the new backup might be among the oldest.
-            return (), (f"{problem}, because the store has a newer one ({newest.id}); check the clock",)
-        removed += prune_backups(store, new.cluster, keep)
+        removed += prune_backups(store, cluster, keep)
     except BackupError as error:
-        return tuple(removed), (f"{problem}: {error}",)
+        return tuple(removed), (f"{cluster}: older backups were not removed: {error}",)
     return tuple(removed), ()
 
 
@@ -307,8 +357,7 @@ def _read_private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host])
 def _backup_manifest(
     created_at: datetime, cluster: Cluster, state: MemberState, database: DatabaseStream
 ) -> BackupManifest:
-    """Return the manifest of a new backup, from what is known before the database is downloaded."""
-    hashed = database.hashed
+    """Return the manifest of a new backup, as far as it is known before the download: see `_Snapshot.describe`."""
     status = database.status
     flags = {} if isinstance(state.flags, Unknown) else state.flags
     return BackupManifest(
@@ -318,11 +367,11 @@ def _backup_manifest(
         member=state.name,
         etcd_version=status.version,
         image=image_of(state.definition or ""),
-        revision=hashed.revision,
+        revision=database.revision,
         last_revision=status.revision,
-        compact_revision=hashed.compact_revision,
-        keys=database.keys,
-        hash_kv=hashed.hash,
+        compact_revision=0,
+        keys=0,
+        hash_kv=0,
         alarms=database.alarms,
         quota=status.db_size_quota or (0 if isinstance(state.quota, Unknown) else state.quota),
         members=tuple(BackedUpMember(**asdict(info) | {"id": hexadecimal(info.id)}) for info in database.members),

@@ -1,28 +1,24 @@
-"""Streams a member's database, with the hash and key count that verify a restored copy, or saves it as a snapshot."""
+"""Streams a member's database with the facts that a backup records about it, or saves it as a snapshot."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from datetime import datetime, timezone
-from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.lineage import read_key_sample
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.folder import NO_SPACE_REMEDY
 from nornir_etcd.backups.watched import WatchedFolder
-from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
-from nornir_etcd.etcd.durations import seconds_to_read
+from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
 from nornir_etcd.etcd_client import rpc
-from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.route import etcd_client
-from nornir_etcd.exceptions import BackupError, EtcdRefused, argument
-from nornir_etcd.model.backup_manifest import KeySample
+from nornir_etcd.etcd_client.snapshot import snapshot_chunks
+from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.figures import size as size_text
 from nornir_etcd.settings.backups import S3
@@ -32,39 +28,24 @@ if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
 
-MAX_ATTEMPTS = 5
-"""Attempts to start a snapshot without a compaction in between.
-
-An API server compacts every five minutes (--etcd-compaction-interval).
-"""
-CHECKSUM_BYTES = 32
-"""Size of the SHA-256 checksum that follows the database in a snapshot."""
-_BLOBS_PER_CHUNK = 32
-"""etcd sends 32 KiB at a time. Hashing and compressing a MiB at once saves a seventh of the CPU time."""
-
-
 class DatabaseStream(NamedTuple):
     """An open stream of a member's database, with the facts that a backup records about it.
 
     Attributes:
-        hashed: the hash of all keys at a revision. A copy of this database has the same hash at that revision.
-        keys: number of keys at that revision.
-        status: the member's status after the copy began, so the copy has no later revision.
+        revision: the member's revision before the copy began. The copy has all writes up to it.
+        status: the member's status after the copy began, so the copy has no later raft entry.
         members: the cluster's members.
         alarms: types of the alarms that were raised.
         size: bytes that will arrive: the database and its SHA-256.
         chunks: the bytes. They must be read to the end, or the stream closed.
-        sample: some of the keys at the revision of the hash.
     """
 
-    hashed: HashKv
-    keys: int
+    revision: int
     status: MemberStatus
     members: tuple[MemberInfo, ...]
     alarms: tuple[str, ...]
     size: int
     chunks: Iterator[bytes]
-    sample: KeySample
 
 
 @contextmanager
@@ -73,71 +54,25 @@ def stream_database(
 ) -> Iterator[DatabaseStream]:
     """Open a stream of a member's database, which has every write that etcd has confirmed so far.
 
-    A compaction changes the hash of the remaining keys. If etcd compacts between the hash and the snapshot, this
-    begins again.
-
     Args:
         client: the member's client; if authentication is on, its user needs the role root.
-        timeout: seconds to wait for the next data. The hash and the count of keys get more time for a larger database.
+        timeout: seconds to wait for the next data.
         patience: seconds for each quick request before the stream.
         report_progress: called with the bytes that have arrived, and their total.
 
     Raises:
         EtcdError: the member does not answer, there is no quorum, or the stream ends early.
-        BackupError: a compaction interrupted every attempt, or the member cannot read its database.
+        BackupError: the member cannot read its database.
     """
     rpc.linearizable_read(client, timeout=patience)
     members = rpc.member_list(client, linearizable=True, timeout=patience).members
     alarms = tuple(sorted({alarm.kind for alarm in rpc.alarms(client, timeout=patience)}))
-    db_size = rpc.member_status(client, timeout=patience).db_size
-    read_seconds = timeout + seconds_to_read(db_size)
-    for _ in range(MAX_ATTEMPTS):
-        hashed = rpc.hash_kv(client, revision=0, timeout=read_seconds)
-        with closing(rpc.snapshot(client, timeout=timeout, size=db_size)) as stream:
-            first = next(stream)  # With the first chunk, etcd has fixed the snapshot's content.
-            # From now on, an answer may queue behind megabytes of the snapshot, so `patience` is not enough.
-            status = rpc.member_status(client, timeout=timeout)
-            try:
-                keys = rpc.count_keys(client, revision=hashed.revision, timeout=read_seconds)
-                sample = read_key_sample(client, revision=hashed.revision, timeout=read_seconds)
-                # This read fails if etcd has compacted again: it refuses revisions before its compact revision.
-                rpc.call_etcd(client, "KV/Range", timeout, key=b"health", revision=max(1, hashed.compact_revision))
-            except EtcdRefused as error:
-                if is_refusal(error, COMPACTED):
-                    continue
-                raise
-            size = len(first.blob) + first.remaining_bytes + CHECKSUM_BYTES
-            chunks = _read_chunks(chain([first], stream), size, client.endpoint_in_use.netloc, report_progress)
-            yield DatabaseStream(hashed, keys, status, members, alarms, size, chunks, sample)
-            return
-    raise BackupError(
-        f"the database of etcd at {client.endpoint_in_use.netloc}",
-        found=f"a compaction interrupted each of {MAX_ATTEMPTS} attempts to compute its hash",
-        remedy="compact less often, or run again",
-    )
-
-
-def _read_chunks(
-    answers: Iterator[Any], size: int, endpoint: str, report_progress: Callable[[int, int], None]
-) -> Iterator[bytes]:
-    """Yield the bytes of etcd's snapshot responses, and report the progress to `report_progress`."""
-    arrived = 0
-    blobs: list[bytes] = []
-    for answer in answers:
-        # If etcd cannot read its database to the end, it sends empty chunks forever: see rpc.snapshot.
-        if not (blob := answer.blob):
-            raise BackupError(
-                f"the database of etcd at {endpoint}",
-                found=f"the member can read only {arrived} of its {size} bytes",
-                remedy=f"check its disk, and save the backup from another member with {argument('hosts')}",
-            )
-        arrived += len(blob)
-        report_progress(arrived, size)
-        blobs.append(blob)
-        if len(blobs) == _BLOBS_PER_CHUNK:
-            yield b"".join(blobs)
-            blobs.clear()
-    yield b"".join(blobs)
+    before = rpc.member_status(client, timeout=patience)
+    snapshot = snapshot_chunks(client, timeout=timeout, db_size=before.db_size, report_progress=report_progress)
+    with snapshot as (size, chunks):
+        # From now on, an answer may queue behind megabytes of the snapshot, so `patience` is not enough.
+        status = rpc.member_status(client, timeout=timeout)
+        yield DatabaseStream(before.revision, status, members, alarms, size, chunks)
 
 
 class SavedSnapshot(NamedTuple):
@@ -200,7 +135,7 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
         if (free := store.room("")) is not None and free < database.size:
             expected = f"{size_text(database.size)} free for a snapshot"
             raise BackupError(store.place, expected=expected, found=size_text(free), remedy=NO_SPACE_REMEDY)
-        revision = database.hashed.revision
+        revision = database.revision
         name = f"etcd-{cluster.name}-{datetime.now(tz=timezone.utc):%Y%m%dT%H%M%SZ}-rev{revision}.db"
         path = Path(store.place, name)
         with store.writing(name) as file:

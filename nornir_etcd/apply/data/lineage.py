@@ -1,4 +1,4 @@
-"""Checks whether a running cluster's data descends from its newest backup. This module changes nothing.
+"""Checks whether the snapshot of a new backup descends from the previous backup. This module changes nothing.
 
 It also samples the keys that a new backup records for the next such check.
 """
@@ -6,16 +6,14 @@ It also samples the keys that a new backup records for the next such check.
 from __future__ import annotations
 
 import hashlib
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
-from nornir_etcd.etcd.durations import seconds_to_read
-from nornir_etcd.etcd_client import rpc
+from nornir_etcd.apply.data.database import DatabaseStream
+from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd.digest import Digest
 from nornir_etcd.etcd_client.rpc import ALL_KEYS, call_etcd
-from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.backup_manifest import BackupManifest, KeyMark, KeySample, LineageBreak
-from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.lineage import BackupHistory, CurrentData, samples_contradict
 from nornir_etcd.model.observation import ClusterObservation
@@ -45,6 +43,17 @@ def read_key_sample(client: MultiEndpointEtcd3Client, *, revision: int, timeout:
     )
 
 
+def key_sample_of(digest: Digest) -> KeySample:
+    """Return the sample of a snapshot whose digest has watched `KUBE_SYSTEM`."""
+    first, named = digest.sample()
+    first = first[:SAMPLE_KEYS]
+    return KeySample(
+        first=tuple(_key_mark(key, key.key) for key in first),
+        is_complete=len(first) == digest.count_keys(digest.revision),
+        namespace=next((_key_mark(key, b"", _digest(key.value)) for key in named if key.key == KUBE_SYSTEM), None),
+    )
+
+
 def _key_mark(key: Any, name: bytes, value: str = "") -> KeyMark:
     return KeyMark(_digest(name), key.create_revision, key.mod_revision, value)
 
@@ -54,62 +63,48 @@ def _digest(content: bytes) -> str:
 
 
 def find_lineage_breaks(
-    client: MultiEndpointEtcd3Client,
     history: BackupHistory,
     cluster: Cluster,
-    member: Member,
+    database: DatabaseStream,
+    digest: Digest,
     observation: ClusterObservation | None,
 ) -> tuple[LineageBreak, ...]:
     """Return the lineage breaks: the points at which the cluster's data does not descend from its earlier backups.
 
     Args:
-        client: the member's client.
-        history: the backups, read before this call. A later backup could be ahead of the member's answers.
+        history: the backups, read before the snapshot. A later backup could be ahead of it.
         cluster: the cluster.
-        member: the member that is asked.
+        database: the facts about the snapshot.
+        digest: its revisions.
         observation: known state of the hosts.
-
-    Raises:
-        EtcdError: the member does not answer, or there is no quorum.
     """
-    if not history.manifests:
-        return ()
-    timeout = member.settings.etcd_timeout
-    rpc.linearizable_read(client, timeout=timeout)  # After this read, the member is not behind any backup.
-    status = rpc.member_status(client, timeout=timeout)
-    members = rpc.member_list(client, linearizable=True, timeout=timeout).members
-    peer_urls = frozenset(url for info in members for url in info.peer_urls)
+    status = database.status
+    peer_urls = frozenset(url for info in database.members for url in info.peer_urls)
     current = CurrentData(
-        hexadecimal(status.cluster_id), peer_urls, status.revision, status.raft_index, cluster.declared
+        hexadecimal(status.cluster_id), peer_urls, digest.revision, status.raft_index, cluster.declared
     )
     previous = history.previous(current)
     # Clusters that are only known by their endpoints share one folder, so the backup may belong to another cluster.
     if previous is None or not (cluster.declared or previous.identifiers & {current.cluster_id, *peer_urls}):
         return ()
-    if previous.cluster_id == current.cluster_id and previous.revision <= status.revision:
+    if previous.cluster_id == current.cluster_id and previous.revision <= digest.revision:
         current = current._replace(
-            has_other_data=_has_other_data(client, previous, status, member),
-            dropped=_dropped_peer_urls(previous, members, cluster, observation),
+            has_other_data=_has_other_data(previous, digest),
+            dropped=_dropped_peer_urls(previous, database.members, cluster, observation),
         )
     return history.breaks_for(current)
 
 
-def _has_other_data(
-    client: MultiEndpointEtcd3Client, previous: BackupManifest, status: MemberStatus, member: Member
-) -> bool:
-    """Return whether the member's keys at a backup's revision differ from the keys that the backup recorded."""
-    timeout = member.settings.etcd_snapshot_timeout + seconds_to_read(status.db_size)
-    if previous.line is not None:
-        sample = read_key_sample(client, revision=0, timeout=timeout)
-        if samples_contradict(previous.line.sample, previous.revision, sample):
-            return True
-    with suppress(EtcdRefused):  # etcd refuses the read if the revision is compacted.
-        if rpc.count_keys(client, revision=previous.revision, timeout=timeout) != previous.keys:
-            return True
-        if status.version == previous.etcd_version:  # Another release may compute the hash differently.
-            hashed = rpc.hash_kv(client, revision=previous.revision, timeout=timeout)
-            return hashed.compact_revision == previous.compact_revision and hashed.hash != previous.hash_kv
-    return False
+def _has_other_data(previous: BackupManifest, digest: Digest) -> bool:
+    """Return whether a snapshot's keys at a backup's revision differ from the keys that the backup recorded."""
+    if previous.line is not None and samples_contradict(previous.line.sample, previous.revision, key_sample_of(digest)):
+        return True
+    if previous.revision < digest.compact_revision:
+        return False
+    if digest.count_keys(previous.revision) != previous.keys:
+        return True
+    is_comparable = digest.compact_revision == max(0, previous.compact_revision)
+    return is_comparable and digest.hash_kv(previous.revision, digest.compact_revision).hash != previous.hash_kv
 
 
 def _dropped_peer_urls(

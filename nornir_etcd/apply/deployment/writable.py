@@ -19,7 +19,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_definitions import with_first_start
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.ssh.obstacles import write_failure_remedy

@@ -35,12 +35,14 @@ from nornir.core.inventory import Host
 from nornir_etcd.apply.locks.etcd import EtcdLock, WritesRefused, read_lock, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder, holder_for_this_run, read_holder
 from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
+from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd_client.route import open_separate_client
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.own_keys import LOCK_KEY
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.util.threads import ThreadPool
 
 if TYPE_CHECKING:
@@ -96,6 +98,14 @@ class ClusterLocks(NamedTuple):
         if self.etcd:
             reasons.append(self.etcd.surely_lost())
         return "; ".join(filter(None, reasons))
+
+    def announce_restart(self, state: ClusterState, hosts: Collection[str], extra_seconds: float = 0) -> None:
+        """Tell verifications that the members on these hosts may be down for as long as a start may take, or longer."""
+        members = [state.cluster.member(member.name) for member in state.on(hosts)]
+        if self.etcd and members and state.phase == "live":
+            settings = members[0].settings
+            seconds = settings.etcd_start_timeout + settings.etcd_health_timeout + seconds_to_read(state.database_bytes)
+            self.etcd.announce_restart(members, seconds + extra_seconds)
 
     def take_again(self, host: str) -> None:
         """Take a host's lock again if it was lost, as in a reboot. Meanwhile, the remaining locks kept other runs out.

@@ -10,14 +10,18 @@ from __future__ import annotations
 
 import secrets
 import threading
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Collection, Mapping
+from contextlib import AbstractContextManager, suppress
+from datetime import datetime, timezone
 from typing import TYPE_CHECKING
 
 from nornir_etcd.apply.locks.holder import Holder, LockValidity, now, read_holder
 from nornir_etcd.etcd_client.lease import LeasedKey, grant, keep_alive, put_key, read_key, revoke
+from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.exceptions import EtcdRefused, NornirEtcdError
-from nornir_etcd.model.own_keys import LOCK_KEY
+from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.own_keys import LOCK_KEY, RESTARTING_KEY
+from nornir_etcd.model.running import RunningChange
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
@@ -50,18 +54,16 @@ class EtcdLock:
 
     Args:
         members: by member name, a function that connects. Each request connects again, as certificates may change.
-        lease: ID of its lease.
-        revision: the revision that wrote its key.
+        key: the key as this run has written it.
         hold: the record of when the lock expires.
         timeout: seconds for a call.
     """
 
-    def __init__(
-        self, members: Mapping[str, Open], lease: int, revision: int, hold: LockValidity, timeout: float
-    ) -> None:
+    def __init__(self, members: Mapping[str, Open], key: LeasedKey, hold: LockValidity, timeout: float) -> None:
         self._members = dict(members)
-        self._lease = lease
-        self._revision = revision
+        self._lease = key.lease
+        self._revision = key.mod_revision
+        self._note = RunningChange(holder=str(_key_holder(key)))
         self._hold = hold
         self._timeout = timeout
         self._renewal_lock = threading.Lock()
@@ -82,6 +84,15 @@ class EtcdLock:
         """Return why the lock is lost, if etcd has shown that it is; empty if it is held, or if no member answers."""
         reason = self.lost()
         return reason if self._hold.ended else ""
+
+    def announce_restart(self, members: Collection[Member], seconds: float) -> None:
+        """Tell verifications that members may be down for this long. If that fails, they only raise an alarm."""
+        self._note = self._note.restarting(members, seconds, datetime.now(timezone.utc))
+        put = {"key": RESTARTING_KEY, "value": self._note.model_dump_json().encode(), "lease": self._lease}
+        for connect in list(self._members.values()):
+            with suppress(NornirEtcdError), connect() as client:
+                call_etcd(client, "KV/Txn", self._timeout, success=[{"request_put": put}])
+                return
 
     def free(self) -> None:
         """Revoke the lease if etcd answers; otherwise it expires."""
@@ -151,9 +162,7 @@ def take_etcd_lock(
     key = write_lock(members, holder, seconds=seconds, timeout=timeout)
     if isinstance(key, (Holder, str)):
         return key
-    return EtcdLock(
-        members, key.lease, key.mod_revision, LockValidity(f"{cluster}: the lock in etcd", seconds, sent), timeout
-    )
+    return EtcdLock(members, key, LockValidity(f"{cluster}: the lock in etcd", seconds, sent), timeout)
 
 
 def write_lock(

@@ -10,7 +10,7 @@ from shlex import quote
 from nornir.core import Nornir
 from nornir.core.task import Task
 
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Maybe, read_or_unknown
 

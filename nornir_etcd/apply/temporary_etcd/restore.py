@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Callable
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
 from datetime import datetime, timezone
 from functools import partial
 from pathlib import Path
@@ -24,7 +24,7 @@ from nornir_etcd.apply.temporary_etcd.on_controller import WAL_BYTES, EtcdBinari
 from nornir_etcd.apply.temporary_etcd.on_host import restore_beside_member, restore_on_host
 from nornir_etcd.apply.temporary_etcd.scratch import NO_SPACE_REMEDY, ScratchDirectory
 from nornir_etcd.backups import archive
-from nornir_etcd.backups.catalogue import save_test_restore_result
+from nornir_etcd.backups.catalogue import recording_failure, save_test_restore_result
 from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.folder import RESERVE_BYTES
 from nornir_etcd.backups.snapshot import open_snapshot
@@ -58,7 +58,7 @@ def run_test_restore(
     """Restore a backup into a temporary etcd, compare the data with its manifest, and store the result.
 
     It is restored on the host that etcd_rehearsal_host names; else on the controller, if PATH has etcd of the same
-    minor release; else on a member's host. `verify`, its metrics and `backup list` show when a backup was last tested.
+    minor release; else on a member's host. `verify`, its metrics and `backup list` show whether it has passed.
 
     Args:
         nr: Nornir with the whole inventory.
@@ -92,7 +92,10 @@ def run_test_restore(
         restore = partial(restore_on_host, nr.inventory.hosts[name], nr.config, settings, job)
     else:
         raise InventoryError(f"etcd_rehearsal_host: expected a host of the inventory, found {name!r}")
-    try:
+    # Without the key, nothing is learnt about an encrypted backup.
+    recorded = BackupDamaged if manifest.recipients and not identity else BackupError
+    with recording_failure(store, manifest.backup, recorded), ExitStack() as stack:
+        stack.callback(nr.close_connections, on_failed=True)
         result = restore_and_compare(
             store,
             manifest,
@@ -102,8 +105,6 @@ def run_test_restore(
             on_host=not binaries,
             report_progress=report_progress,
         )
-    finally:
-        nr.close_connections(on_failed=True)
     save_test_restore_result(store, manifest.backup, result)
     return result
 

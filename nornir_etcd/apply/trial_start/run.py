@@ -13,7 +13,7 @@ from nornir_etcd.apply.trial_start import pod, service
 from nornir_etcd.apply.trial_start.alone import trial_invocation
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
 from nornir_etcd.etcd.log import exit_reason, quoted_message
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.start.differences import LISTEN_FLAGS, can_listen_at
 from nornir_etcd.plan.start.next_start import NextStart
 from nornir_etcd.plan.start.verdict import TrialResult

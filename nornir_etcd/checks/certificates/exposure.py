@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from nornir_etcd.checks import cis
 from nornir_etcd.checks.certificates.transport import RULES
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState
 from nornir_etcd.etcd.versions import AUTH_BYPASS_FIXED, has_feature, version_or_none
@@ -85,7 +86,10 @@ def _check_peers(check: Check, member: MemberState) -> Finding:
 def _evaluate_port(check: Check, member: MemberState, port: Port) -> Finding:
     exposure = check.state.observation.exposures[member.name]
     opened = exposure.opened(port)
-    check = check.showing(open=",".join(access.url for access in opened)) if opened else check
+    if opened:
+        is_plain = any(access.scheme == "http" for access in opened)
+        numbers = cis.tls_numbers(port, is_plain=is_plain, is_auto=member.tls(port) == "auto")
+        check = check.showing(open=",".join(access.url for access in opened), **cis.failing(numbers))
     if remote := [access for access in opened if not access.is_local]:
         message = f"anyone who reaches {_urls(remote)} can {RISKS[port]}, without a certificate"
         return check.measuring("open").critical(message, _remedy(member, port, remote[0]))
@@ -118,7 +122,8 @@ def _password_bypass(check: Check, member: MemberState, exposure: Exposure) -> F
     fixed = min(version for version in AUTH_BYPASS_FIXED if version > release)
     message = f"{protection}, and etcd {release} lets anyone raise alarms and use leases there (CVE-2026-33413)"
     remedy = f"upgrade etcd to {fixed} or later, or require client certificates ({RULES})"
-    return check.measuring("only a password").warning(message, remedy)
+    numbers = cis.tls_numbers("client", is_plain=any(access.scheme == "http" for access in accesses), is_auto=False)
+    return check.measuring("only a password").warning(message, remedy, **cis.failing(numbers))
 
 
 def _may_be_open(access: Access, port: Port) -> bool:

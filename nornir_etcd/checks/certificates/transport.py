@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
+from nornir_etcd.checks import cis
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, NOTHING, Check, Checks, ClusterState, Finding, MemberState
 from nornir_etcd.etcd.transport import Port, is_local, is_plain, listen_urls, port_tls_mode
@@ -43,7 +44,17 @@ def _check_missing(check: Check) -> Finding:
     if any(member.endpoint.auth is True for member in check.state.members):
         risk = "only passwords and the network protect the data"
     remedy = f"set up TLS with certificates on both sides ({RULES}), or accept this in etcd_waivers"
-    return check.warning(f"{'; '.join(texts)}: {risk}", remedy)
+    return check.warning(f"{'; '.join(texts)}: {risk}", remedy, **cis.failing(_failed_numbers(check.state)))
+
+
+def _failed_numbers(state: ClusterState) -> Iterator[str]:
+    """Yield the numbers of the CIS benchmark that the gaps fail."""
+    for member in state.members:
+        gaps: dict[Port, list[str]] = {"client": [*_client_gaps(member, state)], "peer": [*_peer_gaps(member, state)]}
+        for port, texts in gaps.items():
+            if texts:
+                is_plain_port = GAP_MESSAGES[port, "none"] in texts or _also_listens_plain(member, port)
+                yield from cis.tls_numbers(port, is_plain=is_plain_port, is_auto=member.tls(port) == "auto")
 
 
 def _tls_gaps(state: ClusterState) -> dict[str, list[str]]:

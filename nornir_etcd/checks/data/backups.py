@@ -1,14 +1,15 @@
-"""Checks the age of the newest backup, its test restore, and whether the cluster continues the backups' lineage."""
+"""Checks the age, the date and the test restore of the backups, and whether the cluster continues their lineage."""
 
 from collections.abc import Iterable
 from datetime import datetime
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, ClusterState, Finding, Findings, declared
+from nornir_etcd.model.backup_order import MAX_CLOCK_SKEW, is_in_future
 from nornir_etcd.model.lineage import break_remedy, break_text, current_data_of
 from nornir_etcd.plan.data.progress import interrupted_hosts
 from nornir_etcd.plan.members.absence import restore_remedy
-from nornir_etcd.report.figures import HOUR, duration
+from nornir_etcd.report.figures import DAY, HOUR, duration
 from nornir_etcd.report.model import Severity
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.unknown import Unknown
@@ -18,52 +19,120 @@ SETTINGS = ("etcd_backup_warning_hours", "etcd_backup_store")
 NEW_BACKUP = "run `nornir-etcd backup create`, and check the log of the scheduled backup"
 NO_DATA_CODES = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift", "cert.placed"})
 """The codes of the findings whose remedy would build a new, empty cluster if no host has data."""
+TEST_CODE = "backup.proven"
+NIGHTLY_HOURS = 26
+"""The age from which a nightly backup or test restore is overdue. A day has 25 hours when summer time ends."""
+UNSCHEDULED_TEST_DAYS = 35
+"""The age from which a test restore is overdue if `nightly` leaves it out. The alert rule has the same limit."""
+TEST_NOW = "run `nornir-etcd backup check --rehearse`"
 
 check = Checks()
 
 
-@check.cluster("backup.age", NOTHING, "warning", settings=SETTINGS, only=declared)
+@check.cluster("backup.age", NOTHING, "critical", settings=SETTINGS, only=declared)
 def _check_age(check: Check) -> Findings:
     """Is the newest backup recent?
 
-    If `etcd_backup_warning_hours` is 0, every age is ok, and a cluster without backups has no finding.
+    Once `nightly` has run for a cluster, a backup is expected every 26 hours, unless `etcd_backup_warning_hours` sets
+    another limit. With neither, every age is ok, and a cluster without backups has no finding.
+
+    Severity: warning above the limit. If `nightly` has run, critical a day later, or if there is no backup.
 
     Cause: The scheduled backup does not run or fails, or it writes to another store.
 
     Remedy: Run `nornir-etcd backup create`, and check the log of the scheduled backup.
     """
     settings = check.state.members[0].settings
-    hours = settings.etcd_backup_warning_hours
+    is_scheduled = check.facts.night is not None and check.facts.night.expects_backups
+    hours = settings.etcd_backup_warning_hours or (NIGHTLY_HOURS if is_scheduled else 0)
     newest = check.facts.backups
     if newest is None or (isinstance(newest, Unknown) and not hours and settings.etcd_backup_store == DEFAULT_STORE):
         return ()
     begun = check.require(newest, "the backups could not be read").begun
     if begun is None:
-        missing = f"the store {settings.etcd_backup_store} has no backup of this cluster"
-        return check.warning(f"{missing}; expected one every {hours} hours", NEW_BACKUP) if hours else ()
+        missing = (
+            f"the store {settings.etcd_backup_store} has no backup of this cluster; expected one every {hours} hours"
+        )
+        severity = Severity.CRITICAL if is_scheduled else Severity.WARNING
+        return check.finding(severity, missing, NEW_BACKUP) if hours else ()
+    if is_in_future(begun, check.facts.now):
+        return (
+            check.unknown("all backups are dated in the future, so their age is not known", NEW_BACKUP) if hours else ()
+        )
     age = _seconds_since(check, begun)
     message = f"the newest backup is {duration(age)} old"
     if hours and age > hours * HOUR:
-        return check.warning(f"{message}; expected at most {hours} hours", NEW_BACKUP, begun=begun)
+        severity = Severity.CRITICAL if is_scheduled and age > hours * HOUR + DAY else Severity.WARNING
+        return check.showing(begun=begun).finding(severity, f"{message}; expected at most {hours} hours", NEW_BACKUP)
     return check.ok(message, begun=begun)
 
 
-@check.cluster("backup.proven", NOTHING, "advice", only=declared)
-def _check_test_restore(check: Check) -> Findings:
-    """Has a test restore shown that a backup works?
+@check.cluster("backup.clock", NOTHING, "warning", only=declared)
+def _check_dates(check: Check) -> Findings:
+    """Is a backup dated in the future?
 
-    Cause: No backup in the store was restored into a temporary etcd as a test.
+    Cause: The clock of this machine is behind, or that of the machine that saved a backup was ahead. Such a backup does
+    not count as recent, and `restore` only takes it as the newest if no other backup continues it.
 
-    Remedy: Run `nornir-etcd backup check --rehearse`. It does not change the cluster.
+    Remedy: Correct the clock that the finding names. A backup with a wrong date is never pruned: delete its files once
+    there is a newer one.
     """
     newest = check.facts.backups
+    if newest is None or isinstance(newest, Unknown) or not newest.in_future:
+        return ()
+    last = newest.in_future[-1]
+    problem = f"backup {last.id} is dated {duration((last.time - check.facts.now).total_seconds())} in the future"
+    clocks = [member.host.clock for member in check.state.members if member.host.clock]
+    if clocks and min(clocks) > (check.facts.now + MAX_CLOCK_SKEW).timestamp():
+        return check.warning(f"{problem}, and this machine's clock is behind those of the hosts", "correct it")
+    delete = f"once there is a newer backup, delete the files {last.cluster}/{last.id}.* from the store"
+    if not clocks:
+        return check.warning(problem, f"check the clocks of this machine and of the one that saved it; {delete}")
+    return check.warning(
+        f"{problem}: the clock of the machine that saved it was ahead", f"correct that clock; {delete}"
+    )
+
+
+@check.cluster("backup.proven", NOTHING, "critical", settings=SETTINGS[:1], only=declared)
+def _check_test_restore(check: Check) -> Findings:
+    """Has a recent test restore shown that a backup works?
+
+    Once `nightly` has run for a cluster, a test restore is expected as often as a backup, or every 35 days if it runs
+    with `--without prove`.
+
+    Severity: critical if a backup could not be restored, until it or a newer one passes. Unknown if `nightly` has
+    skipped its test restore. Warning if one is overdue. Advice if none is expected, and there was none.
+
+    Cause: A backup is damaged, no machine can restore it, or the scheduled job does not run.
+
+    Remedy: Remove the cause that the finding names, and run `nornir-etcd backup check --rehearse`, which does not
+    change the cluster. After a damaged backup, run `nornir-etcd backup create` first.
+    """
+    newest = check.facts.backups
+    night = check.facts.night
     if newest is None or isinstance(newest, Unknown) or newest.begun is None:
         return ()  # `backup.age` reports this case.
-    if newest.proof is None:
-        text = "no backup has been tested with a restore yet"
-        return check.advice(text, "run `nornir-etcd backup check --rehearse`")
-    success = f"a test restore of a backup succeeded {duration(_seconds_since(check, newest.proof.at))} ago"
-    return check.ok(f"{success}, and took {duration(newest.proof.seconds)}", at=newest.proof.at)
+    proof = newest.proof
+    if newest.failed:
+        backup, failure = newest.failed
+        first = "run `nornir-etcd backup create`" if failure.is_damage else "remove the cause"
+        return check.critical(
+            f"no backup has passed since this error: {failure.error}", f"{first}, then {TEST_NOW}", backup=backup.id
+        )
+    if night and night.untested and not (proof and proof.at.timestamp() > night.at.timestamp()):
+        return check.unknown(f"`nightly` has skipped its test restore: {night.untested}", night.untested_remedy)
+    is_scheduled = night is not None and "prove" in night.parts
+    if proof is None:
+        severity = Severity.WARNING if is_scheduled else Severity.ADVICE
+        return check.finding(severity, "no backup has been tested with a restore yet", TEST_NOW)
+    age = _seconds_since(check, proof.at)
+    success = f"a test restore of a backup succeeded {duration(age)} ago"
+    hours = check.state.members[0].settings.etcd_backup_warning_hours or NIGHTLY_HOURS
+    limit = hours * HOUR if is_scheduled else UNSCHEDULED_TEST_DAYS * DAY
+    if night and night.expects_backups and age > limit:
+        remedy = f"{TEST_NOW}, and check the log of the scheduled job" if is_scheduled else TEST_NOW
+        return check.warning(f"{success}; expected one every {duration(limit)}", remedy, at=proof.at)
+    return check.ok(f"{success}, and took {duration(proof.seconds)}", at=proof.at)
 
 
 @check.cluster("backup.line", NOTHING, "warning", only=declared)
@@ -112,5 +181,5 @@ def with_restore_advice(findings: Iterable[Finding], facts: ClusterFacts) -> lis
 
 
 def _seconds_since(check: Check, moment: datetime) -> float:
-    """Return the seconds since a moment, or 0 if it is in the future because another machine's clock is ahead."""
+    """Return the seconds since a moment, or 0 if another machine's clock is slightly ahead."""
     return max(0.0, (check.facts.now - moment).total_seconds())

@@ -14,8 +14,6 @@ from nornir_etcd.report.figures import duration, plural, size
 from nornir_etcd.unknown import Maybe, Unknown
 
 check = Checks()
-CRITICAL_PERCENT = 95
-"""The share of the quota from which the size is critical. The rest fills up quickly, and then writes fail (NOSPACE)."""
 STORAGE_VERSIONED = (3, 6)
 STORAGE_UPDATE_SECONDS = 30.0
 """The time after the last member's start within which every member updates its storage version.
@@ -68,7 +66,7 @@ def _check_size(check: Check, member: MemberState) -> Finding:
     )
     if space.is_fragmented(member, status) and not space.unsafe_release_reason(status):
         remedy = defragment_remedy(member, status, check.facts)
-    if percent >= CRITICAL_PERCENT:
+    if percent >= space.CRITICAL_PERCENT:
         return check.measuring("share of the quota").critical(f"{message}: at 100 % etcd rejects writes", remedy)
     return check.at_most(f"{limit} %", message, remedy, exceeded=percent > limit)
 

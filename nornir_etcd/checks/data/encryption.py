@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from nornir_etcd.checks import cis
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import BOTH, HOST, Check, Checks, Finding, Findings, MemberState
 from nornir_etcd.etcd.encryption import IDENTITY, KMS
@@ -206,9 +207,13 @@ def _check_plain(check: Check) -> Findings:
         else [value for value in encryption.sample if value.resource == SECRETS]
     )
     plain = [value for value in sample if value.encryption.provider == IDENTITY]
+    if check.facts.has_selection:  # Otherwise, `encryption.unreadable` reports that.
+        check.require(encryption.sample)
     if not plain:
         return check.ok(f"a sample of {plural(len(sample), 'Secret')} is encrypted") if sample else ()
     writing_keys = [server.keys(SECRETS)[:1] for server in encryption.servers if server.serves(plain[0])]
+    if all(server.path for server in encryption.servers):
+        check = check.showing(**cis.failing(["1.2.28"]))
     # For advice, reports show only the remedy, so the remedy repeats the message.
     if all(keys and keys[0].provider != IDENTITY for keys in writing_keys):
         fault = "some Secrets are still stored in plain text"

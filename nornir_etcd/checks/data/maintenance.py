@@ -74,7 +74,7 @@ def defragment_remedy(member: MemberState, status: MemberStatus, facts: ClusterF
     """Return the remedy for a fragmented member, including what to do first if its release or disk space is unfit."""
     if unsafe := space.unsafe_release_reason(status):
         return unsafe
-    restarts = space.must_stop(status) and not space.nospace_alarms(facts.state)
+    restarts = space.must_stop(status) and not space.justifies_restart(member, facts.state)
     if not facts.state.cluster.declared:
         if space.must_stop(status):
             return _adopt_first_remedy(status, ACCEPT_RESTART if restarts else "")

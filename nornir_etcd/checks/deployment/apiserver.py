@@ -1,5 +1,6 @@
 """Checks that the API servers keep answering while a member restarts, and that they connect to etcd with TLS."""
 
+from nornir_etcd.checks import cis
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, Findings, MemberState, declared
 from nornir_etcd.etcd.transport import is_plain
@@ -75,11 +76,13 @@ def _check_tls(check: Check, member: MemberState) -> Findings:
     apiserver = check.require(apiserver_on(member))
     if apiserver is None:
         return ()
-    faults = [f"CIS {number} expects --{flag}" for flag, number in TLS_FLAGS.items() if not apiserver.files.get(flag)]
+    missing = {flag: number for flag, number in TLS_FLAGS.items() if not apiserver.files.get(flag)}
+    faults = [f"CIS {number} expects --{flag}" for flag, number in missing.items()]
     if plain := [url for urls in apiserver.etcd_lists for url in urls if is_plain(url)]:
         faults.append(f"{plain[0]} has no TLS")
     if not faults:
         return check.ok("its API server connects to etcd with mutual TLS")
+    check = check.showing(**cis.failing((TLS_FLAGS if plain else missing).values()))
     message = f"the API server lacks mutual TLS to etcd: {', '.join(faults)}"
     # For advice, reports show only the remedy, so the remedy repeats the message.
     return check.advice(message, f"{message}; once etcd has mutual TLS, correct {member.paths.apiserver_manifest}")

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
+from nornir_etcd.checks import cis
 from nornir_etcd.checks.deployment.drift import ROOT
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, by_kubelet, declared
 from nornir_etcd.plan.deployment.ansible_role import present_layout
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
     from nornir_etcd.model.observation import FileState
 
 Files = dict[str, "FileState"]
+Expectation = tuple[str, str]
+"""The number of a recommendation that is not met, and what it expects."""
 REMEDY = "if your policy requires it, run chmod or chown, as far as etcd's user keeps its access"
 
 check = Checks()
@@ -64,7 +67,7 @@ def _check_data(check: Check, member: MemberState) -> Finding:
     """
     files = _existing_files(check, member, [member.paths.data])
     of_root = {path: state.owner for path, state in files.items() if "0" in state.owner.split(":")}
-    owners = [f"CIS 1.1.12 expects the owner etcd:etcd, found {owner} for {path}" for path, owner in of_root.items()]
+    owners = [("1.1.12", f"the owner etcd:etcd, found {owner} for {path}") for path, owner in of_root.items()]
     return _cis_finding(check, files, [*_mode_faults("1.1.11", files, 0o700), *owners])
 
 
@@ -102,14 +105,14 @@ def _existing_files(check: Check, member: MemberState, paths: Iterable[str]) -> 
     return {path: host.files[path] for path in observed if host.has(path) and host.files[path].owner}
 
 
-def _mode_faults(number: str, files: Files, max_mode: int) -> Iterator[str]:
+def _mode_faults(number: str, files: Files, max_mode: int) -> Iterator[Expectation]:
     if wrong := [f"{state.mode:04o} for {path}" for path, state in files.items() if state.mode & 0o777 & ~max_mode]:
-        yield f"CIS {number} expects at most the mode {max_mode:04o}, found {_summarise(wrong)}"
+        yield number, f"at most the mode {max_mode:04o}, found {_summarise(wrong)}"
 
 
-def _owner_faults(number: str, files: Files) -> Iterator[str]:
+def _owner_faults(number: str, files: Files) -> Iterator[Expectation]:
     if wrong := [f"{state.owner} for {path}" for path, state in files.items() if state.owner != ROOT]:
-        yield f"CIS {number} expects the owner root:root, found {_summarise(wrong)}"
+        yield number, f"the owner root:root, found {_summarise(wrong)}"
 
 
 def _summarise(differences: list[str]) -> str:
@@ -120,11 +123,11 @@ def _summarise(differences: list[str]) -> str:
     return differences[0] + (f" (and {len(differences) - 1} more)" if differences[1:] else "")
 
 
-def _cis_finding(check: Check, files: Files, faults: list[str]) -> Finding:
+def _cis_finding(check: Check, files: Files, faults: list[Expectation]) -> Finding:
     if not files:
         return check.unknown("none of the files was found")
     check = check.showing(**{path: f"{state.mode:04o} {state.owner}" for path, state in files.items()})
     if faults:  # For advice, reports show only the remedy, so the remedy repeats the message.
-        message = "; ".join(faults)
-        return check.advice(message, f"{message}; {REMEDY}")
+        message = "; ".join(f"CIS {number} expects {expected}" for number, expected in faults)
+        return check.advice(message, f"{message}; {REMEDY}", **cis.failing(number for number, _ in faults))
     return check.ok("modes and owners are those of the CIS benchmark")

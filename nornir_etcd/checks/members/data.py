@@ -5,9 +5,27 @@ from nornir_etcd.checks.kinds import BOTH, ENDPOINT, Check, Checks, Finding, Mem
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.state import answers_as_listed
-from nornir_etcd.plan.hashes import Disagreement, comparable_hashes, hash_disagreement
+from nornir_etcd.plan.hashes import (
+    Disagreement,
+    agreeing_majority,
+    are_current,
+    comparable_hashes,
+    damaged_databases,
+    hash_disagreement,
+    is_left_out,
+)
 from nornir_etcd.plan.members.data_directory import data_refusals, rejoin_remedy
+from nornir_etcd.report.figures import duration, moment
 from nornir_etcd.unknown import Unknown
+
+HASH_CODE = "cluster.hash"
+COMPARED_AT_NIGHT = "compared_at_night"
+"""The evidence key of a finding that this run has not made from its own hashes. Its value is a time, or `never`."""
+COMPARE_NOW = f"`nornir-etcd verify --check {HASH_CODE}`"
+NO_MAJORITY_REMEDY = (
+    "write no important data; take a snapshot of each member, find out which one has the right data, and replace "
+    f"the others one at a time ({CORRUPTION})"
+)
 
 check = Checks()
 
@@ -40,7 +58,12 @@ def _check_data(check: Check, member: MemberState) -> Finding:
 def _check_hash(check: Check) -> Finding:
     """Do all members have the same keys and values at the same revision?
 
-    The check compares HashKV hashes. They must have the same revision and the same compact revision.
+    The check compares the hashes that the members have kept from a recent compaction by an API server, or lets them
+    scan small databases. Otherwise it is left to `nightly`, which compares their snapshots. So does `verify` if you
+    name this check, or if there is a sign of corruption.
+
+    Severity: advice if the comparison is left to `nightly`. If `nightly` has found different data, it stays critical
+    until a member is replaced, or the next night finds the same data.
 
     Cause: A member's data is damaged, by its disk or by a bug in etcd (see `version.bad`). If a compaction makes the
     hashes incomparable, the members are asked up to twice more. If the finding stays unknown, run it again.
@@ -56,17 +79,50 @@ def _check_hash(check: Check) -> Finding:
             if isinstance(answer, HashKv)
         }
     )
-    if (differing := hash_disagreement(check.state)) is not None:
-        return _hash_mismatch_finding(check, differing)
+    if corrupt := _different_data_finding(check) or _last_nights_finding(check):
+        return corrupt
     if refusal := check.state.user_refusal:
         return check.unknown(refusal.fault.reason, refusal.fault.remedy)
+    if is_left_out(check.state):
+        return _left_to_the_night(check)
     if unread := {name: answer.reason for name, answer in hashes.items() if isinstance(answer, Unknown)}:
         return check.unknown(f"no hash of {', '.join(unread)}: {next(iter(unread.values()))}")
     if len(comparable_hashes(check.state)) > 1:
         return check.unknown(
             "the hashes are of different revisions or compact revisions, which cannot be compared", "run it again"
         )
-    return check.ok("all members have the same hash")
+    is_current = are_current(check.state)
+    return check.ok("all members have the same hash" if is_current else "all members had the same hash at a compaction")
+
+
+def _different_data_finding(check: Check) -> Finding | None:
+    if (differing := hash_disagreement(check.state)) is not None:
+        return _hash_mismatch_finding(check, differing)
+    for name, damage in damaged_databases(check.state).items():
+        remedy = rejoin_remedy(name) if agreeing_majority(check.state) else NO_MAJORITY_REMEDY
+        return check.critical(f"{name}: {damage}", remedy)
+    return None
+
+
+def _last_nights_finding(check: Check) -> Finding | None:
+    """Return the difference that `nightly` has found, unless a member was replaced or this run knows better."""
+    last = check.facts.night.comparison if check.facts.night else None
+    listed = {hexadecimal(info.id) for info in check.state.listed}
+    if last is None or not last.problem or are_current(check.state) or not listed.issuperset(last.member_ids):
+        return None
+    message = f"{last.problem}, as `nightly` found at {moment(last.at)}"
+    return check.critical(message, last.remedy, **{COMPARED_AT_NIGHT: moment(last.at)})
+
+
+def _left_to_the_night(check: Check) -> Finding:
+    """Return the finding for databases that are too large to scan. Reports show only the remedy of advice."""
+    last = check.facts.night.comparison if check.facts.night else None
+    message = "the members' data was not compared, because a scan would pause their clients"
+    remedy = "comparing the members' data is left to `nornir-etcd nightly`"
+    if last is None or last.problem:
+        return check.advice(message, f"{remedy}; to do it now, run {COMPARE_NOW}", **{COMPARED_AT_NIGHT: "never"})
+    age = duration(max(0.0, (check.facts.now - last.at).total_seconds()))
+    return check.advice(message, f"{remedy}, which found it equal {age} ago", **{COMPARED_AT_NIGHT: moment(last.at)})
 
 
 def _hash_mismatch_finding(check: Check, differing: Disagreement) -> Finding:
@@ -84,6 +140,5 @@ def _hash_mismatch_finding(check: Check, differing: Disagreement) -> Finding:
         return check.critical(f"{', '.join(differing.minority)} {verb} other data than the majority", remedy)
     return check.critical(
         f"{', '.join(differing.hashes)} have different data, and no majority shows which is right",
-        "write no important data; take a snapshot of each member, find out which one has the right data, and replace "
-        f"the others one at a time ({CORRUPTION})",
+        NO_MAJORITY_REMEDY,
     )

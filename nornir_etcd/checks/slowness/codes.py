@@ -102,7 +102,7 @@ MAINTENANCE = _kind(
     ENDPOINT,
     """Is the member busy with work of its own?
 
-    Cause: It defragments, compacts or hashes its database, or sends a snapshot.
+    Cause: It defragments or hashes its database, and serves no write meanwhile. Or it compacts, or sends a snapshot.
 
     Remedy: Schedule that work for a quiet time, and for one member at a time.
     """,

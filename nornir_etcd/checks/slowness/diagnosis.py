@@ -46,7 +46,7 @@ _KINDS: dict[Mechanism, Kind] = {
     **dict.fromkeys(("cpu_limit", "steal", "cpu_neighbour", "busy_cpu"), codes.CPU),
     **dict.fromkeys(("stopped", "restart", "silence"), codes.STALL),
     **dict.fromkeys(("reads", "many_reads"), codes.READS),
-    **dict.fromkeys(("defragmentation", "background_work"), codes.MAINTENANCE),
+    **dict.fromkeys(("blocking_work", "background_work"), codes.MAINTENANCE),
     "memory": codes.MEMORY,
     "writes": codes.WRITES,
     "watchers": codes.WATCHERS,

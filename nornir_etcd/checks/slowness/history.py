@@ -120,7 +120,7 @@ def _own_work(member: MemberActivity) -> Iterator[Episode]:
     blocking = [events for events in earlier(member, "defragmentation") if events.seconds >= MIN_BLOCKED_SECONDS]
     if blocking:
         message = f"defragmentation on {member.name}: it blocked the member for {_extent(blocking)}"
-        yield _episode("defragmentation", member, message, REMEDIES["defragmentation"], blocking)
+        yield _episode("blocking_work", member, message, REMEDIES["defragmentation"], blocking)
     slow = earlier(member, "slow_request", "timeout")
     for kind in ("compaction", "snapshot"):
         lengthy = (events for events in earlier(member, kind) if events.longest_seconds >= MIN_WORK_SECONDS)

@@ -11,7 +11,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.figures import duration, size
 
 MIN_BLOCKED_SECONDS = 0.5
-"""A member answers no request while it defragments, so even a short defragmentation is a cause."""
+"""A member serves no write while it defragments or hashes, so even a short time of that is a cause."""
 MIN_WORK_SHARE = 0.1
 MIN_WORK_SECONDS = 2.0
 """Other work runs beside the requests. It must take this share of the watch, or this long."""
@@ -22,8 +22,8 @@ REMEDIES = {
     "compaction": "compact more often, so that each compaction has less to do; `nornir-etcd usage` shows which keys "
     "have the most revisions",
     "snapshot": "take snapshots less often, or from a follower at a quiet time; one for a peer ends by itself",
-    "hashing": "compare the members' hashes less often: corruption checks, `nornir-etcd verify` and `etcdctl endpoint "
-    "hashkv` read the whole database",
+    "hashing": "find what asks for hashes, such as `etcdctl endpoint hashkv` or etcd's corrupt-check-time, and replace "
+    "it with `nornir-etcd nightly`, which compares the members' data without a pause",
 }
 
 
@@ -70,13 +70,13 @@ def maintenance_suspects(activity: ClusterActivity, _state: ClusterState) -> Ite
     """Yield a suspect for each member and kind of work that took long."""
     watched = activity.options.seconds
     for figure in KINDS_OF_WORK:
-        blocks = figure is DEFRAGMENTATION
+        blocks = figure in (DEFRAGMENTATION, HASHING)
         for member in activity.members:
             seconds = min(watched, integral(figure.series(member)))
             if seconds >= (MIN_BLOCKED_SECONDS if blocks else min(MIN_WORK_SECONDS, MIN_WORK_SHARE * watched)):
                 effect = "blocked the member" if blocks else "ran"
                 yield Suspect(
-                    "defragmentation" if blocks else "background_work",
+                    "blocking_work" if blocks else "background_work",
                     (member.name,),
                     f"{figure.title} on {member.name}: it {effect} for {duration(seconds)} of {duration(watched)}",
                     REMEDIES[figure.title],

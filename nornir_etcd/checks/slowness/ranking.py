@@ -13,7 +13,7 @@ from nornir_etcd.checks.slowness.suspect import Mechanism, Suspect
 _NOT_RUNNING: tuple[Mechanism, ...] = ("stopped", "restart", "cpu_limit", "steal", "memory")
 """While etcd cannot run, everything that it times takes longer."""
 _BUSY_CPU: tuple[Mechanism, ...] = ("cpu_neighbour", "busy_cpu")
-_OWN_WORK: tuple[Mechanism, ...] = ("defragmentation", "background_work")
+_OWN_WORK: tuple[Mechanism, ...] = ("blocking_work", "background_work")
 _LOAD: tuple[Mechanism, ...] = ("reads", "many_reads", "writes")
 _DISK: tuple[Mechanism, ...] = ("slow_disk", "busy_disk")
 
@@ -24,8 +24,8 @@ POSSIBLE_CAUSES: dict[Mechanism, tuple[Mechanism, ...]] = {
     "delay": (*_NOT_RUNNING, *_BUSY_CPU, *_OWN_WORK, *_DISK, "reads", "cut", "loss", "silence"),
     "cut": (*_NOT_RUNNING, *_BUSY_CPU, *_DISK, "silence"),
     "loss": ("stopped", "restart", "silence", "cut"),
-    "silence": (*_NOT_RUNNING, *_BUSY_CPU, "defragmentation", "reads"),
-    "watchers": (*_NOT_RUNNING, "defragmentation", "reads", "writes"),
+    "silence": (*_NOT_RUNNING, *_BUSY_CPU, "blocking_work", "reads"),
+    "watchers": (*_NOT_RUNNING, "blocking_work", "reads", "writes"),
     "cpu_neighbour": ("cpu_limit", *_OWN_WORK, *_LOAD),
     "busy_cpu": (*_NOT_RUNNING, *_OWN_WORK, *_LOAD, "watchers"),
 }

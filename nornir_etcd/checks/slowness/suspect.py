@@ -17,7 +17,7 @@ STANDS_OUT_FACTOR = 3
 Mechanism = Literal[
     "stopped",
     "memory",
-    "defragmentation",
+    "blocking_work",
     "reads",
     "cpu_limit",
     "restart",

@@ -14,7 +14,8 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.cli.handlers.inventory import read_inventory
 from nornir_etcd.cli.interrupt import on_interrupt
 from nornir_etcd.exceptions import BackupDamaged, InventoryError, NornirEtcdError
-from nornir_etcd.model.backup_manifest import BackupManifest, LineageBreak, RestoreTestResult
+from nornir_etcd.model.backup_manifest import BackupManifest, LineageBreak, RestoreTestFailure, RestoreTestResult
+from nornir_etcd.model.backup_order import is_in_future
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.exit_codes import DAMAGED, NOT_CHECKED, USAGE
 from nornir_etcd.report.figures import DAY, duration, plural, size
@@ -95,7 +96,7 @@ def load_backup_inventory(config: Path, settings: list[str] | None) -> BackupInv
     return BackupInventory(nr, {cluster.name: cluster for cluster in clusters}, stores)
 
 
-def _cells(manifest: BackupManifest, restore_result: RestoreTestResult | None) -> tuple[str, ...]:
+def _cells(manifest: BackupManifest, restore_result: RestoreTestResult | RestoreTestFailure | None) -> tuple[str, ...]:
 
     return (
         manifest.cluster,
@@ -106,13 +107,21 @@ def _cells(manifest: BackupManifest, restore_result: RestoreTestResult | None) -
         str(manifest.revision),
         str(manifest.keys),
         "yes" if manifest.recipients else "no",
-        f"{_age_text(restore_result.at)} ago" if restore_result else "no",
+        _test_text(restore_result),
         ", ".join(manifest.alarms) or "none",
     )
 
 
+def _test_text(result: RestoreTestResult | RestoreTestFailure | None) -> str:
+    if isinstance(result, RestoreTestResult):
+        return f"{_age_text(result.at)} ago"
+    return "failed" if result else "no"
+
+
 def _json_entry(
-    manifest: BackupManifest, restore_result: RestoreTestResult | None, breaks: Sequence[LineageBreak]
+    manifest: BackupManifest,
+    restore_result: RestoreTestResult | RestoreTestFailure | None,
+    breaks: Sequence[LineageBreak],
 ) -> dict[str, Any]:
     return {
         "cluster": manifest.cluster,
@@ -123,15 +132,18 @@ def _json_entry(
         "revision": manifest.revision,
         "keys": manifest.keys,
         "recipients": list(manifest.recipients),
-        "proven_at": restore_result.at.isoformat() if restore_result else None,
+        "proven_at": restore_result.at.isoformat() if isinstance(restore_result, RestoreTestResult) else None,
+        "failure": restore_result.error if isinstance(restore_result, RestoreTestFailure) else None,
         "alarms": list(manifest.alarms),
         "does_not_continue": [gap.after for gap in breaks if gap.after < manifest.backup.id],
     }
 
 
 def _age_text(time: datetime) -> str:
-
-    seconds = (datetime.now(timezone.utc) - time).total_seconds()
+    now = datetime.now(timezone.utc)
+    if is_in_future(time, now):
+        return "in the future"
+    seconds = max(0.0, (now - time).total_seconds())
     return plural(int(seconds // DAY), "day") if seconds >= 2 * DAY else duration(seconds)
 
 

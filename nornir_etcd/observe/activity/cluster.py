@@ -22,7 +22,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.activity.host.watch import watch_host
 from nornir_etcd.observe.activity.log.read import read_log_digest
 from nornir_etcd.observe.activity.member import WatchPeriod, probe_pings, probe_reads, probe_writes, scrape_into
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.threads import ThreadPool

@@ -9,7 +9,6 @@ import re
 from collections.abc import Collection
 from typing import NamedTuple
 
-from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.etcd.flag_values import MODE, RETENTION
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
@@ -46,8 +45,8 @@ def is_near_quota(state: ClusterState) -> bool:
 
 def compacted_revision(state: ClusterState) -> int:
     """Return the revision up to which the cluster is compacted; 0 if it is not, or no member has reported it."""
-    hashes = (member.endpoint.hash for member in state.members)
-    return max([0, *(answer.compact_revision for answer in hashes if isinstance(answer, HashKv))])
+    revisions = (member.endpoint.compact_revision for member in state.members)
+    return max([0, *(revision for revision in revisions if isinstance(revision, int))])
 
 
 def decide_compaction(state: ClusterState, scope: Collection[str], *, by_clients: bool) -> Compaction:

@@ -28,7 +28,7 @@ from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.voters import lost_quorum
-from nornir_etcd.plan.hashes import hash_disagreement
+from nornir_etcd.plan.hashes import damaged_databases, hash_disagreement
 from nornir_etcd.plan.members.leaders import leader_steps
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.start.verdict import TrialResult, start_fault
@@ -50,7 +50,7 @@ class Maintenance(NamedTuple):
     """The inputs of the maintenance planner: the operator's permission and additional readings.
 
     Attributes:
-        accept_restart: whether members with older releases may be stopped to defragment, even without a NOSPACE alarm.
+        accept_restart: whether members with older releases may be stopped to defragment, even if there is room.
         is_compacted_by_clients: whether Kubernetes API servers compact the cluster. It is only read if it matters.
         tools: each host's tools for offline defragmentation. They are only read for members that would be stopped.
         trials: the results of the trial starts that these members need, by host.
@@ -171,7 +171,7 @@ def _obstacle(member: MemberState, state: ClusterState, desired: DesiredState) -
     if unsafe := space.unsafe_release_reason(member.status):
         return Fault(unsafe)
     stops = space.must_stop(member.status)
-    if stops and not desired.get(Maintenance).accept_restart and not space.nospace_alarms(state):
+    if stops and not desired.get(Maintenance).accept_restart and not space.justifies_restart(member, state):
         remedy = f"pass {argument('accept_restart', '=True')}"
         return Fault(f"{member.status.version} is only defragmented safely while it is stopped", remedy)
     is_unconfirmed = space.needs_every_member(state) and not desired.accept_downtime
@@ -347,5 +347,5 @@ def _health_problems(state: ClusterState) -> Iterator[str]:
         yield "no member returns its alarms"
     if corrupt_alarms(endpoints):
         yield "etcd has raised a CORRUPT alarm"
-    if hash_disagreement(state):
+    if hash_disagreement(state) or damaged_databases(state):
         yield "the members have different data"

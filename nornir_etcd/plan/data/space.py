@@ -19,6 +19,8 @@ FULL_PERCENT = 90
 
 The value is our own choice.
 """
+CRITICAL_PERCENT = 95
+"""The share of the quota from which the size is critical. The rest fills up quickly, and then writes fail (NOSPACE)."""
 MIN_FREE_PERCENT = 10
 """The free percentage of a database file that justifies defragmenting near the quota. The value is our own choice."""
 RESERVE_BYTES = 128 * 2**20
@@ -77,7 +79,32 @@ def is_fragmented(member: MemberState, status: MemberStatus) -> bool:
     percent = 100 * free / max(1, status.db_size)
     if status.db_size > warning_limit(member) and percent > MIN_FREE_PERCENT:
         return True
+    if status.db_size_in_use < _limit(member, CRITICAL_PERCENT) <= status.db_size and percent > 1:
+        return True
     return free > settings.etcd_fragmentation_warning_bytes and percent > settings.etcd_fragmentation_warning_percent
+
+
+def may_need_room(state: ClusterState) -> bool:
+    """Whether a database is full, near its quota or fragmented."""
+    return bool(nospace_alarms(state)) or any(
+        member.status.db_size > warning_limit(member) or is_fragmented(member, member.status)
+        for member in state.members
+        if member.status
+    )
+
+
+def justifies_restart(member: MemberState, state: ClusterState) -> bool:
+    """Whether a member is stopped for its defragmentation without the operator's permission.
+
+    That is so if writes have failed. It is also so if they are about to, the defragmentation averts that, and the other
+    members keep the quorum. If it cannot avert that on one member, it is no use to restart the others.
+    """
+    if nospace_alarms(state):
+        return True
+    statuses = [(peer.status, _limit(peer, CRITICAL_PERCENT)) for peer in state.members if peer.status]
+    would_help = all(status.db_size_in_use < limit for status, limit in statuses)
+    is_critical = member.status is not None and member.status.db_size >= _limit(member, CRITICAL_PERCENT)
+    return is_critical and would_help and not needs_every_member(state)
 
 
 def unsafe_release_reason(status: MemberStatus) -> str:

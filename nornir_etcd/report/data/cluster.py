@@ -68,6 +68,22 @@ class BackupReport(Part):
         list[EncryptionCount] | None,
         Field(description="How the values in the test-restored backup are stored; null if they were not counted"),
     ] = None
+    problems: Annotated[
+        list[str], Field(description="What has failed although the backup was saved, such as removing older ones")
+    ] = []
+
+
+class ControlReport(Part):
+    """The result for one recommendation of the CIS Kubernetes Benchmark."""
+
+    number: Annotated[str, Field(description="Its number in the benchmark, such as 2.1")]
+    subject: Annotated[str, Field(description="What it requires")]
+    result: Annotated[
+        Literal["pass", "fail", "waived", "unknown", "not checked"],
+        Field(description="Its result; not checked: the cluster has nothing that it applies to"),
+    ]
+    detail: Annotated[str, Field(description="What was found, unless it passes")] = ""
+    codes: Annotated[list[str], Field(description="The checks that cover it")] = []
 
 
 class ClusterData(Part):
@@ -110,6 +126,9 @@ class ClusterData(Part):
     ] = None
     setbacks: Annotated[
         list[str], Field(description="What went wrong on hosts, disks and links while the run worked, for people")
+    ] = []
+    controls: Annotated[
+        list[ControlReport], Field(description="The recommendations of the CIS benchmark that --check has selected")
     ] = []
     diagnosis: Annotated[DiagnosisReport | None, Field(description="What diagnose has measured; otherwise null")] = None
 

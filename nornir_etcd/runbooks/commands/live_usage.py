@@ -1,7 +1,5 @@
 """Counts what fills the database of a running cluster."""
 
-import time
-from collections.abc import Callable
 from datetime import datetime, timezone
 
 from nornir.core import Nornir
@@ -13,6 +11,7 @@ from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import nornir_of
 from nornir_etcd.engine.outcome import cluster_report
+from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.engine.reading import read_cluster
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.etcd.answers import Scrape
@@ -20,14 +19,13 @@ from nornir_etcd.etcd_client.lease import count_leases
 from nornir_etcd.etcd_client.route import Route, etcd_client
 from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.etcd_client.scan import KeyScan
-from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, NornirEtcdError, StepFailed
+from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, denial_hiding_quorum
-from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.metrics import scrape
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.data.backup import snapshot_sender
-from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.clients import member_usage
@@ -108,26 +106,6 @@ def _member_usages(situation: Situation) -> list[MemberUsage]:
     scrapes = run_on_hosts(situation.nr, read, hosts=answering)
     successful = {name: result for name, result in scrapes.items() if isinstance(result, Scrape)}
     return [member_usage(member.name, successful.get(member.name)) for member in situation.state.members]
-
-
-def progress_callback(
-    announce: Announcer, host: str, total: int, interrupted: Callable[[], bool], step: str = "count-keys"
-) -> Callable[[int], None]:
-    """Return the progress callback for reading the keys of a database.
-
-    The callback takes the bytes read so far, reports them at most once a second, and raises StepFailed after Ctrl-C.
-    """
-    announced_at = time.monotonic()
-
-    def report_progress(done: int) -> None:
-        nonlocal announced_at
-        if interrupted():
-            raise StepFailed("interrupted while the keys were read", host=host, remedy="run the same command again")
-        if time.monotonic() - announced_at >= 1:
-            announced_at = time.monotonic()
-            announce("step-progress", host=host, step=f"{host}/{step}", done=min(done, total), total=total)
-
-    return report_progress
 
 
 def member_to_read(state: ClusterState, scope: frozenset[str]) -> MemberState:

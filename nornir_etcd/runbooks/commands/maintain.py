@@ -20,8 +20,8 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
-from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.offline_tool import find_tool
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.compaction import is_near_quota

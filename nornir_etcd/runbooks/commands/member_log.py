@@ -8,8 +8,8 @@ from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.etcd.log_entries import fold_repeats, parse_log
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.logs import read_last_lines
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import Finding
 from nornir_etcd.report.table import Table

@@ -2,6 +2,8 @@
 
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.comparison import compare_before_change
+from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
@@ -20,7 +22,7 @@ def members_apply_command(removal: Removal, endpoints: EndpointOptions) -> Comma
         inputs=(removal, endpoints, KubeadmConfig()),
         hosts="with former",
         deep="always",
-        reads=(read_backups_if_unmanaged, read_kubeadm_servers),
+        reads=(compare_before_repair, read_backups_if_unmanaged, read_kubeadm_servers),
         plans=Planner(
             continues={*SHORT_STOPS, "membership"},
             independent_of=ROLLOUTS,  # A member may have to be replaced before any other work can go on.
@@ -35,3 +37,12 @@ def members_apply_command(removal: Removal, endpoints: EndpointOptions) -> Comma
         notes=(apiserver_lines, kubespray_inventory_notes),
         instead=membership_instructions,
     )
+
+
+def compare_before_repair(situation: Situation) -> Situation:
+    """Compare the members' present data if the operator names hosts or allows a repair, but nothing else is wrong."""
+    state = situation.state
+    options = situation.run.options
+    is_complete = len(state.healthy) == len(state.members) == len(state.voters) == len(state.listed)
+    is_meant = not {member.name for member in state.members} <= situation.run.scope or options.confirmations.repair
+    return compare_before_change(situation, is_needed=is_complete and is_meant and not situation.cluster.leaving)

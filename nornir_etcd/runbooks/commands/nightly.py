@@ -1,8 +1,6 @@
 """Describes `nightly` to the engine, and runs its parts on a cluster as far as the cluster's health allows."""
 
 import sys
-import threading
-import time
 from collections.abc import Sequence
 from datetime import datetime, timezone
 from functools import partial
@@ -11,32 +9,38 @@ from typing import Any, Literal, NamedTuple, get_args
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.apply.temporary_etcd.restore import describe_test_restore, run_test_restore
-from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_manifest
-from nornir_etcd.backups.store import backup_store
 from nornir_etcd.checks import SUBJECTS
-from nornir_etcd.checks.nightly import decide_maintenance, decide_renewal, reason_not_to_change
+from nornir_etcd.checks.data import backups
+from nornir_etcd.checks.nightly import (
+    comparison_in,
+    decide_maintenance,
+    decide_renewal,
+    reason_not_to_change,
+    with_comparison_of,
+)
 from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.comparison import compare_snapshots
 from nornir_etcd.engine.context import RunContext, never_interrupted
-from nornir_etcd.engine.isolation import isolated_nornir
+from nornir_etcd.engine.nights import read_night, save_night
 from nornir_etcd.engine.one_cluster import run_command
-from nornir_etcd.exceptions import BackupError, BackupNotTested, InventoryError, NornirEtcdError, argument
-from nornir_etcd.model.backup_manifest import BackupManifest
+from nornir_etcd.exceptions import InventoryError, argument
+from nornir_etcd.model.backup_manifest import NEWEST
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.night import NightRecord
+from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
 from nornir_etcd.plan.data.maintenance import Maintenance
 from nornir_etcd.plan.desired import Renewal
-from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
+from nornir_etcd.report.model import ClusterReport, StepStatus
 from nornir_etcd.report.parts import TEST_RESTORE_STEP, merge_reports
 from nornir_etcd.runbooks.commands.backup import backup_command
 from nornir_etcd.runbooks.commands.certs_renew import certs_renew_command
 from nornir_etcd.runbooks.commands.maintain import maintain_command
-from nornir_etcd.settings import Settings
+from nornir_etcd.runbooks.commands.nightly_test_restore import run_nightly_test_restore
 
 Part = Literal["backup", "prove", "maintain", "renew", "verify"]
 """The parts of the nightly job, in their order."""
-_TEST_RESTORE_LOCK = threading.Lock()
-"""The lock that allows one test restore at a time. Each needs a member's memory and twice its disk space."""
 
 
 def nightly_command(without: Sequence[str] | None, maintenance: Maintenance) -> Command:
@@ -106,22 +110,67 @@ def run_nightly_job(
     The cluster is verified before it is changed, even if the part `verify` is skipped.
     """
     night = _NightlyRun(parts, nr, inventory, cluster, run)
-    saved = [night.run_part(parts.backup)] if night.should_run("backup") else []
-    if night.should_run("prove") and not any(report.stopped for report in saved):
-        saved.append(_run_test_restore(night))
-    is_tested = any(
-        (step.id, step.status) == (TEST_RESTORE_STEP.id, StepStatus.DONE) for part in saved for step in part.plan
-    )
-    verify = Command(command.name, hosts="with running former", checks=command.checks, describes_backups=not is_tested)
-    state = night.run_part(verify)
-    changes, notes = _maintain_and_renew(night, state, saved)
+    reports, skipped = _save_and_test(night)
+    state = _verify(night, command, _record_of(night, skipped), reports, compares=not run.dry_run)
+    compared = state
+    changes, notes = _maintain_and_renew(night, state, reports)
+    reports += changes
+    if skipped and _has_done(changes, Action.DISARM_NOSPACE):  # The backup of a full database could not be tested.
+        again, skipped = _save_and_test(night)
+        reports += again
+    record = _record_of(night, skipped, compared)
     if any(step.started_at for report in changes for step in report.plan):
-        state = night.run_part(
-            verify, interrupted=never_interrupted
-        )  # The report must show what the changes have left.
+        # The report must show what the changes have left.
+        night = night._replace(run=run._replace(interrupted=never_interrupted))
+        state = with_comparison_of(compared, _verify(night, command, record, reports, compares=False))
+    if not run.dry_run:
+        notes += save_night(nr, cluster, record)
     if "verify" not in parts.parts:
-        state = state.model_copy(update={"findings": []})
-    return merge_reports([*saved, *changes], state, notes)
+        untested = [finding for finding in state.findings if skipped and finding.code == backups.TEST_CODE]
+        state = state.model_copy(update={"findings": untested})
+    return merge_reports(reports, state, notes)
+
+
+def _save_and_test(night: _NightlyRun) -> tuple[list[ClusterReport], Fault | None]:
+    """Save a backup and test it. Return the reports, and why the test restore was skipped if it was."""
+    saved = [night.run_part(night.night.backup)] if night.should_run("backup") else []
+    if not night.should_run("prove") or any(report.stopped for report in saved):
+        return saved, None
+    backup_name = next((report.backup.id for report in saved if report.backup), NEWEST)
+    tested, skipped = run_nightly_test_restore(night.nr, night.inventory, night.cluster, night.run, backup_name)
+    return [*saved, tested], skipped
+
+
+def _record_of(night: _NightlyRun, skipped: Fault | None, compared: ClusterReport | None = None) -> NightRecord:
+    """Return the record of this run. It keeps the last comparison of the members' data if this run has made none."""
+    now = datetime.now(tz=timezone.utc)
+    last = read_night(night.nr, night.cluster)
+    return NightRecord(
+        at=now,
+        parts=night.night.parts,
+        untested=skipped.problem if skipped else "",
+        untested_remedy=skipped.remedy if skipped else "",
+        comparison=(compared and comparison_in(compared, now)) or (last and last.comparison) or None,
+    )
+
+
+def _verify(
+    night: _NightlyRun, command: Command, record: NightRecord, done: Sequence[ClusterReport], *, compares: bool
+) -> ClusterReport:
+    return night.run_part(
+        Command(
+            command.name,
+            inputs=(record,),
+            hosts="with running former",
+            reads=(compare_snapshots,) if compares else (),
+            checks=command.checks,
+            describes_backups=not _has_done(done, TEST_RESTORE_STEP.action),
+        )
+    )
+
+
+def _has_done(reports: Sequence[ClusterReport], action: str) -> bool:
+    return any((step.action, step.status) == (action, StepStatus.DONE) for report in reports for step in report.plan)
 
 
 def _maintain_and_renew(
@@ -149,56 +198,3 @@ def _maintain_and_renew(
             readable = {member.name for member in state.members if member.ssh == "ok"}
             reports.append(night.run_part(night.night.renew, scope=night.run.scope & readable))
     return reports, list(filter(None, notes))
-
-
-def _run_test_restore(night: _NightlyRun) -> ClusterReport:
-    """Restore the newest backup into a temporary etcd. Return a report with this step, or with why it is skipped."""
-    cluster = night.cluster
-    announce = night.run.announcer(night.cluster)
-    report = ClusterReport(name=cluster.name, outcome=Outcome.PLANNED, members=[], plan=[TEST_RESTORE_STEP])
-    if night.run.dry_run:
-        return report
-    started_at = datetime.now(tz=timezone.utc)
-    start = time.monotonic()
-    error = ""
-    notes = []
-    try:
-        manifest = _newest_manifest(cluster)
-        if reason := _skip_reason(manifest, cluster.members[0].settings):
-            return report.model_copy(update={"outcome": Outcome.UNCHANGED, "plan": [], "notes": [reason]})
-        names = {cluster.members[0].settings.etcd_rehearsal_host, *(member.name for member in cluster.members)}
-        hosts = [night.inventory.hosts[name] for name in names if name and name in night.inventory.hosts]
-        with _TEST_RESTORE_LOCK, isolated_nornir(night.nr, hosts) as nr:
-            announce("step-started", step=TEST_RESTORE_STEP.id)
-            test_result = run_test_restore(nr, cluster, manifest)
-            notes = [f"{cluster.name}: {manifest.backup.id}: {describe_test_restore(manifest, test_result)}"]
-    except BackupNotTested as obstacle:  # Nothing is wrong with the cluster, so the other parts still run.
-        announce("step-finished", step=TEST_RESTORE_STEP.id, status=StepStatus.SKIPPED.value)
-        step = TEST_RESTORE_STEP.model_copy(update={"status": StepStatus.SKIPPED})
-        return report.model_copy(update={"outcome": Outcome.UNCHANGED, "plan": [step], "notes": [str(obstacle)]})
-    except NornirEtcdError as failure:
-        error = str(failure)
-    status = StepStatus.FAILED if error else StepStatus.DONE
-    seconds = time.monotonic() - start
-    announce("step-finished", step=TEST_RESTORE_STEP.id, status=status.value)
-    step = TEST_RESTORE_STEP.model_copy(
-        update={"status": status, "started_at": started_at, "seconds": seconds, "error": error}
-    )
-    outcome = Outcome.FAILED if error else Outcome.UNCHANGED
-    return report.model_copy(update={"outcome": outcome, "plan": [step], "notes": notes})
-
-
-def _newest_manifest(cluster: Cluster) -> BackupManifest:
-    store = backup_store(cluster.members[0].settings)
-    if not (saved := list_complete_backups(store, cluster.name)):
-        raise BackupError(f"{store.place} has no backup", host=cluster.name, remedy="save one first")
-    return read_backup_manifest(store, saved[-1])
-
-
-def _skip_reason(manifest: BackupManifest, settings: Settings) -> str:
-    """Return why the test restore of a backup is skipped, or an empty string if it can run."""
-    subject = f"{manifest.cluster}: no test restore of {manifest.backup.id}"
-    if manifest.recipients and not settings.etcd_backup_identity:
-        remedy = "run `nornir-etcd backup check --rehearse` on a machine that has that key"
-        return f"{subject} without etcd_backup_identity; {remedy}"
-    return f"{subject}: its database is full, and the repair comes first" if "NOSPACE" in manifest.alarms else ""

@@ -14,13 +14,14 @@ from nornir.core.inventory import Inventory
 
 from nornir_etcd.apply.data.restore_data import check_byte_order, discard_earlier_download
 from nornir_etcd.apply.data.unpacked import UnpackedData, database_entry, folder_with_room
-from nornir_etcd.backups.catalogue import list_complete_backups, named_backup, read_backup_history, read_backup_manifest
+from nornir_etcd.backups.catalogue import named_backup, read_backup_history, read_backup_manifest, read_saved_order
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.one_cluster import run_default_sequence
 from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest
@@ -28,7 +29,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.lineage import BackupHistory, break_text, split_into_lineages
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.unfinished import ALL_WORK
-from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.observe.restore_target import read_restore_target
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import access_refusal
@@ -41,7 +42,6 @@ from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport
-from nornir_etcd.runbooks.commands.live_usage import progress_callback
 from nornir_etcd.runbooks.commands.restore_keys import with_key_warnings
 from nornir_etcd.runbooks.commands.restore_outcome import history_unless_reset, with_restore_outcome
 from nornir_etcd.ssh.frames import estimate_compressed_size
@@ -132,7 +132,7 @@ def _choice_refusals(situation: Situation) -> Iterator[Refusal]:
         return
     store = backup_store(situation.cluster.members[0].settings)
     cluster = source.from_cluster or name
-    saved = {backup.id: backup for backup in list_complete_backups(store, cluster)}
+    saved = {backup.id: backup for backup in read_saved_order(store, cluster)}
     history = read_backup_history(store, cluster)
     if backup_being_restored(situation.state) in saved or len(last := _newest_per_lineage(store, saved, history)) < 2:  # noqa: PLR2004 - one line
         return
@@ -162,7 +162,7 @@ def _newest_per_lineage(store: Store, saved: Mapping[str, Backup], history: Back
 
 def _highest_revision(store: Store, cluster: str) -> int:
     """Return the highest revision that clients are known to have seen, which may be in a previous lineage."""
-    saved = {backup.id: backup for backup in list_complete_backups(store, cluster)}
+    saved = {backup.id: backup for backup in read_saved_order(store, cluster)}
     return max(
         (last.last_revision for last in _newest_per_lineage(store, saved, read_backup_history(store, cluster))),
         default=0,
@@ -221,12 +221,12 @@ def _choose_backup(situation: Situation) -> Restoration:
     source = situation.desired.get(RestoreSource)
     store = backup_store(situation.cluster.members[0].settings)
     cluster = source.from_cluster or situation.cluster.name
-    saved = {backup.id: backup for backup in list_complete_backups(store, cluster)}
+    saved = {backup.id: backup for backup in read_saved_order(store, cluster)}
     if not saved:
         names = ", ".join(store.folders())
         remedy = f"pass {argument('from_cluster')} to restore one of {names}" if names else "set etcd_backup_store"
         raise BackupError(f"{store.place} has no backup of {cluster}", remedy=remedy)
-    newest = max(saved)
+    newest = next(reversed(saved))
     in_progress = backup_being_restored(situation.state)
     backup_name = source.backup or (in_progress if in_progress in saved else newest)
     backup = named_backup(tuple(saved.values()), backup_name)

@@ -7,6 +7,7 @@ from nornir_etcd.apply.data.unpacked import UnpackedData
 from nornir_etcd.backups.catalogue import read_test_restore_result
 from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.store import backup_store
+from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.exceptions import BackupError, one_line
@@ -14,7 +15,6 @@ from nornir_etcd.observe.encryption import read_keys
 from nornir_etcd.plan.data.progress import interrupted_hosts
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore_keys import key_warnings
-from nornir_etcd.runbooks.commands.live_usage import progress_callback
 
 
 def with_key_warnings(situation: Situation, restoration: Restoration) -> Restoration:

@@ -16,8 +16,8 @@ from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.later_writes import REPLACED_SINCE
 from nornir_etcd.model.lineage import BackupHistory, samples_contradict
-from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.old_data import read_old_data
+from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore_notes import loss_note, notes_afterwards

@@ -9,7 +9,7 @@ from typing import Any
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.backups.catalogue import list_complete_backups, named_backup, read_backup_history, read_backup_manifest
+from nornir_etcd.backups.catalogue import named_backup, read_backup_history, read_backup_manifest, read_saved_order
 from nornir_etcd.backups.contents import SnapshotContents
 from nornir_etcd.backups.encryption import IDENTITY_SETTING, identities_in
 from nornir_etcd.backups.folder import file_errors
@@ -18,6 +18,7 @@ from nornir_etcd.backups.store import backup_store
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext, never_interrupted, tool_and_version
 from nornir_etcd.engine.inventory import clusters_in, whole_inventory
+from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import NEWEST
 from nornir_etcd.model.cluster import Cluster
@@ -27,7 +28,6 @@ from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.tally import UsageTally
-from nornir_etcd.runbooks.commands.live_usage import progress_callback
 from nornir_etcd.util.escape import escape_controls
 
 _ProgressFactory = Callable[[int], Callable[[int], None]]
@@ -49,7 +49,7 @@ def _count_backup(
     """
     settings = cluster.members[0].settings
     store = backup_store(settings)
-    saved = list_complete_backups(store, cluster.name)
+    saved = tuple(read_saved_order(store, cluster.name))
     backup = named_backup(saved, backup_name)
     if backup is None:
         missing = "backup" if backup_name == NEWEST else f"backup {backup_name}"

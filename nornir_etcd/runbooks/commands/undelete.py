@@ -31,6 +31,7 @@ from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.engine.one_cluster import run_default_sequence
 from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.etcd_client.rpc import linearizable_read
@@ -57,7 +58,7 @@ from nornir_etcd.report.commands import WRAP_COLUMNS
 from nornir_etcd.report.model import ClusterReport, ObjectReport, Outcome
 from nornir_etcd.report.undelete.console import question_text
 from nornir_etcd.runbooks.arguments import names_backup
-from nornir_etcd.runbooks.commands.live_usage import PAGE_TIMEOUT_FACTOR, member_to_read, progress_callback
+from nornir_etcd.runbooks.commands.live_usage import PAGE_TIMEOUT_FACTOR, member_to_read
 from nornir_etcd.ssh.tunnel import Tunnel
 
 KEEP_HISTORY = "API servers compact etcd's history every 5 minutes; `nornir-etcd backup create` keeps it"

@@ -6,11 +6,12 @@ from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.upgrade import upgrade_findings, upgrade_refusals
 from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.comparison import compare_before_change
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.lineage import read_backup_times
 from nornir_etcd.engine.preflight import Preflight, Readiness, check_ready_to_start
 from nornir_etcd.engine.situation import Situation
-from nornir_etcd.etcd.versions import find_bad_release
+from nornir_etcd.etcd.versions import find_bad_release, version_or_none
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.unfinished import SHORT_STOPS
@@ -21,8 +22,9 @@ from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_serve
 from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.deployment.other_tools import with_kubeadm_config
-from nornir_etcd.plan.deployment.releases import tag_of
+from nornir_etcd.plan.deployment.releases import running_releases, tag_of
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.hashes import is_left_out
 from nornir_etcd.plan.instructions.deployment import upgrade_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan
@@ -61,7 +63,14 @@ def upgrade_command(
             EndpointOptions(),
         ),
         deep="always",
-        reads=(expect_running_tag_style, read_recent_backups, expect_next_stage, read_kubeadm_version, read_v2_store),
+        reads=(
+            expect_running_tag_style,
+            read_recent_backups,
+            expect_next_stage,
+            compare_before_upgrade,
+            read_kubeadm_version,
+            read_v2_store,
+        ),
         plans=planner,
         preflight=Preflight(checks=(check_ready_to_start, check_ready_to_upgrade)),
         asks=(offer_all_members,),
@@ -109,6 +118,14 @@ def expect_next_stage(situation: Situation) -> Situation:
         return replace(situation, blocked=blocked)
     note = f"stage 1 of {len(stages) - 1}: {path_text(stages)}; run the same command again for the next one"
     return replace(situation.expecting(cluster), notes=(*situation.notes, note))
+
+
+def compare_before_upgrade(situation: Situation) -> Situation:
+    """Compare the members' snapshots if an upgrade is about to begin, and no other hashes are known."""
+    state = situation.state
+    releases = set(running_releases(state).values())
+    is_due = len(releases) == 1 and version_or_none(state.members[0].settings.etcd_version) not in releases
+    return compare_before_change(situation, is_needed=is_due and is_left_out(state) and not situation.run.dry_run)
 
 
 def read_recent_backups(situation: Situation) -> Situation:

@@ -175,12 +175,16 @@ class MemberTurn:
         self.session.turn_of = self.host
         self.node = TurnNode(self.session, self.host)
 
-    def run(self, call: TaskCall) -> MultiResult:
-        """Run a task that may disturb the member. Pass the gate first, unless its permission is still in `allowed`."""
+    def run(self, call: TaskCall, seconds: float = 0) -> MultiResult:
+        """Run a task that may disturb the member. Pass the gate first, unless its permission is still in `allowed`.
+
+        `seconds` is the time limit of the task, if it is known.
+        """
         self._require_permission()
         if not self.session.run.dry_run:
             self.is_disturbed = True
             self.node.can_undo = False
+            self._announce_restart(seconds)
         results = run_task(self.session, call, [self.host])
         self.is_rebooted = call.action == REBOOT
         self.session.end_if_failed()
@@ -199,7 +203,7 @@ class MemberTurn:
     def reboot(self, timeout: float) -> None:
         """Reboot the host. Earlier tasks may have taken long, or restarted the member, so the gate is asked again."""
         self.pass_gate()
-        self.run(TaskCall(reboot_host, {"timeout": timeout}, "reboot", action=REBOOT))
+        self.run(TaskCall(reboot_host, {"timeout": timeout}, "reboot", action=REBOOT), timeout)
         self.await_health()
         self.session.end_if_failed()
 
@@ -254,6 +258,14 @@ class MemberTurn:
             self.session.done.add(self.host)
             self.session.turn_of = ""
             self._resources.close()
+
+    def _announce_restart(self, seconds: float) -> None:
+        """Tell verifications that the machine's members may be down during a task, in each cluster that is locked."""
+        tenants = self.allowed.tenants if self.allowed else ()
+        locked = [*tenants[:1], *(colocated for colocated in tenants[1:] if colocated.state.phase == "live")]
+        for colocated, locks in zip(locked, [self.session.locks, *self.neighbours], strict=False):
+            if locks:
+                locks.announce_restart(colocated.state, colocated.hosts, seconds)
 
     def _require_permission(self) -> None:
         self.session.before_work()

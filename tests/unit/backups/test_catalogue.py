@@ -9,15 +9,14 @@ import pytest
 
 from nornir_etcd.backups.archive import save_archive
 from nornir_etcd.backups.catalogue import (
-    RetentionPolicy,
     list_complete_backups,
-    prune_backups,
     read_backup_manifest,
     read_newest_backups,
     read_test_restore_result,
     save_test_restore_result,
 )
 from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.exceptions import BackupDamaged
 from nornir_etcd.model.backup_manifest import BackedUpMember, Backup, RestoreTestResult
 from tests.unit.backups.samples import TIME, database, manifest, stored

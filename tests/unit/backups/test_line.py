@@ -10,14 +10,9 @@ import pytest
 
 from nornir_etcd import WholeInventory, deploy, restore, verify
 from nornir_etcd.backups.archive import save_archive
-from nornir_etcd.backups.catalogue import (
-    RetentionPolicy,
-    list_complete_backups,
-    prune_backups,
-    read_backup_history,
-    save_start_record,
-)
+from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, save_start_record
 from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.engine import changes, reading
 from nornir_etcd.engine.lineage import read_backup_times
 from nornir_etcd.model.backup_manifest import BackedUpMember, BackupManifest, KeySample, LineageBreak, LineageRecord

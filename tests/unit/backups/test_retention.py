@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.backups.catalogue import RetentionPolicy, expired_backups
+from nornir_etcd.backups.retention import RetentionPolicy, expired_backups
 from nornir_etcd.model.backup_manifest import Backup
 
 START = datetime(2026, 1, 5, tzinfo=timezone.utc)  # a Monday

@@ -65,7 +65,7 @@ PROVEN = RECENT._replace(proof=RestoreTestResult(at=NOW - timedelta(hours=6), se
             RECENT._replace(begun=NOW + timedelta(hours=1)),
             {"etcd_backup_warning_hours": 1},
             {
-                "backup.age": (OK, Mentions("0.0 s")),
+                "backup.age": (UNKNOWN, Mentions("in the future")),
                 "backup.proven": (ADVICE, Mentions("no backup")),
             },
         ),

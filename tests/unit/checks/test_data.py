@@ -335,7 +335,7 @@ def test_a_full_database_without_old_revisions_gets_a_second_remedy(
     world = deployed()
     for name in world.names:
         status(world, name, version="3.5.30", db_size=GB, db_size_in_use=in_use, db_size_quota=GB, revision=7)
-        endpoint(world, name, hash=HashKv(0xA, 7, compacted))
+        endpoint(world, name, compact_revision=compacted)
     state = cluster_state(replace(world.cluster, declared=declared), world.seen)
     shrink, _, second = alarm_remedy("NOSPACE", state).partition("still full")
     assert shrink == first

@@ -20,7 +20,7 @@ from nornir.plugins.runners import ThreadedRunner
 
 from nornir_etcd.cli.progress import LABELS, ProgressProcessor, ResultProcessor
 from nornir_etcd.cli.transfer_meter import TransferMeter
-from nornir_etcd.observe import containers, disks, examination, host, member
+from nornir_etcd.observe import containers, disks, examination, hashes, host, member, snapshots
 from nornir_etcd.observe.activity import cluster as activity
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.events import Announcer
@@ -156,7 +156,7 @@ def test_every_result_is_printed_on_request_and_without_control_characters(
     assert done.out.endswith("True\n"), "stdout is what it was"
 
 
-MODULES = (containers, host, member, examination, disks, activity)
+MODULES = (containers, host, member, examination, hashes, snapshots, disks, activity)
 
 
 def test_whatever_a_step_or_an_observation_runs_has_a_label() -> None:

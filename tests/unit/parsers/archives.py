@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from nornir_etcd.backups import catalogue
+from nornir_etcd.backups import catalogue, retention
 from nornir_etcd.backups.archive import verify_archive
 from nornir_etcd.backups.containers import MAX_TAR_HEADER_BYTES, open_compressed
 from nornir_etcd.backups.files import MAX_SMALL_FILE_BYTES
@@ -125,7 +125,7 @@ def _in_store(files: Mapping[str, bytes]) -> None:
             Path(folder, name).write_bytes(content)
         store = FolderStore(Path(folder))
         list(backup_lines(backup_report(catalogue.read_newest_backups(store, "example")), NOW))
-        list(catalogue.prune_backups(store, "example", catalogue.RetentionPolicy(0, 0, 0, 0), dry_run=True))
+        list(retention.prune_backups(store, "example", retention.RetentionPolicy(0, 0, 0, 0), dry_run=True))
         manifest = catalogue.read_backup_manifest(store, _BACKUP)
         cli._cells(manifest, catalogue.read_test_restore_result(store, _BACKUP))
         verify_archive(store, manifest, None, lambda _: None)

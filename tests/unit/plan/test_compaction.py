@@ -11,7 +11,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.checks.data import database
-from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.etcd.metrics import parse_metrics, read_metrics
 from nornir_etcd.plan.data.maintenance import Maintenance
 from nornir_etcd.unknown import Unknown
@@ -106,7 +105,7 @@ def test_a_release_that_only_counts_compactions_shows_that_there_was_none() -> N
 def test_too_few_revisions_and_a_selection_are_reasons_too() -> None:
     world = crowded()
     assert why_not(world, scope=frozenset({"master-1"})).endswith("leaves out master-2, master-3")
-    endpoint(world, "master-1", hash=HashKv(1, 5000, 3001))
+    endpoint(world, "master-1", compact_revision=3001)
     assert why_not(world) == Mentions("1999 revisions", "etcd_compaction_revisions", "1000")
 
 

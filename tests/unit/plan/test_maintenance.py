@@ -187,7 +187,7 @@ def test_a_full_database_is_saved_compacted_and_defragmented_before_the_alarm_en
 def test_an_interrupted_repair_continues_with_what_is_left() -> None:
     world = cluster(QUOTA, QUOTA, alarm=True)
     for name in world.names:
-        endpoint(world, name, hash=HashKv(1, 5000, 5000))
+        endpoint(world, name, compact_revision=5000)
     status(world, "master-1", db_size=300 * MIB, db_size_in_use=300 * MIB)
     assert ids(world) == [*IN_TURN[1:], "master-2/disarm-nospace"]
     assert ids(cluster(1000, 300, alarm=True)) == ["master-2/disarm-nospace"]
@@ -200,7 +200,7 @@ def test_revisions_are_only_dropped_near_the_quota_and_if_nothing_else_does_it()
     assert planned(world).steps[1].revision == 4000
     assert ids(cluster(1600, 1600)) == ids(world, Maintenance(is_compacted_by_clients=True)) == []
     assert ids(world, scope=frozenset({"master-1"})) == []
-    endpoint(world, "master-1", hash=HashKv(1, 5000, 3001))
+    endpoint(world, "master-1", compact_revision=3001)
     assert ids(world) == [], "there are not twice as many as it keeps"
     itself = deployed(etcd_version="3.5.30-0")
     itself[1].manifest = itself[1].manifest.replace("--snapshot-count=10000", "--auto-compaction-retention=8")

@@ -13,7 +13,7 @@ from typer.main import get_command
 
 from docs.generator import REFERENCE, ROOT, markdown, settings
 from docs.generator.source import covering
-from nornir_etcd.backups.catalogue import RetentionPolicy, expired_backups
+from nornir_etcd.backups.retention import RetentionPolicy, expired_backups
 from nornir_etcd.cli.main import app
 from nornir_etcd.lab.cli import app as lab
 from nornir_etcd.model import paths

@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 
 from nornir_etcd.apply.undelete.search.source import ObjectSource
-from nornir_etcd.backups.catalogue import list_complete_backups, named_backup, read_backup_manifest
+from nornir_etcd.backups.catalogue import named_backup, read_backup_manifest, read_saved_order
 from nornir_etcd.backups.encryption import identities_in
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.snapshot import file_status, open_snapshot, unpack_snapshot
@@ -28,7 +28,7 @@ def chosen_backups(settings: Settings, cluster: str, name: str = "") -> tuple[Ba
         BackupError: there is no such backup, or the store does not work.
     """
     store = backup_store(settings)
-    saved = list_complete_backups(store, cluster)
+    saved = tuple(read_saved_order(store, cluster))
     if not name:
         return saved[::-1]
     if backup := named_backup(saved, name):

@@ -1,0 +1,84 @@
+"""Puts backups into the order in which they were saved, even if a clock was wrong, and finds those before an upgrade.
+
+A backup is named after the controller's time. If that was a year ahead for one night, the name stays the last one for a
+year, although the following backups have newer data. Two things prove a date wrong:
+
+- A backup lists those that were already in the store, but have later dates (`BackupManifest.misdated`).
+- A backup is dated in the future, and one with an earlier date continues its data.
+
+The data alone does not overrule a date that is possible: a cluster that was built again has a lower revision too.
+"""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
+from itertools import pairwise
+
+from nornir_etcd.model.backup_manifest import Backup, BackupManifest
+from nornir_etcd.model.lineage import samples_contradict
+
+MAX_CLOCK_SKEW = timedelta(minutes=5)
+"""Maximum time by which the clock of another controller may be ahead of this machine's clock."""
+MIN_UPGRADE_BACKUP_AGE = timedelta(weeks=1)
+"""The time for which the last backup before an upgrade stays in any case."""
+
+
+def is_in_future(moment: datetime, now: datetime) -> bool:
+    """Return whether a time shows that a clock is or was wrong."""
+    return moment > now + MAX_CLOCK_SKEW
+
+
+def in_saved_order(
+    backups: Sequence[Backup], manifests: Mapping[Backup, BackupManifest], now: datetime
+) -> list[Backup]:
+    """Return backups that are sorted by date, with each moved before the first one that is proven to be newer."""
+    ordered: list[Backup] = []
+    for backup in backups:
+        newer = (
+            position
+            for position, other in enumerate(ordered)
+            if other in manifests and _is_saved_after(manifests[other], backup, manifests.get(backup), now)
+        )
+        ordered.insert(next(newer, len(ordered)), backup)
+    return ordered
+
+
+def _is_saved_after(later: BackupManifest, backup: Backup, manifest: BackupManifest | None, now: datetime) -> bool:
+    if later.misdated and backup.id in later.misdated:
+        return True
+    return manifest is not None and is_in_future(backup.time, now) and _continues(later, manifest)
+
+
+def _continues(later: BackupManifest, earlier: BackupManifest) -> bool:
+    """Return whether a backup has the data of another one, and more."""
+    if later.cluster_id != earlier.cluster_id or later.revision < earlier.revision:
+        return False
+    if later.line is None or earlier.line is None:
+        return later.revision > earlier.revision
+    has_more = (later.revision, later.line.raft_index) > (earlier.revision, earlier.line.raft_index)
+    is_same_line = later.line.breaks == earlier.line.breaks
+    return (
+        has_more and is_same_line and not samples_contradict(earlier.line.sample, earlier.revision, later.line.sample)
+    )
+
+
+def kept_for_upgrades(
+    manifests: Sequence[BackupManifest], tested: Collection[Backup], now: datetime
+) -> Iterator[Backup]:
+    """Yield the last backup before each change of release, as long as it may be the only way back.
+
+    It stays for a week, and until a later backup has passed its test restore whose members all ran one release.
+
+    Args:
+        manifests: the backups of one cluster, oldest first.
+        tested: the backups that have passed a test restore.
+        now: the current time.
+    """
+    for position, (before, after) in enumerate(pairwise(manifests), start=1):
+        if len(_releases(before)) == 1 and _releases(after) != _releases(before):
+            is_replaced = any(later.backup in tested and len(_releases(later)) == 1 for later in manifests[position:])
+            if not is_replaced or now - before.created_at < MIN_UPGRADE_BACKUP_AGE:
+                yield before.backup
+
+
+def _releases(manifest: BackupManifest) -> set[str]:
+    return {manifest.etcd_version, *manifest.releases}
